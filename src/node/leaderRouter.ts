@@ -46,6 +46,18 @@ const RETRY_MS = 50;
 /** The server that answers calls: this one, or the leader of that id. */
 type Target = NodeId | 'here';
 
+/**
+ * What becomes of a call when another server leads. `redirect`: it fails with `notLeader`, which names that server,
+ * unless an attempt here may have had its effect; only the leader can then tell its outcome.
+ */
+export type WhenElsewhere = 'passOn' | 'redirect';
+
+interface Route {
+  readonly kind: 'read' | 'write';
+  /** @default 'passOn' */
+  readonly whenElsewhere: WhenElsewhere | undefined;
+}
+
 /** Limits of the calls that wait at the same time; further calls are refused as `overloaded`. */
 interface RouterLimits {
   readonly callsMax: number;
@@ -74,9 +86,13 @@ export class LeaderRouter<Result> {
   /**
    * As `RaftNode.propose`, but with a deadline: `noLeader` or `timedOut`, which says whether it may still take effect.
    */
-  propose(command: string, timeoutMs: number): PendingCall<RoutedResult<Result>> {
+  propose(
+    command: string,
+    timeoutMs: number,
+    whenElsewhere?: WhenElsewhere,
+  ): PendingCall<RoutedResult<Result>> {
     return this.begin(
-      'write',
+      { kind: 'write', whenElsewhere },
       timeoutMs,
       (target) =>
         target === 'here' ? this.node.propose(command, 'commit') : this.calls.propose(target, command),
@@ -85,16 +101,16 @@ export class LeaderRouter<Result> {
   }
 
   /** As `RaftNode.read`, but with a deadline. */
-  read(timeoutMs: number): PendingCall<unknown> {
-    return this.begin('read', timeoutMs, (target) =>
+  read(timeoutMs: number, whenElsewhere?: WhenElsewhere): PendingCall<unknown> {
+    return this.begin({ kind: 'read', whenElsewhere }, timeoutMs, (target) =>
       target === 'here' ? this.node.read() : this.readThrough(target),
     );
   }
 
-  /** The leader, as soon as this server knows it. */
-  findLeader(timeoutMs: number): PendingCall<RoutedResult<Target>> {
-    return this.begin('read', timeoutMs, (target) => ({
-      promise: Promise.resolve(target),
+  /** Resolves if this server leads; rejects with `notLeader` as soon as it knows that another one does. */
+  requireLeading(timeoutMs: number): PendingCall<unknown> {
+    return this.begin({ kind: 'read', whenElsewhere: 'redirect' }, timeoutMs, () => ({
+      promise: Promise.resolve(),
       cancel: () => undefined,
     }));
   }
@@ -121,17 +137,17 @@ export class LeaderRouter<Result> {
   }
 
   private begin<T>(
-    kind: 'read' | 'write',
+    route: Route,
     timeoutMs: number,
     ask: (target: Target) => PendingCall<T>,
     chars = 0,
   ): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
-    if (this.isLeaving) throw shuttingDown();
+    if (this.isLeaving) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { callsMax, charsMax } = this.limits;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);
-    const call = new RoutedCall<T>(kind, ask, this.node, this.clock, () => {
+    const call = new RoutedCall<T>(route, ask, this.node, this.clock, () => {
       this.open.take(number);
       this.waitingChars -= chars;
     });
@@ -175,7 +191,7 @@ class RoutedCall<T> {
   private cancelRetry: () => void = () => undefined;
 
   constructor(
-    private readonly kind: 'read' | 'write',
+    private readonly route: Route,
     private readonly ask: (target: Target) => PendingCall<T>,
     private readonly node: RoutedNode<unknown>,
     private readonly clock: Clock,
@@ -206,7 +222,7 @@ class RoutedCall<T> {
       this.fail(this.afterAttempts(error as ServiceError));
       return;
     }
-    const target = this.target();
+    const target = targetOf(this.node);
     if (target === undefined || target === this.attempt?.target) return;
     // A local call fails when this server stops leading; the fate of a call at another server stays unknown.
     if (this.attempt?.target === 'here') return;
@@ -225,8 +241,13 @@ class RoutedCall<T> {
   private next(): void {
     this.cancelRetry();
     this.attempt = undefined;
-    const target = this.target();
+    const target = targetOf(this.node);
     if (target === undefined) return;
+    const refusal = this.mayBeDone ? undefined : redirection(this.route, target);
+    if (refusal !== undefined) {
+      this.fail(refusal);
+      return;
+    }
     try {
       const { promise, cancel } = this.ask(target);
       const attempt = { target, cancel };
@@ -238,10 +259,6 @@ class RoutedCall<T> {
     } catch (error) {
       this.attemptFailed(undefined, error);
     }
-  }
-
-  private target(): Target | undefined {
-    return this.node.isLeader ? 'here' : (this.node.knownLeader ?? undefined);
   }
 
   private succeed(attempt: RoutedCall<T>['attempt'], result: T): void {
@@ -260,7 +277,7 @@ class RoutedCall<T> {
     this.lastError = error;
     if (error.outcome === 'unknown') this.mayBeDone = true;
     // This server refuses the calls that it held in the step in which it learns of its successor.
-    if (attempt?.target === 'here' && typeof this.target() === 'number') this.next();
+    if (attempt?.target === 'here' && typeof targetOf(this.node) === 'number') this.next();
     else this.cancelRetry = this.clock.schedule(RETRY_MS, () => this.next());
   }
 
@@ -274,7 +291,7 @@ class RoutedCall<T> {
   }
 
   private expire(timeoutMs: number): void {
-    const isOpen = this.kind === 'write' && (this.mayBeDone || this.attempt !== undefined);
+    const isOpen = this.route.kind === 'write' && (this.mayBeDone || this.attempt !== undefined);
     this.attempt?.cancel();
     const last = this.lastError === undefined ? '' : `; the last answer was: ${this.lastError.message}`;
     if (isOpen) {
@@ -291,7 +308,7 @@ class RoutedCall<T> {
 
   /** Corrects an error that says "not done" when an earlier attempt may have been done. */
   private afterAttempts(error: ServiceError): ServiceError {
-    if (this.kind === 'read' || error.outcome === 'unknown') return error;
+    if (this.route.kind === 'read' || error.outcome === 'unknown') return error;
     const mayBeDone = this.mayBeDone || this.attempt !== undefined;
     if (!mayBeDone) return error;
     const kind = openKindOf(error);
@@ -302,7 +319,7 @@ class RoutedCall<T> {
   /** Corrects a refusal: an earlier leader may have executed the call although a later one refuses it. */
   private afterRefusal(thrown: unknown): Error {
     const error = errorOf(thrown);
-    if (this.kind === 'read' || !this.mayBeDone) return error;
+    if (this.route.kind === 'read' || !this.mayBeDone) return error;
     return new WriteInDoubtError('timedOut', `a later attempt was refused: ${error.message}`);
   }
 
@@ -318,6 +335,15 @@ class RoutedCall<T> {
     this.cancelRetry();
     this.onEnd();
   }
+}
+
+function targetOf({ isLeader, knownLeader }: RoutedNode<unknown>): Target | undefined {
+  return isLeader ? 'here' : (knownLeader ?? undefined);
+}
+
+function redirection({ whenElsewhere }: Route, target: Target | undefined): ServiceError | undefined {
+  if (whenElsewhere !== 'redirect' || typeof target !== 'number') return undefined;
+  return new ServiceError('notLeader', 'this server does not lead', target);
 }
 
 /** The kind of error with the outcome `unknown`, for an error that covers only the last attempt. */

@@ -16,6 +16,8 @@ export interface RaftConfig {
    * @default false
    */
   readonly isNamed?: boolean;
+  /** The feature level of this program, which its messages carry. Raft itself does not read it. */
+  readonly level?: number;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**

@@ -228,7 +228,8 @@ export class RaftCore {
       // Appends with entries stay lean, unless the addressee does not answer them: it may need to hear of its other lives.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
       const reminders = isLean ? {} : membership.remindersFor(to, (leader ?? membership).acknowledgedBy(to));
-      messages[position] = { ...message, sender, ...reminders };
+      // A spread that adds members takes twice as long here, encoding included.
+      messages[position] = Object.assign({}, message, { sender }, reminders);
     });
   }
 

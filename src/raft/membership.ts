@@ -138,20 +138,19 @@ export class Membership {
   /** This server as its messages describe it; undefined without a roster and a directory. */
   get sender(): Sender | undefined {
     const { identity } = this;
-    const { roster } = this.state.config;
-    if (identity === null)
-      return roster === ''
-        ? undefined
-        : { roster, cluster: null, directory: '', standing: 'voter', ...this.life };
-    const { directory, standing } = identity;
-    const sender = {
+    const { roster, isNamed, level } = this.state.config;
+    if (identity === null && roster === '') return undefined;
+    const sender: { -readonly [Member in keyof Sender]: Sender[Member] } = {
       roster,
-      cluster: identity.cluster ?? this.foundingId,
-      directory,
-      standing,
-      ...this.life,
+      cluster: identity === null ? null : (identity.cluster ?? this.foundingId),
+      directory: identity?.directory ?? '',
+      standing: identity?.standing ?? 'voter',
+      starts: this.life.starts,
+      run: this.life.run,
     };
-    return this.state.config.isNamed === true ? { ...sender, isNamed: true } : sender;
+    if (isNamed === true && identity !== null) sender.isNamed = true;
+    if (level !== undefined) sender.level = level;
+    return sender;
   }
 
   /** The id in the founding entry, the first one of a new log and a late one of a recovered log; null without one. */

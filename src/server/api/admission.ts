@@ -68,13 +68,15 @@ export class ConnectionLimit {
     return { open: this.clients, max: this.limits.clientsMax, refused: this.refused };
   }
 
-  enter(socket: Socket): void {
+  /** Counts a new connection; false when it is beyond the limit. */
+  enter(socket: Socket): boolean {
     if (this.clients < this.limits.clientsMax) {
       this.countClient(socket);
-      return;
+      return true;
     }
     this.closeIdle();
     this.holdSpare(socket);
+    return false;
   }
 
   /** The handshake of a connection is done: from now on it is known by its TLS socket. */

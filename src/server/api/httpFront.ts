@@ -14,6 +14,7 @@ import {
   type ConnectionLimits,
   type SwitchTimeouts,
 } from './admission.js';
+import { Arrivals } from './arrivals.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Gate } from './gate.js';
 import { pageLevels, servePage } from './pages.js';
@@ -49,6 +50,9 @@ export class ListenError extends Error {
 /** One listener for all surfaces: routes requests by path, and holds the limits that every surface shares. */
 export class HttpFront {
   private readonly servers: Server[] = [];
+  private readonly arrivals = new Arrivals((socket) =>
+    (this.tlsSwitch ?? this.protocolSwitch).accept(socket),
+  );
   private readonly protocolSwitch: ProtocolSwitch;
   private readonly tlsSwitch: TlsSwitch | undefined;
   private readonly connections: ConnectionLimit;
@@ -118,6 +122,7 @@ export class HttpFront {
       this.protocolSwitch.cut();
       this.fastPath.cut();
     }, CLOSE_GRACE_MS);
+    this.arrivals.flush();
     this.tlsSwitch?.close();
     this.protocolSwitch.close();
     this.fastPath.close();
@@ -127,10 +132,18 @@ export class HttpFront {
 
   private listenOn(address: string, port: number): Promise<Server> {
     const server = createServer(
-      { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: PROBE_AFTER_MS },
+      {
+        allowHalfOpen: true,
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: PROBE_AFTER_MS,
+        pauseOnConnect: true,
+      },
       (socket) => {
-        this.connections.enter(socket);
-        (this.tlsSwitch ?? this.protocolSwitch).accept(socket);
+        const hasRoom = this.connections.enter(socket);
+        this.arrivals.add(socket);
+        // Beyond the limit a connection must show at once that it is a peer's, or the next one takes its place.
+        if (!hasRoom) this.arrivals.flush();
       },
     );
     return new Promise((resolve, reject) => {

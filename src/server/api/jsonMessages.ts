@@ -138,28 +138,23 @@ export class JsonMessages implements Route {
     const reply =
       message === undefined
         ? failureOf(call, error, undefined)
-        : await this.perform(message, call).catch((reason: unknown) =>
-            failureOf(call, reason, message.type === 'get' ? message.key : undefined),
+        : await this.perform(message, call).catch(
+            (reason: unknown) =>
+              redirectOf(reason, this.parts.servers) ??
+              failureOf(call, reason, message.type === 'get' ? message.key : undefined),
           );
     call.answered(outcomeOf(reply));
     return { status: error instanceof NoMessageError ? 400 : 200, reply };
   }
 
   private async perform(message: Message, caller: ClientCall): Promise<JsonReply> {
-    const { service, router, servers, access } = this.parts;
+    const { service, router, access } = this.parts;
     const refusal = access?.check(caller, messageLevels[message.type], `the message ${message.type}`);
     if (refusal !== undefined) throw refusal;
     const endsAt = performance.now() + message.timeoutMs;
-    const { result: place } = await waitFor(router.findLeader(message.timeoutMs), caller);
-    if (place !== 'here') {
-      const leader = servers[place];
-      if (leader === undefined) throw new Error(`there is no server ${place}`);
-      const { id, host, port } = leader;
-      const message = `this server does not lead; server ${id} at ${addressOf(leader)} does`;
-      return { code: 'redirect', payload: { message, leader: { id, host, port } } };
-    }
+    await waitFor(router.requireLeading(message.timeoutMs), caller);
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
-    const limits = { timeoutMs, caller };
+    const limits = { timeoutMs, caller, whenElsewhere: 'redirect' } as const;
     switch (message.type) {
       case 'openSession':
         return { code: 'success', payload: { clientId: await service.openSession(limits) } };
@@ -183,6 +178,14 @@ export class JsonMessages implements Route {
       }
     }
   }
+}
+
+function redirectOf(error: unknown, servers: readonly LeaderAddress[]): JsonReply | undefined {
+  const leader = error instanceof ServiceError && error.leader !== null ? servers[error.leader] : undefined;
+  if (leader === undefined) return undefined;
+  const { id, host, port } = leader;
+  const message = `this server does not lead; server ${id} at ${addressOf(leader)} does`;
+  return { code: 'redirect', payload: { message, leader: { id, host, port } } };
 }
 
 function failureOf(call: ClientCall, error: unknown, key: string | undefined): JsonReply {

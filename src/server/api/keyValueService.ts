@@ -2,7 +2,12 @@ import type { Caller } from '../../wire/http/httpCall.js';
 import { whenReady } from '../../wire/http/inSlices.js';
 import type { ClientSessions, NumberedCall } from '../../node/clientSessions.js';
 import { ServiceError, type ErrorKind } from '../../node/errors.js';
-import { WriteInDoubtError, type LeaderRouter, type RoutedResult } from '../../node/leaderRouter.js';
+import {
+  WriteInDoubtError,
+  type LeaderRouter,
+  type RoutedResult,
+  type WhenElsewhere,
+} from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import type { CommandResult, JsonValue, KeyPage, RequestId } from '../stateMachine/command.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
@@ -35,6 +40,8 @@ interface KeyValueParts {
 export interface WaitOptions {
   readonly timeoutMs: number;
   readonly caller: Caller;
+  /** @default 'passOn' */
+  readonly whenElsewhere?: WhenElsewhere | undefined;
 }
 
 /** A write: with the client's own request id it takes effect once, however often it is sent. */
@@ -74,14 +81,14 @@ export class KeyValueService {
   }
 
   /** The value at some moment between call and answer, undefined when there is none. @throws ServiceError */
-  async get(key: string, { timeoutMs, caller }: WaitOptions): Promise<JsonValue | undefined> {
-    await waitFor(this.parts.router.read(timeoutMs), caller);
+  async get(key: string, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<JsonValue | undefined> {
+    await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
     return this.parts.keys.get(key);
   }
 
   /** A page of the keys at some moment between call and answer. @throws ServiceError */
-  async list(query: KeyQuery, { timeoutMs, caller }: WaitOptions): Promise<KeyPage> {
-    await waitFor(this.parts.router.read(timeoutMs), caller);
+  async list(query: KeyQuery, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<KeyPage> {
+    await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
     return this.parts.keys.page(query);
   }
 
@@ -90,9 +97,9 @@ export class KeyValueService {
    *
    * @throws ServiceError; its outcome is always `notDone`, since an unknown session has no effect
    */
-  async openSession({ timeoutMs, caller }: WaitOptions): Promise<string> {
+  async openSession({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<string> {
     const { router, salt } = this.parts;
-    const { promise, cancel } = router.propose(encodeOpenSession(salt), timeoutMs);
+    const { promise, cancel } = router.propose(encodeOpenSession(salt), timeoutMs, whenElsewhere);
     caller.onHangUp(cancel);
     try {
       return requireOpened((await promise).result);
@@ -132,7 +139,7 @@ export class KeyValueService {
 
   private async write(
     change: KeyValueChange,
-    { timeoutMs, caller, request }: WriteLimits,
+    { timeoutMs, caller, request, whenElsewhere }: WriteLimits,
   ): Promise<CommandResult> {
     const endsAt = performance.now() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.round(endsAt - performance.now()));
@@ -140,7 +147,7 @@ export class KeyValueService {
     caller.onHangUp(() => abandon());
     const propose = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
       whenReady(this.parts.proposals.textOf(commandOf(change, id)), (text) => {
-        const { promise, cancel } = this.parts.router.propose(text, leftMs());
+        const { promise, cancel } = this.parts.router.propose(text, leftMs(), whenElsewhere);
         abandon = () => {
           cancel();
           abandoned();
@@ -154,7 +161,7 @@ export class KeyValueService {
       const call =
         sessions.begin() ??
         (isRefused || this.parts.opensByEntry?.() === true
-          ? sessions.beginIn(await this.openSession({ timeoutMs: leftMs(), caller: opening }))
+          ? sessions.beginIn(await this.openSession({ timeoutMs: leftMs(), caller: opening, whenElsewhere }))
           : this.beginInOwn());
       try {
         const routed = await propose(call.request, () => call.end('used'));

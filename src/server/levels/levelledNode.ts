@@ -19,12 +19,16 @@ export class LevelledNode extends RaftNode<CommandResult> {
     private readonly levels: Levels,
     private readonly raised: () => void = () => undefined,
   ) {
-    super({ ...options, transport: levels.watching(options.transport) });
+    super({
+      ...options,
+      raft: { ...options.raft, level: LEVEL },
+      transport: levels.watching(options.transport),
+    });
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
     this.levels.heard(request);
-    super.receive(request, (response) => reply(response && this.levels.signed(response)));
+    super.receive(request, (response) => reply(response && this.levels.marked(response)));
   }
 
   /**

@@ -17,7 +17,7 @@ interface LevelOptions {
   readonly shutOut?: (peer: NodeId, reason: string) => void;
 }
 
-/** A server's part in an upgrade: it reports its program's level, learns those of its peers, and shuts out older ones. */
+/** A server's part in an upgrade: it learns the levels of its peers, and shuts out older ones. */
 export class Levels {
   private readonly peers: PeerLevels;
   private readonly startedMs: number;
@@ -64,13 +64,11 @@ export class Levels {
     return level.current < LEVEL && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
   }
 
-  /** The message with this program's level. */
-  signed<M extends Message>(message: M): M {
+  /** The message, marked while an upgrade is under way. */
+  marked<M extends Message>(message: M): M {
     const { sender } = message;
-    if (sender === undefined) return message;
-    const isUpgrading = this.isUpgrading && this.options.level.current < LEVEL;
-    const signed = isUpgrading ? { ...sender, level: LEVEL, isUpgrading } : { ...sender, level: LEVEL };
-    return { ...message, sender: signed };
+    if (sender === undefined || !this.isUpgrading || this.options.level.current >= LEVEL) return message;
+    return { ...message, sender: { ...sender, isUpgrading: true } };
   }
 
   heard({ sender }: Message): void {
@@ -79,14 +77,14 @@ export class Levels {
   }
 
   /**
-   * The transport, with levels in its requests. The answers of a program below the cluster's level count as lost, so it
+   * The transport, with {@link marked} requests. The answers of a program below the cluster's level count as lost, so it
    * is never admitted, and gets no snapshot, which it could not load.
    */
   watching(transport: Transport): Transport {
     return {
       send: (request, done, late) =>
         transport.send(
-          this.signed(request),
+          this.marked(request),
           (outcome) => {
             if ('failure' in outcome) this.peers.failed(request.to);
             const failure = 'response' in outcome ? this.judge(outcome.response) : undefined;

@@ -127,7 +127,7 @@ describe('an older program', () => {
     const [first, last] = [new Watch(), new Watch()];
     first.ask(1, older);
     expect(last.levels.keepsWayBack).to.equal(false);
-    last.levels.heard(decodeRequest(encodeMessage(first.levels.signed({ ...asking, sender: older }))));
+    last.levels.heard(decodeRequest(encodeMessage(first.levels.marked({ ...asking, sender: newer }))));
     expect(last.levels.keepsWayBack).to.equal(true);
   });
 
@@ -140,7 +140,7 @@ describe('an older program', () => {
       granted: true,
       sender: older,
     };
-    expect(decodeResponse(encodeMessage(new Watch().levels.signed(answer))).sender).to.deep.equal(newer);
+    expect(decodeResponse(encodeMessage({ ...answer, sender: newer })).sender).to.deep.equal(newer);
     expect(decodeResponse(encodeMessage(answer)).sender).to.deep.equal(older);
   });
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { failure, kindOf, RouterBench, turn, watched } from './routerBench.js';
+import { ServiceError } from '../../../src/node/errors.js';
+import { failure, kindOf, RouterBench, turn, watched, type WatchedCall } from './routerBench.js';
 
 describe('leader router: a read', () => {
   it('is confirmed here when this server leads', async () => {
@@ -114,32 +115,74 @@ describe('leader router: a read', () => {
   });
 });
 
-describe('leader router: the leader', () => {
-  for (const leader of ['here', 2] as const) {
-    it(`is found at once when it is known: ${leader}`, async () => {
+describe('leader router: calls that are redirected', () => {
+  /** The leader that the call was sent to; otherwise how it ended. */
+  const endOf = ({ outcome }: WatchedCall): unknown =>
+    outcome instanceof ServiceError && outcome.kind === 'notLeader' ? outcome.leader : outcome;
+  const leading = { result: undefined, repeated: false };
+
+  for (const [leader, end] of [
+    ['here', leading],
+    [2, 2],
+  ] as const) {
+    it(`tells at once who leads when that is known: ${leader}`, async () => {
       const bench = RouterBench.knowing(leader);
-      const call = watched(bench.router.findLeader(1_000));
+      const call = watched(bench.router.requireLeading(1_000));
       await turn();
-      expect(call.outcome).to.include({ result: leader });
+      expect(endOf(call)).to.deep.equal(end);
       expect([bench.kept, bench.clock.size]).to.deep.equal([0, 0]);
     });
 
-    it(`is found as soon as it is known: ${leader}`, async () => {
+    it(`tells who leads as soon as that is known: ${leader}`, async () => {
       const bench = new RouterBench();
-      const call = watched(bench.router.findLeader(1_000));
+      const call = watched(bench.router.requireLeading(1_000));
       await turn();
       expect(call.outcome).to.equal('waits');
       bench.elect(leader);
       await turn();
-      expect(call.outcome).to.include({ result: leader });
+      expect(endOf(call)).to.deep.equal(end);
     });
   }
 
   it('is noLeader when nobody leads in time', async () => {
     const bench = new RouterBench();
-    const call = watched(bench.router.findLeader(1_000));
+    const call = watched(bench.router.requireLeading(1_000));
     bench.clock.pass(1_000);
     await turn();
     expect(kindOf(call)).to.equal('noLeader');
+  });
+
+  it('names the successor for the calls that a leader has held, and passes none on', async () => {
+    const bench = RouterBench.knowing('here');
+    const calls = [bench.router.propose('x', 1_000, 'redirect'), bench.router.read(1_000, 'redirect')].map(
+      watched,
+    );
+    for (const asked of bench.asked) asked.reject(failure('notLeader'));
+    bench.elect(2);
+    await turn();
+    expect(calls.map(endOf)).to.deep.equal([2, 2]);
+    expect(bench.texts).to.deep.equal(['here: propose x', 'here: read']);
+  });
+
+  it('passes a write on that may have had its effect: a redirect says that it had none', async () => {
+    const bench = RouterBench.knowing('here');
+    const call = watched(bench.router.propose('x', 1_000, 'redirect'));
+    bench.last.reject(failure('steppedDown'));
+    bench.elect(2);
+    await turn();
+    expect(bench.texts).to.deep.equal(['here: propose x', '2: propose x']);
+    bench.last.resolve('applied');
+    await turn();
+    expect(call.outcome).to.deep.equal({ result: 'applied', repeated: true });
+  });
+
+  it('names the leader while it stops, too', () => {
+    const bench = RouterBench.knowing(2);
+    bench.router.beginLeaving();
+    expect(() => bench.router.requireLeading(1_000))
+      .to.throw(ServiceError)
+      .with.property('leader', 2);
+    bench.elect(null);
+    expect(() => bench.router.requireLeading(1_000)).to.throw('stopped: this server is shutting down');
   });
 });
