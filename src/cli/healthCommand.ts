@@ -8,6 +8,7 @@ import { ANSWER_MS, readSample, reasonOf } from '../peers/dashboardCalls.js';
 import { Checkup, type SampleAnswer } from '../server/dashboard/checkup.js';
 import type { HealthVerdict } from '../server/dashboard/sample.js';
 import { messageOf } from '../wire/errors.js';
+import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import {
   CommandError,
@@ -51,7 +52,7 @@ export function healthCommand(program: Command): void {
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const cluster = readCluster(config);
   const checkup = new Checkup(server === undefined ? undefined : serverOf(cluster, server).id);
-  const connections = new Connections(cluster.servers, credentialsOf());
+  const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
   const endsAt = performance.now() + wait;
   try {
     for (;;) {

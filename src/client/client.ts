@@ -68,12 +68,7 @@ export class SurfStoreClient {
   constructor(options: SurfStoreClientOptions) {
     const opening = { call: call('openSession'), idIn: asText };
     const credentials = credentialsOf(options);
-    this.caller = new ClusterCaller(
-      options,
-      new Connections(options.servers, credentials),
-      opening,
-      credentials,
-    );
+    this.caller = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
   }
 
   /**
@@ -303,7 +298,7 @@ export class KeyValueClient {
     const credentials = credentialsOf(options);
     this.caller = new ClusterCaller<KeyValueMessage, MessageAnswer>(
       options,
-      new MessageConnections(credentials),
+      (http) => new MessageConnections(http),
       opening,
       credentials,
     );

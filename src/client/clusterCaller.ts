@@ -1,3 +1,4 @@
+import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
 import { ClientSessions, type NumberedCall } from '../node/clientSessions.js';
@@ -54,6 +55,7 @@ interface SessionOpening<Call, Answer> {
  */
 export class ClusterCaller<Call, Answer> {
   private readonly servers: readonly ServerInfo[];
+  private readonly carrier: Carrier<Call, Answer>;
   private readonly list: ServerList;
   private readonly finder: LeaderFinder;
   private readonly watch: LeaderWatch;
@@ -68,7 +70,7 @@ export class ClusterCaller<Call, Answer> {
 
   constructor(
     options: ClusterClientOptions,
-    private readonly carrier: Carrier<Call, Answer>,
+    carrierOver: (http: HttpClient) => Carrier<Call, Answer>,
     private readonly opening: SessionOpening<Call, Answer>,
     credentials?: Credentials,
   ) {
@@ -76,7 +78,9 @@ export class ClusterCaller<Call, Answer> {
     this.list = new ServerList(options.servers, credentials);
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
-    this.watch = new LeaderWatch(this.servers, credentials);
+    const http = new HttpClient({ credentials });
+    this.carrier = carrierOver(http);
+    this.watch = new LeaderWatch(this.servers, http);
     this.defaults = {
       deadlineMs: options.deadlineMs ?? 30_000,
       backoff: { minMs: 50, maxMs: 1_000, random: Math.random, ...options.backoff },

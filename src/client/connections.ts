@@ -1,5 +1,4 @@
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import type { Credentials } from '../wire/net/credentials.js';
 import { errorKindOf, errorTable, type FailureOutcome } from '../node/errors.js';
 import type { RequestId, JsonValue, KeyPage } from '../server/stateMachine/command.js';
 import {
@@ -38,12 +37,7 @@ export class Connections implements Carrier<RpcCall, ParsedValue> {
   /** A server that has moved is another object, and gets a client of its own. */
   private readonly clients = new Map<ServerInfo, XmlRpcClient>();
 
-  constructor(
-    servers: readonly ServerInfo[],
-    private readonly credentials?: Credentials,
-  ) {
-    for (const server of servers) this.connect(server);
-  }
+  constructor(private readonly http = new HttpClient()) {}
 
   async attempt(
     server: ServerInfo,
@@ -69,12 +63,12 @@ export class Connections implements Carrier<RpcCall, ParsedValue> {
   }
 
   close(): void {
-    for (const client of this.clients.values()) client.close();
+    this.http.close();
   }
 
   private connect(server: ServerInfo): XmlRpcClient {
     const { host, port } = server;
-    const client = new XmlRpcClient({ host, port, credentials: this.credentials });
+    const client = new XmlRpcClient({ host, port, http: this.http });
     this.clients.set(server, client);
     return client;
   }
@@ -133,11 +127,7 @@ export type KeyValueMessage =
 
 /** The HTTP connections over which messages go to the servers of a cluster. */
 export class MessageConnections implements Carrier<KeyValueMessage, MessageAnswer> {
-  private readonly http: HttpClient;
-
-  constructor(credentials?: Credentials) {
-    this.http = new HttpClient({ credentials });
-  }
+  constructor(private readonly http: HttpClient) {}
 
   async attempt(
     { host, port }: ServerInfo,

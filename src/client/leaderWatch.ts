@@ -1,4 +1,4 @@
-import type { Credentials } from '../wire/net/credentials.js';
+import type { HttpClient } from '../wire/http/client.js';
 import { Connections } from './connections.js';
 import type { Attempt } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
@@ -41,11 +41,12 @@ export class LeaderWatch {
   /** The number of consecutive polls that found no leader among the other servers. */
   private emptyPolls = 0;
 
+  /** @param http the connections of the calls: with TLS, further ones would add handshakes when servers are busiest */
   constructor(
     private readonly servers: readonly ServerInfo[],
-    credentials?: Credentials,
+    http?: HttpClient,
   ) {
-    this.connections = new Connections(servers, credentials);
+    this.connections = new Connections(http);
   }
 
   /** The result of an attempt, or a failure that names another server as the leader. */

@@ -9,6 +9,7 @@ import { exitOnBadUsage, wholeNumber } from '../../src/sim/flagValues.js';
 import { messageOf } from '../../src/wire/errors.js';
 import { rollingReleases } from '../compat/release.js';
 import { type BackupOptions, BackupRun } from './field/backup.js';
+import { runCrowds } from './field/crowd.js';
 import { measureFailover } from './field/failover.js';
 import { Printer } from './field/figures.js';
 import { rollingRestarts } from './field/handover.js';
@@ -249,6 +250,14 @@ command('handover', 'leaders and followers stopped and started in turn, while cl
   .option('--clients <n>', 'clients of the library', wholeNumber, 64)
   .action(async (flags: Flags & { restarts: number; servers: number; clients: number }) => {
     const { figures, problems } = await rollingRestarts(flags, (line) => process.stdout.write(`${line}\n`));
+    finish(problems, figures);
+  });
+
+command('crowd', 'handshakes of TLS that reach the leader at once: all are answered, and it stays the leader')
+  .option('--handshakes <n>', 'how many come at once', wholeNumber, 1_000)
+  .option('--rounds <n>', 'how often they come', wholeNumber, 5)
+  .action(async (flags: Flags & { handshakes: number; rounds: number }) => {
+    const { figures, problems } = await runCrowds(flags);
     finish(problems, figures);
   });
 

@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
+import { ignore } from '../../wire/errors.js';
 import { mediaTypeOf, type Refusal, type ServerReply, type ServerRequest } from '../../wire/http/message.js';
 import type { CallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import type { FastPath } from '../../wire/http/fastPath.js';
@@ -368,7 +369,3 @@ function markBytesOf(bytes: Buffer): number {
 const MARK = Buffer.of(0xef, 0xbb, 0xbf);
 const WHITE: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n'));
 const OPENING: ReadonlySet<number> = new Set(Buffer.from('{["'));
-
-function ignore(): void {
-  // A connection that breaks is noticed by its closing.
-}

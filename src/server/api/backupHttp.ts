@@ -67,7 +67,7 @@ export class BackupHttp implements Route {
       return;
     }
     // In one turn, so that the header describes exactly this state.
-    const [header, reader] = [this.header(), state.snapshot(CHUNK_CHARS)];
+    const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS)];
     this.underWay += 1;
     const release = (): void => {
       this.underWay -= 1;

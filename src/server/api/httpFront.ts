@@ -1,4 +1,5 @@
 import { createServer, isIP, type Server } from 'node:net';
+import { ignore } from '../../wire/errors.js';
 import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import { FastPath } from '../../wire/http/fastPath.js';
@@ -237,8 +238,4 @@ function closed(server: Server): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());
   });
-}
-
-function ignore(): void {
-  // A connection that breaks is noticed by its closing.
 }

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket, type SecureContext } from 'node:tls';
+import { ignore } from '../../wire/errors.js';
 import { closeLingering } from '../../wire/http/pace.js';
 import { responseTextOf } from '../../wire/http/unusualRequest.js';
 import type { ConnectionLimit, ProtocolSwitch } from './admission.js';
@@ -129,8 +130,4 @@ export class TlsSwitch {
       this.next.accept(socket);
     });
   }
-}
-
-function ignore(): void {
-  // A connection that breaks is noticed by its closing.
 }

@@ -92,6 +92,11 @@ export class ServiceState implements StateMachine<CommandResult> {
   }
 
   snapshot(chunkChars: number): SnapshotReader {
+    return this.frozenView(chunkChars);
+  }
+
+  /** The chunks of a snapshot, also for a backup, which the limit of the disk must not take for one. */
+  frozenView(chunkChars: number): SnapshotReader {
     const records = chained([
       this.level.records(),
       ...(this.level.current === 0 ? [] : [this.results.records()]),

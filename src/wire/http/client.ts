@@ -15,6 +15,9 @@ const PROBE_AFTER_MS = 30_000;
 /** An idle connection is not reused this close to the server's keep-alive timeout. */
 const BEFORE_CLOSING_MS = 1_000;
 
+/** A handshake that is not done after this long is of no use to another request: our servers end it. */
+const HANDSHAKE_MS_MAX = 10_000;
+
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
@@ -243,6 +246,7 @@ class Exchange implements HttpExchange {
     clearTimeout(this.headTimer);
     const { connection } = this;
     if (connection === null) this.pool.forget(this);
+    else if (connection.isShakingHands && this.keepAlive) connection.leaveToNext();
     else connection.release(reusable && this.keepAlive, idleMsOf(outcome));
     this.done(outcome);
   }
@@ -280,11 +284,12 @@ class Pool {
     if (position >= 0) this.waiting.splice(position, 1);
   }
 
-  /** A connection has completed its exchange, and can be reused. */
+  /** A connection has no exchange any more, and can be reused. Those that are open come first. */
   keep(connection: Connection): void {
     const next = this.waiting.shift();
-    if (next === undefined) this.idle.push(connection);
-    else next.run(connection);
+    if (next !== undefined) next.run(connection);
+    else if (connection.isOpen) this.idle.push(connection);
+    else this.idle.unshift(connection);
   }
 
   /** A connection has closed. */
@@ -351,14 +356,21 @@ class Connection {
   isOpen = false;
   private exchange: Exchange | null = null;
   /** Until when a kept connection may be used. */
-  private freshUntil = Infinity;
+  private freshUntil = performance.now() + HANDSHAKE_MS_MAX;
+  /** Writes the request of the exchange, once the handshake is done. */
+  private write: (() => void) | undefined;
 
   constructor(
     private readonly socket: Socket,
     private readonly pool: Pool,
   ) {
     let failure: NodeJS.ErrnoException | undefined;
-    socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => (this.isOpen = true));
+    socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => {
+      this.isOpen = true;
+      this.freshUntil = Infinity;
+      this.write?.();
+      this.write = undefined;
+    });
     socket.on('data', (bytes) => {
       // Bytes without a request belong to no exchange.
       if (this.exchange === null) socket.destroy();
@@ -379,10 +391,32 @@ class Connection {
     });
   }
 
-  send(exchange: Exchange, head: string, body: readonly Buffer[]): void {
+  /** Whether the server has accepted the connection, and has yet to prove its name. */
+  get isShakingHands(): boolean {
     const { socket } = this;
+    return !this.isOpen && !socket.connecting && socket.readable && this.isFresh();
+  }
+
+  send(exchange: Exchange, head: string, body: readonly Buffer[]): void {
     this.exchange = exchange;
-    socket.ref();
+    this.socket.ref();
+    if (this.isOpen || !('encrypted' in this.socket)) this.writeRequest(head, body);
+    else this.write = () => this.writeRequest(head, body);
+  }
+
+  /**
+   * The exchange has ended before anything was sent: the handshake goes on, for the next one. Otherwise a server with a
+   * queue of handshakes would see each client give up and join the queue again, and would serve none of them.
+   */
+  leaveToNext(): void {
+    this.exchange = null;
+    this.write = undefined;
+    this.socket.unref();
+    this.pool.keep(this);
+  }
+
+  private writeRequest(head: string, body: readonly Buffer[]): void {
+    const { socket } = this;
     let length = 0;
     for (const piece of body) length += piece.length;
     const first = Buffer.from(`${head}Content-Length: ${length}\r\n\r\n`, 'latin1');
@@ -403,6 +437,7 @@ class Connection {
   release(isReusable: boolean, idleMs = Infinity): void {
     const { socket } = this;
     this.exchange = null;
+    this.write = undefined;
     // A server that answered before it had the whole request might read the rest as the next request.
     if (!isReusable || socket.destroyed || socket.writableLength > 0) {
       socket.destroy();

@@ -1,4 +1,5 @@
 import { STATUS_CODES } from 'node:http';
+import { ignore } from '../errors.js';
 import { codingOf, readRequestBody, gzipped } from './body.js';
 import { openReplies, receivingBytes, sliceQueue, type ByteBudget } from './limits.js';
 import {
@@ -348,8 +349,4 @@ function awaitDrain(output: Output, resume: () => void): void {
 
 function lengthOf(pieces: readonly Uint8Array[]): number {
   return pieces.reduce((sum, piece) => sum + piece.length, 0);
-}
-
-function ignore(): void {
-  // Deliberately nothing.
 }

@@ -1,6 +1,7 @@
 import { createServer, STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { ignore } from '../errors.js';
 import type { Refusal, ServerReply, ServerRequest } from './message.js';
 import { BYTES_PER_SECOND_MIN, Pace } from './pace.js';
 
@@ -250,8 +251,4 @@ export function responseTextOf({ status, reason }: Refusal): string {
     '',
     body,
   ].join('\r\n');
-}
-
-function ignore(): void {
-  // Deliberately nothing.
 }

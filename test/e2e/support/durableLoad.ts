@@ -51,7 +51,7 @@ export class DurableLoad {
     this.pauseMsMax = pauseMsMax;
     this.patienceMs = patienceMs;
     this.servers = serversOf(cluster);
-    this.connections = new Connections(this.servers);
+    this.connections = new Connections();
     this.work = Array.from({ length: clients }, (_, client) =>
       this.run(`client ${client}`, prng.fork(client)),
     );

@@ -121,6 +121,20 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       " || end.failure === 'noMajority') return;",
       ') return;',
     ],
+    ho17: [
+      'a write that may have had its effect is redirected',
+      ours,
+      'src/node/leaderRouter.ts',
+      'this.mayBeDone ? undefined : redirection(',
+      'this.ended ? undefined : redirection(',
+    ],
+    ho18: [
+      'new connections are held for as long as others follow',
+      ours,
+      'src/server/api/arrivals.ts',
+      'this.clock.now() - this.heldSince >= HOLD_MS_MAX',
+      'this.clock.now() - this.heldSince < -HOLD_MS_MAX',
+    ],
   };
 
 /** Handing the leadership over, and stopping without leaving a call in doubt. */

@@ -75,6 +75,12 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
     '[...trusted, await this.makeAuthority()]',
     '[await this.makeAuthority()]',
   ],
+  [
+    'a call that is given up takes its handshake with it',
+    'src/wire/http/client.ts',
+    'connection.isShakingHands && this.keepAlive',
+    'connection.isShakingHands && this.keepAlive && reusable',
+  ],
 ];
 
 /** TLS at both ends, and the making of certificates. */

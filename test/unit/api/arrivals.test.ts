@@ -1,8 +1,8 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { Arrivals } from '../../../src/server/api/arrivals.js';
+import { until } from '../../e2e/support/waiting.js';
 import { closeFronts, frontOf, linesOf, listen, socketTo } from './fronts.js';
-import { eventually } from './service.js';
 
 /** An event loop whose turns the test makes. */
 class Loop {
@@ -71,15 +71,16 @@ describe('api: connections that arrive together', () => {
     expect(loop.turns('-')).to.deep.equal([0, 1, 3]);
   });
 
-  it('answers all clients of a real crowd, also those that have closed their side', async () => {
+  it('answers all clients of a real crowd, and closes the connections of those that have left without a word', async () => {
     const front = frontOf({ lines: linesOf((line) => Promise.resolve(line)) });
     const port = await listen(front);
     const answers = new Set<string>();
-    for (let client = 0; client < 100; client += 1)
+    const sockets = Array.from({ length: 110 }, (_, client) =>
       socketTo(port)
-        .end(`[${client}]\n`)
-        .on('data', (bytes) => answers.add(bytes.toString()));
-    for (let silent = 0; silent < 10; silent += 1) socketTo(port).end();
-    await eventually(() => answers.size === 100 && front.connectionCounts.open === 0);
+        .end(client < 100 ? `[${client}]\n` : '')
+        .on('data', (bytes) => answers.add(bytes.toString())),
+    );
+    await until('all connections are closed', () => sockets.every(({ closed }) => closed));
+    expect(answers.size).to.equal(100);
   });
 });

@@ -39,9 +39,10 @@ async function backupIn(answer: IncomingMessage): Promise<Backup> {
 /** Counts the chunks that are made, and the views that are still frozen. */
 function watch({ state }: SavedServer): { chunks: number; open: number } {
   const seen = { chunks: 0, open: 0 };
-  const snapshot = state.snapshot.bind(state);
-  state.snapshot = (chunkChars) => {
-    const reader = snapshot(chunkChars);
+  state.snapshot = () => expect.fail('the limit of the disk would take this for a snapshot');
+  const frozenView = state.frozenView.bind(state);
+  state.frozenView = (chunkChars) => {
+    const reader = frozenView(chunkChars);
     seen.open += 1;
     return {
       next: () => {

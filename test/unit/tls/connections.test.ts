@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';
-import { Socket } from 'node:net';
+import { createServer, Socket, type AddressInfo } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { connect, TLSSocket } from 'node:tls';
 import { pino } from 'pino';
@@ -21,6 +21,7 @@ import { HttpClient, HttpError } from '../../../src/wire/http/client.js';
 import { questionTo, requestPatiently } from '../../../src/wire/http/patientRequest.js';
 import type { Credentials } from '../../../src/wire/net/credentials.js';
 import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../src/wire/xmlrpc/index.js';
+import { until } from '../../e2e/support/waiting.js';
 import { closeFronts, closeOf, linesOf, listen, socketTo } from '../api/fronts.js';
 import { DAY_MS, errorOf, removeFolders, TestFolder } from './folders.js';
 
@@ -197,6 +198,32 @@ describe('connections with TLS', function () {
       expect(await ask(clientOf({ ca: () => ended.text('ca') }), await serve(setupOf(ended)))).to.equal(
         'ECERT',
       );
+    });
+
+    it('leave a handshake that took too long to the next request, which alone is sent', async () => {
+      const received: unknown[] = [];
+      const port = await serve(setupOf(folder), {}, (method) => received.push(method));
+      // Stands for a server with a queue of handshakes.
+      const waiting: Socket[] = [];
+      const queue = createServer((socket) => waiting.push(socket.on('error', () => undefined))).listen(
+        0,
+        '127.0.0.1',
+      );
+      await once(queue, 'listening');
+      const client = new XmlRpcClient({
+        host: '127.0.0.1',
+        port: (queue.address() as AddressInfo).port,
+        credentials: trusting,
+      });
+      closing.push(queue, client);
+      const first = client.request('first', [], {}, () => undefined);
+      await until('the hello has arrived', () => (waiting[0]?.bytesRead ?? 0) > 0);
+      first.abort();
+      const second = client.call('second', []);
+      waiting[0]?.pipe(socketTo(port)).pipe(waiting[0]);
+      queue.on('connection', (socket) => socket.destroy());
+      await second;
+      expect([waiting.length, received]).to.deep.equal([1, ['second']]);
     });
 
     it('never resume a session', async () => {
