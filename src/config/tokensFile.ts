@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { ConfigError } from './clusterFile.js';
 import { decodeText } from './savedText.js';
@@ -105,7 +105,7 @@ export function parseTokens(text: string, source: string): Tokens {
 }
 
 function digestOf(token: string): string {
-  return createHash('sha256').update(token).digest('base64');
+  return hash('sha256', token, 'base64');
 }
 
 /** Undefined for a line that is blank or a comment. */

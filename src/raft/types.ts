@@ -70,7 +70,7 @@ export interface Sender extends Life {
   readonly cluster: string | null;
   /** Without a directory its id is empty. */
   readonly standing: Standing;
-  /** The feature level of its program; left out by those of level 0.  */
+  /** The feature level of its program; left out by those of level 0. */
   readonly level?: number;
   /** Its cluster has had a program of a lower level, and may go back to that. */
   readonly isUpgrading?: boolean;

@@ -1,7 +1,9 @@
 import { expect } from 'chai';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from './support/cluster.js';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
+import { atEnd, Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from './support/cluster.js';
 import { surfstore, type ExitStatus } from './support/program.js';
 import { ClusterSecrets, newToken } from './support/secrets.js';
 import { until } from './support/waiting.js';
@@ -70,6 +72,24 @@ describe('a cluster with tokens and TLS', function () {
       expect(output).to.include(reason);
       expect(status).to.equal(1);
     }
+  });
+
+  it('keeps a connection whose answer comes before Node reports the request as written', async () => {
+    let connections = 0;
+    const ca = (): string => {
+      connections += 1;
+      return readFileSync(secrets.ca, 'utf8');
+    };
+    const client = new XmlRpcClient({ host: 'localhost', port: cluster.port(0), credentials: { ca } });
+    atEnd(() => client.close());
+    for (let calls = 0; calls < 10; calls += 1) {
+      await nextTurn();
+      const answer = client.call('surfstore.ping', []);
+      // Blocks this process, so that the answer is there when its event loop goes on.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      await answer;
+    }
+    expect(connections).to.equal(1);
   });
 
   it('logs which peers do not accept its token', async () => {

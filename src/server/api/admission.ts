@@ -69,15 +69,13 @@ export class ConnectionLimit {
     return { open: this.clients, max: this.limits.clientsMax, refused: this.refused };
   }
 
-  /** Counts a new connection; false when it is beyond the limit. */
-  enter(socket: Socket): boolean {
+  enter(socket: Socket): void {
     if (this.clients < this.limits.clientsMax) {
       this.countClient(socket);
-      return true;
+      return;
     }
     this.closeIdle();
     this.holdSpare(socket);
-    return false;
   }
 
   /** The handshake of a connection is done: from now on it is known by its TLS socket. */

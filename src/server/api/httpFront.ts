@@ -1,4 +1,4 @@
-import { createServer, isIP, type Server } from 'node:net';
+import { createServer, isIP, type Server, type Socket } from 'node:net';
 import { ignore } from '../../wire/errors.js';
 import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
@@ -140,12 +140,7 @@ export class HttpFront {
         keepAliveInitialDelay: PROBE_AFTER_MS,
         pauseOnConnect: true,
       },
-      (socket) => {
-        const hasRoom = this.connections.enter(socket);
-        this.arrivals.add(socket);
-        // Beyond the limit a connection must show at once that it is a peer's, or the next one takes its place.
-        if (!hasRoom) this.arrivals.flush();
-      },
+      this.accept,
     );
     return new Promise((resolve, reject) => {
       server.once('error', reject);
@@ -156,6 +151,14 @@ export class HttpFront {
       });
     });
   }
+
+  private readonly accept = (socket: Socket): void => {
+    this.connections.enter(socket);
+    this.arrivals.add(socket);
+    // Holding must not drive the count to the limit: clients that come for one call leave again once they are served.
+    const { open, max } = this.connections.counts;
+    if (2 * open > max) this.arrivals.flush();
+  };
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');

@@ -18,6 +18,12 @@ const BEFORE_CLOSING_MS = 1_000;
 /** A handshake that is not done after this long is of no use to another request: our servers end it. */
 const HANDSHAKE_MS_MAX = 10_000;
 
+/**
+ * A request up to this size is one record of TLS, which a server reads whole or not at all. Node reports it as written
+ * only a turn later, and a quick answer can come before that.
+ */
+const RECORD_BYTES_MAX = 16 * 1024;
+
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
@@ -439,7 +445,11 @@ class Connection {
     this.exchange = null;
     this.write = undefined;
     // A server that answered before it had the whole request might read the rest as the next request.
-    if (!isReusable || socket.destroyed || socket.writableLength > 0) {
+    if (
+      !isReusable ||
+      socket.destroyed ||
+      socket.writableLength > ('encrypted' in socket ? RECORD_BYTES_MAX : 0)
+    ) {
       socket.destroy();
       return;
     }
