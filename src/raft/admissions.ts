@@ -7,7 +7,7 @@ export function writeAdmission(server: NodeId, directory: string): string {
   return `${server} ${directory}`;
 }
 
-function readAdmission(command: string): [server: NodeId, directory: string] {
+export function readAdmission(command: string): [server: NodeId, directory: string] {
   const [server, directory = ''] = command.split(' ');
   return [Number(server), directory];
 }

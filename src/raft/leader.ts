@@ -317,11 +317,12 @@ export class Leader {
   /**
    * An admission takes the vote from the server's earlier directory at once, and gives it to the new one only when it is
    * committed. So it waits while the voters that can be reached could not commit it: the earlier one may be needed.
+   * A follower whose append has failed is probed until it answers again.
    */
   private get hasVotersToAdmit(): boolean {
     const { electionMinTicks } = this.state.config;
     const reached = [...this.followers.values()].filter(
-      ({ isVoter, isPaused, silentTicks }) => isVoter && !isPaused && silentTicks < electionMinTicks,
+      ({ isVoter, isProbing, silentTicks }) => isVoter && !isProbing && silentTicks < electionMinTicks,
     );
     return reached.length + 1 >= this.state.majority;
   }

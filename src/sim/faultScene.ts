@@ -31,9 +31,12 @@ export interface FaultScene {
   takeBack(old: SimServer, fresh: SimServer): void;
   /**
    * Leaves one process of each server whose new one the cluster has not admitted: the new one, or the old one where the
-   * cluster could not do without. An old process that was replaced keeps running.
+   * cluster could not do without. An old process that was replaced keeps running; one that has replaced the new one in its
+   * turn gets its number back.
    */
   endTwins(mayLoseDisk: (server: SimServer) => boolean): void;
+  /** Whether an admission, committed or not, has taken the vote from this server's directory. */
+  isDisplaced(server: SimServer): boolean;
   /** Does something later; the returned function cancels it. */
   after(delayMs: number, run: () => void): () => void;
 }
@@ -55,8 +58,9 @@ export function healAll(scene: FaultScene): void {
 }
 
 /** No more disks are lost at a time than servers may be missing: otherwise nothing could save what was acknowledged. */
-function mayLoseDisk({ servers }: FaultScene, server: SimServer): boolean {
-  const lost = servers.filter((each) => each !== server && !isEstablished(each)).length;
+function mayLoseDisk(scene: FaultScene, server: SimServer): boolean {
+  const { servers } = scene;
+  const lost = servers.filter((each) => each !== server && !isEstablished(scene, each)).length;
   return lost + 1 <= servers.length - majorityOf(servers.length);
 }
 
@@ -129,7 +133,7 @@ export function moveServer(
   old: SimServer,
 ): () => void {
   const { network, servers } = scene;
-  if (!old.isAlive || !servers.every(isEstablished)) return () => undefined;
+  if (!old.isAlive || !servers.every((each) => isEstablished(scene, each))) return () => undefined;
   if (way !== 'besideOld') old.kill();
   if (way === 'emptyDisk') old.replaceDisk(undefined, scene.lastCommitted);
   const moved = way === 'besideOld' ? scene.replace(old) : old;
@@ -202,6 +206,6 @@ export function slowLinks({ servers, network }: FaultScene, id: NodeId, extraMs:
 }
 
 /** Whether a majority may rest on it: its disk was not lost, and the cluster has it among its voters. */
-function isEstablished({ isLost, disk }: SimServer): boolean {
-  return !isLost && disk.durableStanding === 'voter';
+function isEstablished(scene: FaultScene, server: SimServer): boolean {
+  return !server.isLost && server.disk.durableStanding === 'voter' && !scene.isDisplaced(server);
 }

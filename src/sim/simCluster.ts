@@ -1,3 +1,4 @@
+import { readAdmission } from '../raft/admissions.js';
 import { defaultRaftConfig, majorityOf } from '../raft/config.js';
 import type { TraceRecord } from '../raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../raft/types.js';
@@ -171,11 +172,18 @@ export class SimCluster implements FaultScene {
   endTwins(mayLoseDisk: (server: SimServer) => boolean): void {
     for (const old of this.places.slice(this.plan.servers)) {
       const fresh = this.servers[old.id];
-      if (fresh === undefined || fresh.disk.durableStanding === 'voter' || old.process === undefined)
-        continue;
-      if (mayLoseDisk(fresh)) old.kill();
+      if (fresh === undefined || old.process === undefined) continue;
+      if (fresh.disk.durableStanding === 'voter') {
+        // The new one was replaced in its turn, and may have been restarted before the operator saw it say so.
+        if (lastAdmitted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
+      } else if (mayLoseDisk(fresh)) old.kill();
       else this.takeBack(old, fresh);
     }
+  }
+
+  isDisplaced({ id, directory }: SimServer): boolean {
+    const logs = [this.safety.committedEntries, ...this.places.map(({ log }) => log)];
+    return (lastAdmitted(id, logs) ?? directory) !== directory;
   }
 
   /** An operator stops a process that reports it was replaced; its number goes to the one that counts. */
@@ -386,3 +394,12 @@ function settingsOf(plan: Plan): SimServerSettings {
 
 /** How long it takes until a process that asks to be stopped is stopped. */
 const REACTION_MS = 1_000;
+
+/** The directory that the newest admission of this server in any of these logs names. */
+function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
+  const admissions = logs
+    .flat()
+    .filter(({ kind, command }) => kind === 'admit' && readAdmission(command)[0] === id);
+  const last = admissions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
+  return last && readAdmission(last.command)[1];
+}

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Identity, Message, NodeId, Standing } from '../../src/raft/types.js';
 import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
 import { from, leader, member, Server } from '../support/directories.js';
@@ -195,17 +196,25 @@ describe('a directory and its cluster', () => {
     });
 
     it('is not proposed while the voters that can be reached could not commit that', () => {
-      const admissionsWith = (third: 'answers' | 'unreachable' | 'silent'): number => {
+      const admissionsWith = (third: 'answers' | 'unreachable' | 'tried again' | 'silent'): number => {
         const server = leader();
         const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
-        if (third === 'unreachable') server.step({ type: 'unreachable', peer: 2 });
-        if (third === 'silent') for (let tick = 0; tick < 100; tick += 1) server.step({ type: 'tick' });
+        if (third === 'unreachable' || third === 'tried again') server.step({ type: 'unreachable', peer: 2 });
+        const ticks = {
+          answers: 0,
+          unreachable: 0,
+          'tried again': defaultRaftConfig.heartbeatTicks,
+          silent: 100,
+        }[third];
+        for (let tick = 0; tick < ticks; tick += 1) server.step({ type: 'tick' });
         server.receive(
           from(accept(only(all, 'appendEntries', 1)), { directory: 'new', standing: 'learner' }),
         );
         return server.core.status.lastIndex - 2;
       };
-      expect((['answers', 'unreachable', 'silent'] as const).map(admissionsWith)).to.deep.equal([1, 0, 0]);
+      expect(
+        (['answers', 'unreachable', 'tried again', 'silent'] as const).map(admissionsWith),
+      ).to.deep.equal([1, 0, 0, 0]);
     });
 
     it('confirms no read, though it echoes the round', () => {

@@ -19,6 +19,23 @@ describe('a simulated server that runs twice', () => {
     expect(await violationOf(seed)).to.equal('');
   });
 
+  it('stalls no cluster by an admission that meets the loss of another disk', async () => {
+    const conditions = [
+      'liveness',
+      'shapes',
+      'slowSyncs',
+      'largeValues',
+      'lostDisks',
+      'resets',
+      'twins',
+      'handOvers',
+      'levels',
+      'moves',
+    ] as const;
+    const { violation } = await runPlan(pinnedPlan(1648, { conditions }), { judge: judgeHistory });
+    expect(violation?.message ?? '').to.equal('');
+  });
+
   // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
   it('costs a committed entry when both of its directories count', async () => {
     Admissions.prototype.names = () => true;
