@@ -1,6 +1,7 @@
 import type { RequestId, JsonValue, KeyPage } from '../server/stateMachine/command.js';
 import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../wire/xmlrpc/index.js';
-import { ClusterCaller, type ClusterClientOptions } from './clusterCaller.js';
+import { ClusterCaller } from './clusterCaller.js';
+import type { ClusterClientOptions } from './options.js';
 import {
   Connections,
   MessageConnections,

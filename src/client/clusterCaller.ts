@@ -4,39 +4,19 @@ import type { Credentials } from '../wire/net/credentials.js';
 import { ClientSessions, type NumberedCall } from '../node/clientSessions.js';
 import type { FailureOutcome } from '../node/errors.js';
 import type { RequestId } from '../server/stateMachine/command.js';
-import type { CredentialOptions } from './credentials.js';
 import { Denials } from './denials.js';
 import { type Attempt, type Carrier, ClientError, type Failure, serviceFailure } from './errors.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
 import {
-  type BackoffOptions,
   ClientOperation,
   type Effect,
   type OperationDefaults,
   type OperationOptions,
   Turns,
 } from './operation.js';
+import type { ClusterClientOptions } from './options.js';
 import { ServerList } from './serverList.js';
-
-/** The options of a client of a cluster. */
-export interface ClusterClientOptions extends CredentialOptions {
-  /** All servers of the cluster, in the order of the cluster file. */
-  readonly servers: readonly ServerInfo[];
-  /**
-   * How long one operation may take in total, retries included; `Infinity` to wait for as long as the cluster blocks.
-   * @default 30000
-   */
-  readonly deadlineMs?: number;
-  /**
-   * How long one attempt waits for a server to begin its answer before the next server is tried: this one may be cut
-   * off from the others. A call of more than 64 KiB gets four more seconds per MiB.
-   *
-   * @default 3000
-   */
-  readonly attemptMs?: number;
-  readonly backoff?: Partial<BackoffOptions>;
-}
 
 /** More concurrent operations would only wait for each other, each on its own connection. */
 const OPERATIONS_AT_ONCE = 256;

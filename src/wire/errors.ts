@@ -7,8 +7,3 @@ export function messageOf(error: unknown): string {
 export function codeOf(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
-
-/** For events that need a listener and no action, such as the error of a connection, which is noticed by its closing. */
-export function ignore(): void {
-  // Deliberately nothing.
-}

@@ -39,7 +39,7 @@ const parts = mochaSuite('parts', 'src/', [
   'test/unit/api/hangUps.test.ts',
   'test/unit/xmlrpc/stringCall.test.ts',
   'test/unit/http',
-  'test/unit/api/arrivals.test.ts',
+  'test/unit/api/connectionBatch.test.ts',
   'test/unit/api/connectionLimit.test.ts',
   'test/unit/api/unreadableRequests.test.ts',
   'test/differential/httpPaths.test.ts',

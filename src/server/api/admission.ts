@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
-import { ignore } from '../../wire/errors.js';
+import { ignore } from '../../wire/net/connections.js';
 import { mediaTypeOf, type Refusal, type ServerReply, type ServerRequest } from '../../wire/http/message.js';
 import type { CallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import type { FastPath } from '../../wire/http/fastPath.js';

@@ -1,5 +1,5 @@
 import { createServer, isIP, type Server, type Socket } from 'node:net';
-import { ignore } from '../../wire/errors.js';
+import { ignore } from '../../wire/net/connections.js';
 import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import { FastPath } from '../../wire/http/fastPath.js';
@@ -15,7 +15,7 @@ import {
   type ConnectionLimits,
   type SwitchTimeouts,
 } from './admission.js';
-import { Arrivals } from './arrivals.js';
+import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Gate } from './gate.js';
 import { pageLevels, servePage } from './pages.js';
@@ -51,7 +51,7 @@ export class ListenError extends Error {
 /** One listener for all surfaces: routes requests by path, and holds the limits that every surface shares. */
 export class HttpFront {
   private readonly servers: Server[] = [];
-  private readonly arrivals = new Arrivals((socket) =>
+  private readonly batch = new ConnectionBatch((socket) =>
     (this.tlsSwitch ?? this.protocolSwitch).accept(socket),
   );
   private readonly protocolSwitch: ProtocolSwitch;
@@ -123,7 +123,7 @@ export class HttpFront {
       this.protocolSwitch.cut();
       this.fastPath.cut();
     }, CLOSE_GRACE_MS);
-    this.arrivals.flush();
+    this.batch.flush();
     this.tlsSwitch?.close();
     this.protocolSwitch.close();
     this.fastPath.close();
@@ -154,10 +154,10 @@ export class HttpFront {
 
   private readonly accept = (socket: Socket): void => {
     this.connections.enter(socket);
-    this.arrivals.add(socket);
+    this.batch.add(socket);
     // Holding must not drive the count to the limit: clients that come for one call leave again once they are served.
     const { open, max } = this.connections.counts;
-    if (2 * open > max) this.arrivals.flush();
+    if (2 * open > max) this.batch.flush();
   };
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket, type SecureContext } from 'node:tls';
-import { ignore } from '../../wire/errors.js';
+import { ignore } from '../../wire/net/connections.js';
 import { closeLingering } from '../../wire/http/pace.js';
 import { responseTextOf } from '../../wire/http/unusualRequest.js';
 import type { ConnectionLimit, ProtocolSwitch } from './admission.js';

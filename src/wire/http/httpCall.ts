@@ -1,5 +1,5 @@
 import { STATUS_CODES } from 'node:http';
-import { ignore } from '../errors.js';
+import { ignore } from '../net/connections.js';
 import { codingOf, readRequestBody, gzipped } from './body.js';
 import { openReplies, receivingBytes, sliceQueue, type ByteBudget } from './limits.js';
 import {

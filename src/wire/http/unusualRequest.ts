@@ -1,7 +1,7 @@
 import { createServer, STATUS_CODES, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { ignore } from '../errors.js';
+import { ignore } from '../net/connections.js';
 import type { Refusal, ServerReply, ServerRequest } from './message.js';
 import { BYTES_PER_SECOND_MIN, Pace } from './pace.js';
 

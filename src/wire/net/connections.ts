@@ -73,3 +73,8 @@ export class Underway<Item> {
     return all;
   }
 }
+
+/** For events that need a listener and no action, such as the error of a connection, which is noticed by its closing. */
+export function ignore(): void {
+  // Deliberately nothing.
+}

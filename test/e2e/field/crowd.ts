@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { connect as connectTls } from 'node:tls';
 import { SurfStoreClient } from '../../../src/client/index.js';
 import { readClusterFile } from '../../../src/config/clusterFile.js';
-import { ignore } from '../../../src/wire/errors.js';
+import { ignore } from '../../../src/wire/net/connections.js';
 import { atEnd, Cluster, PATIENCE_MS } from '../support/cluster.js';
 import { ClusterSecrets, newToken } from '../support/secrets.js';
 import { timed } from '../support/waiting.js';

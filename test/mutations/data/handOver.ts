@@ -131,7 +131,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
     ho18: [
       'new connections are held for as long as others follow',
       ours,
-      'src/server/api/arrivals.ts',
+      'src/server/api/connectionBatch.ts',
       'this.clock.now() - this.heldSince >= HOLD_MS_MAX',
       'this.clock.now() - this.heldSince < -HOLD_MS_MAX',
     ],

@@ -1,6 +1,6 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
-import { Arrivals } from '../../../src/server/api/arrivals.js';
+import { ConnectionBatch } from '../../../src/server/api/connectionBatch.js';
 import { until } from '../../e2e/support/waiting.js';
 import { closeFronts, frontOf, linesOf, listen, socketTo } from './fronts.js';
 
@@ -11,7 +11,7 @@ class Loop {
   readonly served: number[] = [];
   nowMs = 0;
   private readonly atEnd: (() => void)[] = [];
-  readonly arrivals = new Arrivals(
+  readonly batch = new ConnectionBatch(
     (socket) => this.served.push(this.sockets.indexOf(socket)),
     (run) => {
       this.atEnd.push(run);
@@ -30,7 +30,7 @@ class Loop {
       if (turn === 'c') {
         const socket = new Socket();
         this.sockets.push(socket);
-        this.arrivals.add(socket);
+        this.batch.add(socket);
       }
       this.nowMs += turnMs;
       for (const run of this.atEnd.splice(0)) run();
@@ -67,7 +67,7 @@ describe('api: connections that arrive together', () => {
     const loop = new Loop();
     loop.turns('cccc');
     loop.sockets[2]?.destroy();
-    loop.arrivals.flush();
+    loop.batch.flush();
     expect(loop.turns('-')).to.deep.equal([0, 1, 3]);
   });
 

@@ -12,7 +12,7 @@ const HOLD_MS_MAX = 50;
  * there are clients. So while every turn brings a further connection, the new ones are not read. The first of a crowd
  * is never held.
  */
-export class Arrivals {
+export class ConnectionBatch {
   private readonly held: Socket[] = [];
   private heldSince = 0;
   private isCrowd = false;
