@@ -1,3 +1,4 @@
+import { readAdmission } from '../raft/admissions.js';
 import { majorityOf } from '../raft/config.js';
 import type { StorageBatch } from '../raft/output.js';
 import type { Entry, EntryId, Message, NodeId } from '../raft/types.js';
@@ -261,12 +262,12 @@ export class Safety {
 
   private holdersOf({ index, term }: Entry, log: readonly Entry[]): number {
     const named = new Map(
-      log.filter(({ kind }) => kind === 'admit').map(({ command }) => command.split(' ') as [string, string]),
+      log.filter(({ kind }) => kind === 'admit').map(({ command }) => readAdmission(command)),
     );
     const holders = this.servers.filter(({ id, directory, durableLog, isLost }) => {
       // Entries that one of them acknowledged before its disk was lost still count at the leader.
       if (isLost) return true;
-      const counted = named.get(String(id)) ?? directory;
+      const counted = named.get(id) ?? directory;
       return counted === directory && durableLog[index - 1]?.term === term;
     });
     return new Set(holders.map(({ id }) => id)).size;

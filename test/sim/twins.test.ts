@@ -1,11 +1,15 @@
 import { expect } from 'chai';
 import { Admissions } from '../../src/raft/admissions.js';
+import type { Condition } from '../../src/sim/conditions.js';
 import { judgeHistory } from '../../src/sim/judge.js';
 import { runPlan } from '../../src/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
-async function violationOf(seed: number): Promise<string> {
-  const plan = pinnedPlan(seed, { conditions: ['twins', 'lostDisks', 'liveness'] });
+async function violationOf(
+  seed: number,
+  conditions: readonly Condition[] = ['twins', 'lostDisks', 'liveness'],
+): Promise<string> {
+  const plan = pinnedPlan(seed, { conditions });
   const { violation } = await runPlan(plan, { judge: judgeHistory });
   return violation?.message ?? '';
 }
@@ -20,6 +24,7 @@ describe('a simulated server that runs twice', () => {
   });
 
   it('stalls no cluster by an admission that meets the loss of another disk', async () => {
+    // Written out, since a new default condition would give this seed another plan.
     const conditions = [
       'liveness',
       'shapes',
@@ -32,8 +37,7 @@ describe('a simulated server that runs twice', () => {
       'levels',
       'moves',
     ] as const;
-    const { violation } = await runPlan(pinnedPlan(1648, { conditions }), { judge: judgeHistory });
-    expect(violation?.message ?? '').to.equal('');
+    expect(await violationOf(1648, conditions)).to.equal('');
   });
 
   // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
