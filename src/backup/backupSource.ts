@@ -4,6 +4,7 @@ import { credentialsOf } from '../client/credentials.js';
 import { denialOf } from '../client/denials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../server/blocks/blockStore.js';
+import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/patientRequest.js';
@@ -97,7 +98,7 @@ export class BackupSource {
 
   /** Writes synchronously, so that a slow disk slows the server down and nothing piles up here. */
   private async receive(request: HttpRequest, path: string): Promise<HttpResponse | HttpError> {
-    const file = openSync(path, 'w');
+    const file = openSync(path, 'w', PRIVATE_FILE);
     const writing = new AbortController();
     const onBody = (piece: Buffer): void => {
       try {

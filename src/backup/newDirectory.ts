@@ -1,8 +1,9 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { makeDirectory, syncDirectory } from '../server/storage/directory.js';
+import { makeDirectory } from '../server/storage/directory.js';
 import { DirectoryLock } from '../server/storage/directoryLock.js';
 import { isLockName, isSystemName, OWNER } from '../server/storage/fileNames.js';
+import { PRIVATE_DIRECTORY, syncDirectory } from '../server/storage/fileSystem.js';
 import { unusable } from '../server/storage/storage.js';
 
 /** A server refuses a directory that holds an unknown name and no `owner`, and its message shows this name. */
@@ -34,7 +35,7 @@ export class NewDirectory {
     const directory = new NewDirectory(path, await DirectoryLock.acquire(path));
     try {
       await requireEmpty(path);
-      await mkdir(directory.work, { recursive: true });
+      await mkdir(directory.work, { recursive: true, mode: PRIVATE_DIRECTORY });
       await syncDirectory(path);
       for (const name of await readdir(directory.work))
         await rm(join(directory.work, name), { recursive: true });

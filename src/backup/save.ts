@@ -7,8 +7,9 @@ import { HASHES_MAX } from '../server/api/blocksHttp.js';
 import { referencedBlocks } from '../server/api/collections.js';
 import { forEachOf } from '../server/blocks/batches.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
-import { makeDirectory, syncDirectory } from '../server/storage/directory.js';
+import { makeDirectory } from '../server/storage/directory.js';
 import { OWNER } from '../server/storage/fileNames.js';
+import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';
 import { StorageError } from '../server/storage/storage.js';
 import { type Backup, LAST_LINE, linesOf } from './backupFile.js';
 import type { BackupSource } from './backupSource.js';
@@ -146,7 +147,7 @@ async function addAbsent(path: string, hashes: ReadonlySet<string>): Promise<voi
       yield seal.endLine(JSON.stringify({ absent } satisfies AbsentLine));
     yield `${seal.line}\n`;
   }
-  await pipeline(pieces, createWriteStream(`${path}.absent`));
+  await pipeline(pieces, createWriteStream(`${path}.absent`, { mode: PRIVATE_FILE }));
   await rename(`${path}.absent`, path);
 }
 

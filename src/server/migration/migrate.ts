@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { founderOf, MIGRATED } from '../../raft/founding.js';
 import type { Entry, Identity } from '../../raft/types.js';
 import { decodeCommand } from '../stateMachine/commandText.js';
-import { requireOwner, syncDirectory, type DirectoryOwner } from '../storage/directory.js';
+import { requireOwner, type DirectoryOwner } from '../storage/directory.js';
 import { DirectoryLock } from '../storage/directoryLock.js';
+import { PRIVATE_DIRECTORY, syncDirectory } from '../storage/fileSystem.js';
 import { idOf } from '../storage/logMeta.js';
 import { LogStorage } from '../storage/logStorage.js';
 import { close, persist, stage } from '../storage/promised.js';
@@ -75,7 +76,7 @@ function refuseSecondLog(directory: string, names: readonly string[]): void {
 async function convert(directory: string, own: DirectoryOwner): Promise<void> {
   const work = join(directory, WORK);
   await rm(work, { recursive: true, force: true });
-  await mkdir(work);
+  await mkdir(work, PRIVATE_DIRECTORY);
   const copy = join(work, LEVEL);
   const paths = { level: join(directory, LEVEL), highwater: join(directory, HIGHWATER) };
   try {

@@ -14,6 +14,7 @@ import {
   segmentsAmong,
   snapshotsAmong,
 } from './fileNames.js';
+import { PRIVATE_DIRECTORY, PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { Damage, unusable } from './storage.js';
 
 /**
@@ -184,7 +185,7 @@ export async function writeOwner(
   format = FORMAT,
 ): Promise<void> {
   const json = JSON.stringify({ format, server, servers, log });
-  const handle = await open(join(path, NEW_OWNER), 'w');
+  const handle = await open(join(path, NEW_OWNER), 'w', PRIVATE_FILE);
   try {
     await handle.writeFile(`${checksumOf(json)} ${json}\n`);
     await handle.sync();
@@ -220,22 +221,24 @@ async function readIfExists(path: string): Promise<Buffer | null> {
  * Creates a directory and its ancestors one by one. The recursive `mkdir` of Node.js loops forever where the system
  * answers "no such file" inside an existing directory, as in /proc, and reports a read-only file system with the same
  * error.
+ *
+ * Ancestors get the default mode, as with `mkdir -p -m`: root may create a directory and then give it to another user.
  */
-export async function makeDirectory(path: string): Promise<void> {
+export async function makeDirectory(path: string, mode = PRIVATE_DIRECTORY): Promise<void> {
   try {
-    await makeOne(path);
+    await makeOne(path, mode);
   } catch (error) {
     if (codeOf(error) === 'ENOTDIR') throw unusable(path, 'it is not a directory', 'name a directory', error);
     const parent = dirname(path);
     if (codeOf(error) !== 'ENOENT' || parent === path) throw error;
-    await makeDirectory(parent);
-    await makeOne(path);
+    await makeDirectory(parent, 0o777);
+    await makeOne(path, mode);
   }
 }
 
-async function makeOne(path: string): Promise<void> {
+async function makeOne(path: string, mode: number): Promise<void> {
   try {
-    await mkdir(path);
+    await mkdir(path, mode);
   } catch (error) {
     if (codeOf(error) !== 'EEXIST') throw error;
     await requireDirectory(path);
@@ -254,14 +257,4 @@ async function requireDirectory(path: string): Promise<void> {
     throw unusable(path, what, 'mount its disk, or make that directory', error);
   }
   throw unusable(path, 'it is not a directory', 'name a directory');
-}
-
-/** Makes the names in a directory durable, which syncing the files alone does not. */
-export async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
 }

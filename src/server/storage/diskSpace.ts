@@ -1,7 +1,8 @@
-import { readdir, stat, statfs } from 'node:fs/promises';
+import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { codeOf } from '../../wire/errors.js';
 import { segmentNameOf, segmentsAmong, snapshotNameOf, snapshotsAmong } from './fileNames.js';
+import { diskSpaceOf } from './fileSystem.js';
 import { SEGMENT_SIZES, type SegmentSizes } from './logFiles.js';
 
 /** The disk of a data directory at one time, in bytes. */
@@ -86,16 +87,15 @@ export class DiskWatch {
 
 async function spaceOf(directory: string, attempts = ATTEMPTS): Promise<DiskReading | null> {
   const before = await usageOf(directory);
-  const { bavail, blocks, bsize } = await statfs(directory);
+  const disk = await diskSpaceOf(directory);
   const usage = await usageOf(directory);
-  // Some network and FUSE file systems report zeros.
-  if (blocks === 0) return null;
+  if (disk === null) return null;
   // A file that was added or removed in between would count as both free and used, or as neither.
   if (usage.usedBytes !== before.usedBytes && attempts > 1) return spaceOf(directory, attempts - 1);
-  const freeBytes = bavail * bsize;
+  const freeBytes = disk.free;
   const share = Math.min((freeBytes + usage.usedBytes) / SEGMENT_SHARE, freeBytes / 4, SEGMENT_SIZES.max);
   const segmentBytes = Math.max(1, Math.floor(share / SEGMENT_BYTES_MIN)) * SEGMENT_BYTES_MIN;
-  return { totalBytes: blocks * bsize, freeBytes, segmentBytes, ...usage };
+  return { totalBytes: disk.size, freeBytes, segmentBytes, ...usage };
 }
 
 async function usageOf(directory: string): Promise<Pick<DiskReading, 'usedBytes' | 'stagedBytes'>> {

@@ -11,8 +11,8 @@ import {
 import { open, readdir, readFile, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { syncDirectory } from './directory.js';
 import { segmentNameOf, segmentsAmong } from './fileNames.js';
+import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { Damage } from './storage.js';
 
 /** The zeros for one write. */
@@ -108,7 +108,7 @@ export class Segment {
   /** Creates a segment of zeros, durably. */
   static async create(directory: string, number: number, size: number): Promise<Segment> {
     const path = segmentPathOf(directory, number);
-    const handle = await open(path, 'w', 0o644);
+    const handle = await open(path, 'w', PRIVATE_FILE);
     try {
       await writeZeros(handle, 0, size);
       await handle.sync();
@@ -271,7 +271,7 @@ export class AcknowledgedFile {
 
   /** Creates the file, durably. `logId` is the log that it belongs to. */
   static create(path: string, logId: string): AcknowledgedFile {
-    const file = new AcknowledgedFile(openSync(path, 'w+'), crc32(logId), 0);
+    const file = new AcknowledgedFile(openSync(path, 'w+', PRIVATE_FILE), crc32(logId), 0);
     for (const slot of [0, 1]) file.writeSlot(slot, 0);
     fsyncSync(file.fd);
     return file;

@@ -7,11 +7,11 @@ import {
   raiseFormat,
   readOwner,
   requireOwner,
-  syncDirectory,
   storeMove,
   writeOwner,
   type DirectoryOwner,
 } from './directory.js';
+import { syncDirectory } from './fileSystem.js';
 import { DirectoryLock } from './directoryLock.js';
 import { MetaTracker, type LogChange, type LogMeta, TermRuns } from './logMeta.js';
 import { GroupEncoder, seedOf } from './records.js';

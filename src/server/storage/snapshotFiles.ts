@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
 import { codeOf } from '../../wire/errors.js';
-import { syncDirectory } from './directory.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
+import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { isDsyncDurable } from './logFiles.js';
 import { Damage } from './storage.js';
 
@@ -95,7 +95,7 @@ export async function writeSnapshot(
 ): Promise<SnapshotFile> {
   const path = pathOf(directory, id);
   const { O_CREAT, O_WRONLY, O_TRUNC, O_DSYNC } = constants;
-  const handle = await open(path, O_CREAT | O_WRONLY | O_TRUNC | O_DSYNC, 0o644);
+  const handle = await open(path, O_CREAT | O_WRONLY | O_TRUNC | O_DSYNC, PRIVATE_FILE);
   try {
     const { offsets, chars, bytes, digest } = await writeChunks(handle, id, snapshot.chunks);
     if (!isDsyncDurable()) await handle.datasync();
