@@ -1,9 +1,16 @@
 import { randomBytes } from 'node:crypto';
 import { constants, statSync, unlinkSync, type Stats } from 'node:fs';
-import { mkdir, open, readdir, readFile, rename, stat, statfs, unlink, utimes } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, stat, unlink, utimes } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { codeOf, messageOf } from '../../wire/errors.js';
+import {
+  type DiskSpace,
+  diskSpaceOf,
+  PRIVATE_DIRECTORY,
+  PRIVATE_FILE,
+  syncDirectory,
+} from '../storage/fileSystem.js';
 import {
   BLOCK_BYTES_MAX,
   BlockStoreFullError,
@@ -32,15 +39,12 @@ const RESERVE_SHARE = 10;
 /** The number of files that are removed before other work gets a turn. */
 const REMOVED_PER_TURN = 32;
 
+/** In a shared directory, an unfinished file of this age is taken to be left over from a killed process. */
+const ABANDONED_MS = 60 * 60 * 1000;
+
 const DAMAGED = 'damaged';
 const UNFINISHED = '.new';
 const EMPTY_BLOCK = keyOf(new Uint8Array());
-
-/** The disk under a directory, in bytes. */
-export interface DiskSpace {
-  readonly size: number;
-  readonly free: number;
-}
 
 interface DirectoryBlockStoreOptions {
   readonly limits?: Partial<BlockStoreLimits>;
@@ -48,6 +52,8 @@ interface DirectoryBlockStoreOptions {
   readonly onDamaged?: (hash: string, path: string) => void;
   /** The file system has refused something; called once for each kind of error. */
   readonly onProblem?: (reason: string) => void;
+  /** Whether other processes may be writing blocks to the directory, as concurrent backups do. */
+  readonly isShared?: boolean;
   /** The space of the disk, for tests. */
   readonly space?: (path: string) => Promise<DiskSpace>;
 }
@@ -61,6 +67,8 @@ interface DirectoryBlockStoreOptions {
 export class DirectoryBlockStore implements BlockStore {
   private readonly limits: BlockStoreLimits;
   private readonly made = new Set<string>();
+  /** By path: the first sync of each folder in which an existing block was found. */
+  private readonly synced = new Map<string, Promise<void>>();
   /** By hash: the tail of the chain of pending changes. */
   private readonly changes = new Map<string, Promise<unknown>>();
   private blocks = 0;
@@ -97,7 +105,8 @@ export class DirectoryBlockStore implements BlockStore {
   /** @throws a file system error when the directory cannot be created */
   static async open(path: string, options: DirectoryBlockStoreOptions = {}): Promise<DirectoryBlockStore> {
     const root = resolve(path);
-    if ((await mkdir(root, { recursive: true })) !== undefined) await syncDirectory(dirname(root));
+    if ((await mkdir(root, { recursive: true, mode: PRIVATE_DIRECTORY })) !== undefined)
+      await syncDirectory(dirname(root));
     return new DirectoryBlockStore(root, options);
   }
 
@@ -241,7 +250,9 @@ export class DirectoryBlockStore implements BlockStore {
 
   /** @throws {BlockStoreFullError} */
   private async requireSpace(blockBytes: number): Promise<void> {
-    const { size, free } = await (this.options.space ?? spaceOf)(this.root);
+    const space = await (this.options.space ?? diskSpaceOf)(this.root);
+    if (space === null) return;
+    const { size, free } = space;
     const reserve = Math.min(RESERVE_BYTES, size / RESERVE_SHARE);
     if (free - this.arriving >= reserve) return;
     throw new BlockStoreFullError(
@@ -255,7 +266,7 @@ export class DirectoryBlockStore implements BlockStore {
     if (!this.made.has(folder)) await this.makeFolder(folder);
     this.unfinished += 1;
     const unfinished = `${path}.${this.life}.${this.unfinished}${UNFINISHED}`;
-    const handle = await open(unfinished, 'wx');
+    const handle = await open(unfinished, 'wx', PRIVATE_FILE);
     try {
       try {
         await handle.writeFile(block);
@@ -274,7 +285,7 @@ export class DirectoryBlockStore implements BlockStore {
   /** Creates a folder durably, unless it exists. */
   private async makeFolder(path: string): Promise<void> {
     try {
-      await mkdir(path);
+      await mkdir(path, PRIVATE_DIRECTORY);
       await syncDirectory(dirname(path));
     } catch (error) {
       if (codeOf(error) !== 'EEXIST') throw error;
@@ -291,10 +302,18 @@ export class DirectoryBlockStore implements BlockStore {
   }
 
   private async renew(hash: string, stats?: Stats): Promise<void> {
+    // An earlier process may have been killed after it renamed the block's file, and before it synced the folder.
+    for (const folder of [dirname(this.pathOf(hash)), this.root]) await this.syncOnce(folder);
     const { mtimeMs = 0 } = stats ?? (await this.statOf(hash)) ?? {};
     const now = Date.now();
     if (now - mtimeMs > RENEWED_AFTER_MS)
       await utimes(this.pathOf(hash), now / 1000, now / 1000).catch(() => this.usedAt.set(hash, now));
+  }
+
+  private syncOnce(folder: string): Promise<void> {
+    const sync = this.synced.get(folder) ?? syncDirectory(folder).catch((error: unknown) => this.skip(error));
+    this.synced.set(folder, sync);
+    return sync;
   }
 
   /** Undefined unless the block has a file that can be stat'ed. */
@@ -321,7 +340,8 @@ export class DirectoryBlockStore implements BlockStore {
   /** Counts the existing blocks, and removes the unfinished files of earlier processes. */
   private async count(): Promise<void> {
     for await (const { name, path } of this.entries()) {
-      if (name.endsWith(UNFINISHED) && !name.includes(this.life)) await unlink(path).catch(() => undefined);
+      if (name.endsWith(UNFINISHED) && !name.includes(this.life))
+        await this.removeAbandoned(path).catch(() => undefined);
       const stats = path === this.pathOf(name) ? await this.statOf(name) : undefined;
       if (stats === undefined || this.early.has(name)) continue;
       this.blocks += 1;
@@ -329,6 +349,11 @@ export class DirectoryBlockStore implements BlockStore {
     }
     this.isCounted = true;
     this.early.clear();
+  }
+
+  private async removeAbandoned(path: string): Promise<void> {
+    if (this.options.isShared !== true || Date.now() - (await stat(path)).mtimeMs > ABANDONED_MS)
+      await unlink(path);
   }
 
   private skip(error: unknown, onSkipped?: (error: unknown) => void): undefined {
@@ -350,11 +375,6 @@ export class DirectoryBlockStore implements BlockStore {
     this.blocks -= 1;
     this.bytes -= bytes;
   }
-}
-
-async function spaceOf(path: string): Promise<DiskSpace> {
-  const { bsize, blocks, bavail } = await statfs(path);
-  return { size: bsize * blocks, free: bsize * bavail };
 }
 
 function isNoSpace(error: unknown): boolean {
@@ -381,15 +401,5 @@ async function statIfExists(path: string): Promise<Stats | undefined> {
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined;
     throw error;
-  }
-}
-
-/** Makes the names in a directory durable. */
-async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await handle.sync();
-  } finally {
-    await handle.close();
   }
 }

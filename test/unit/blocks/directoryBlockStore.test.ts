@@ -20,7 +20,8 @@ import { expect } from 'chai';
 import { BlockStoreFullError } from '../../../src/server/blocks/blockStore.js';
 import { BlocksUnavailableError } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
-import { DirectoryBlockStore, type DiskSpace } from '../../../src/server/blocks/directoryBlockStore.js';
+import { DirectoryBlockStore } from '../../../src/server/blocks/directoryBlockStore.js';
+import type { DiskSpace } from '../../../src/server/storage/fileSystem.js';
 import { all, blockStoreSuite, rejection } from './suite.js';
 
 const folders: string[] = [];
