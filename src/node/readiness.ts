@@ -2,13 +2,15 @@ import { cutOffText, estrangementText } from './errors.js';
 import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 
-/** Why a server cannot serve clients, beginning with a stable word; undefined when it can. */
-export function whyNotReady({
-  lifecycle,
-  core,
-  lastApplied,
-  unreachableFrom,
-}: NodeStatus): string | undefined {
+/**
+ * Why a server cannot serve clients, beginning with a stable word; undefined when it can.
+ *
+ * @param deniedCalls the peers that it cannot call because of a certificate or a token, with the reason
+ */
+export function whyNotReady(
+  { lifecycle, core, lastApplied, unreachableFrom }: NodeStatus,
+  deniedCalls?: ReadonlyMap<number, string>,
+): string | undefined {
   if (lifecycle === 'crashed' || lifecycle === 'restoring')
     return 'crashed: this server is held down by its crash hook until restore is called';
   if (lifecycle === 'replaced') return `replaced: ${REPLACED}`;
@@ -26,6 +28,8 @@ export function whyNotReady({
     return `no majority: this server leads, but hears from no majority of the servers${cutOff ?? ''}`;
   if (core.leader === null)
     return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election under way'}`;
+  const denial = deniedCalls?.get(core.leader);
+  if (denial !== undefined) return `no leader: this server cannot call server ${core.leader}: ${denial}`;
   if (lastApplied < core.leaderCommit)
     return `catching up: ${lastApplied} of ${core.leaderCommit} entries are applied here`;
   return undefined;

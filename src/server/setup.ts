@@ -10,6 +10,8 @@ import type { NodeListener } from '../node/listener.js';
 /** The configuration and the surroundings of a server. */
 export interface ServerSetup {
   readonly cluster: ClusterConfig;
+  /** The path of the cluster file, which the next start would read again. */
+  readonly clusterFile?: string;
   readonly server: ServerAddress;
   readonly options: ServerOptions;
   /** Without them every caller may do everything. */

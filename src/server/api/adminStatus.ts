@@ -189,6 +189,8 @@ export interface StatusSource {
   readonly node: Pick<RaftNode<unknown>, 'status' | 'isCrashed'>;
   /** The numbers of servers with another cluster file that send messages here. */
   readonly strangers: ReadonlySet<number>;
+  /** The peers that this server cannot call because of a certificate or a token, with the reason. */
+  readonly deniedCalls?: ReadonlyMap<number, string>;
   readonly tickMs: number;
   readonly version: string;
   counts(): StateCounts;

@@ -21,7 +21,7 @@ const simpleGauges: readonly SimpleGauge[] = [
   {
     name: 'surfstore_server_ready',
     help: 'Whether this server can serve clients, as /readyz says',
-    read: ({ status }) => Number(whyNotReady(status) === undefined),
+    read: ({ status, source }) => Number(whyNotReady(status, source.deniedCalls) === undefined),
   },
   {
     name: 'surfstore_server_has_leader',

@@ -15,3 +15,11 @@ export interface Credentials {
 export function canBeToken(text: string): boolean {
   return /^[\x21-\x7e]+$/.test(text);
 }
+
+/** The text with `***` in place of the user and password of each URL in it, also of a URL that lacks its scheme. */
+export function redactUrls(text: string): string {
+  return text.replaceAll(
+    /(?<=:\/\/)(?:(?!:\/\/)\S)+@|(?<![^\s"'])[^\s"'/@:]*:(?!\/\/)\S+@(?=[\w.[\]:-]+:\d)/g,
+    '***@',
+  );
+}
