@@ -1,3 +1,4 @@
+import { access, constants } from 'node:fs/promises';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
 import {
@@ -22,6 +23,7 @@ import {
   Segment,
   SEGMENT_SIZES,
   SegmentWriter,
+  segmentPathOf,
   segmentsOf,
   type SegmentSizes,
 } from './logFiles.js';
@@ -46,7 +48,9 @@ type LoadDone = (error: Error | null, stored: StoredState) => void;
 type StageDone = (error: Error | null, staged: Snapshot) => void;
 
 /** A batch or a load that was handed over, and is waiting for its turn. */
-type QueuedRequest = { readonly change: LogChange; readonly done: Done } | { readonly load: LoadDone };
+type QueuedRequest =
+  | { readonly change: LogChange; readonly done: Done }
+  | { readonly load: LoadDone; readonly verifyFor?: DirectoryOwner };
 
 /** The parts of an open directory. */
 interface OpenDirectory {
@@ -182,6 +186,19 @@ export class LogStorage implements Storage {
     } else queueMicrotask(() => done(null, asOpened));
   }
 
+  /**
+   * Reads the directory as a start of this owner would, without changing it. A failure does not stop the storage.
+   * @throws StorageError
+   */
+  verify(owner: DirectoryOwner): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const done: Done = (error) => (error === null ? resolve() : reject(error));
+      if (this.refuses(done)) return;
+      this.waiting.push({ load: done, verifyFor: owner });
+      this.wake();
+    });
+  }
+
   close(done: (error?: Error) => void): void {
     this.closing ??= this.shutDown();
     this.closing.then(
@@ -222,7 +239,8 @@ export class LogStorage implements Storage {
     for (const item of this.waiting) {
       if ('change' in item) group.push(item);
       else if (group.length > 0) break;
-      else this.startLoad(item.load);
+      else if (item.verifyFor === undefined) this.startLoad(item.load);
+      else this.startVerification(item.verifyFor, item.load);
       taken += 1;
     }
     this.waiting.splice(0, taken);
@@ -339,6 +357,18 @@ export class LogStorage implements Storage {
     this.loads.add(load);
   }
 
+  /** Counts as a load, so the files that it reads are not deleted meanwhile. */
+  private startVerification(owner: DirectoryOwner, done: LoadDone): void {
+    const { directory, logId, groups } = this;
+    const load = verifyDirectory(directory, owner, { logId, groups, end: this.writer.end })
+      .then(
+        () => done(null, nothingStored),
+        (error: unknown) => done(storageErrorOf(directory, 'open', error), nothingStored),
+      )
+      .finally(() => this.loads.delete(load));
+    this.loads.add(load);
+  }
+
   /** Runs an action on the directory; an error is final. */
   private async attempt(doing: string, action: () => Promise<void>): Promise<void> {
     try {
@@ -400,6 +430,21 @@ async function openDirectory(
     acknowledged.close();
     throw error;
   }
+}
+
+/** The reading steps of {@link openDirectory}, up to the end of what a running storage has written. */
+async function verifyDirectory(
+  directory: string,
+  owner: DirectoryOwner,
+  { logId, groups, end }: Pick<RecoveredLog, 'groups' | 'end'> & { readonly logId: string },
+): Promise<void> {
+  const stored = await readOwner(directory);
+  if (stored?.log !== logId) throw new Damage('the file owner is missing, or belongs to another log');
+  await requireOwner(directory, stored, owner);
+  AcknowledgedFile.open(acknowledgedPathOf(directory), logId).close();
+  const { snapshot } = (await readLog(directory, logId, groups, end)).meta;
+  if (snapshot !== null) (await openSnapshot(directory, snapshot)).close();
+  for (const path of [directory, segmentPathOf(directory, end.segment)]) await access(path, constants.W_OK);
 }
 
 /** Whether the directory never joined a cluster and holds no entry. A log that cannot be read may hold anything. */
