@@ -1,20 +1,22 @@
 // Keeps what a release stores for the tests of all later versions: the data directories of three servers, and what a
-// client read before they stopped, and its client library and command line.
+// client read before they stopped, and its client library and command line. A release with feature levels also leaves
+// directories at its highest level, with a synced folder and a backup of them.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../e2e/support/cluster.js';
-import { root } from '../e2e/support/program.js';
+import { root, surfstore } from '../e2e/support/program.js';
 import { until } from '../e2e/support/waiting.js';
 import { bundlePrograms } from './bundle.js';
 import {
   ask,
   filesOn,
+  pack,
   packData,
   plain,
   toXmlRpc,
@@ -67,7 +69,7 @@ interface SessionClient {
 
 /** Writes to the servers of one release, and notes what a later version has to know. */
 class Story {
-  private readonly keys = new Set<string>();
+  readonly keys = new Set<string>();
   private readonly messages = new Map<string, Reading['messages'][number]>();
   private readonly updates = new Map<string, Reading['updates'][number]>();
   private readonly blocks: Record<string, string> = {};
@@ -165,6 +167,7 @@ async function keepData(commit: string, main: string): Promise<void> {
   const flags = [...quickElections, '--snapshot-entries', String(SNAPSHOT_ENTRIES)];
   const { cluster, leader } = await Cluster.startWithLeader(3, { durable: true, flags, main });
   const story = new Story(cluster, leader);
+  const hasLevels = 'clusterLevel' in (await cluster.status(leader));
   const early = await story.client('laptop-7');
   const digits = await story.client('7');
   for (const [at, name] of [...names, ...oddNames].entries())
@@ -209,12 +212,62 @@ async function keepData(commit: string, main: string): Promise<void> {
   await story.write('append', 'value 1', 'x', 'refused or a new list');
   const single = await story.client('42');
   await story.write('append', 'late', 'third', single);
-  await story.write('append', 'late', 'fourth', { clientId: 'laptop-8', sequence: 0 });
+  // A client that names its own session would raise the feature level.
+  if (!hasLevels) await story.write('append', 'late', 'fourth', { clientId: 'laptop-8', sequence: 0 });
 
   const reading = await story.read(behind);
   await cluster.stop(other);
   await cluster.kill(last);
   packData(commit, cluster, reading);
+  if (hasLevels) await keepRaisedLevel(commit, cluster, story, [...flags, '--level-after', '0']);
+}
+
+/** Continues on the same directories: the feature level rises, a disk is replaced, a folder is synced and saved. */
+async function keepRaisedLevel(
+  commit: string,
+  cluster: Cluster,
+  story: Story,
+  flags: readonly string[],
+): Promise<void> {
+  const run = async (...args: readonly string[]): Promise<void> => {
+    const program = surfstore(args, { main: cluster.main });
+    if ((await program.closed) !== 0) throw new Error(`${args.join(' ')}: ${program.stderr}`);
+  };
+  await Promise.all(cluster.ids.map((id) => cluster.startServer(id, flags)));
+  const leader = await story.follow();
+  const level = await until('the level has risen', async () => {
+    const { clusterLevel } = await cluster.status(leader);
+    return clusterLevel === 0 ? undefined : Number(clusterLevel);
+  });
+  const [behind = -1, replaced = -1] = cluster.others(leader);
+  await run('forget', cluster.configFile, '--older-than', '0s');
+  for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
+  await cluster.kill(replaced);
+  cluster.wipe(replaced);
+  await cluster.startServer(replaced, flags);
+  await cluster.founded();
+
+  // The made-up hash lists of the story are no files that a folder could hold.
+  for (const [name, version] of await filesOn(cluster, leader))
+    if (name !== 'with a block') await story.update(name, version + 1, ['0']);
+  const [synced, saved] = [temporaryFolder(), temporaryFolder()];
+  for (const name of ['report.txt', 'naïve.md']) {
+    writeFileSync(join(synced, name), `the content of ${name}\n`);
+    await story.block(`the content of ${name}\n`);
+  }
+  await run('sync', cluster.configFile, synced);
+  story.keys.add('surfstore/cluster');
+
+  await cluster.kill(behind);
+  await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
+  await run('backup', 'save', cluster.configFile, saved);
+  const reading = await story.read(behind);
+  await cluster.stop(replaced);
+  await cluster.kill(leader);
+  const name = join(commit, `level${level}`);
+  packData(name, cluster, reading);
+  pack(name, 'folder.tar.gz', synced);
+  pack(name, 'backup.tar.gz', saved);
 }
 
 async function statusOf(cluster: Cluster, id: number): Promise<Readonly<Record<string, Json>>> {

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import type { Cluster } from '../e2e/support/cluster.js';
 
@@ -34,11 +34,15 @@ const folder = import.meta.dirname;
 const DATA = 'data.tar.gz';
 const READING = 'read.json';
 
-/** The releases whose data is kept, by their commits. */
-export function releasesWithData(): string[] {
-  return readdirSync(folder, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && readdirSync(join(folder, entry.name)).includes(DATA))
-    .map(({ name }) => name);
+/** The archives of a release: data directories, a synced folder, and a folder of backups. */
+type Archive = typeof DATA | 'folder.tar.gz' | 'backup.tar.gz';
+
+/** The folders that hold this archive: the commit of a release, or `COMMIT/levelN` for a raised feature level. */
+export function releasesWithData(archive: Archive = DATA): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((path) => basename(path) === archive)
+    .map((path) => dirname(path))
+    .sort();
 }
 
 /** The programs of the releases whose servers can share a cluster with this version's: all but the first. */
@@ -53,16 +57,21 @@ export function readingOf(commit: string): Reading {
   return JSON.parse(readFileSync(join(folder, commit, READING), 'utf8')) as Reading;
 }
 
-/** Unpacks the data directories of the release: `server0` to `server2` in `to`. */
-export function unpackData(commit: string, to: string): void {
-  execFileSync('tar', ['xzf', join(folder, commit, DATA), '-C', to]);
+/** Unpacks an archive of the release into `to`; the data directories are `server0` to `server2`. */
+export function unpackData(commit: string, to: string, archive: Archive = DATA): void {
+  execFileSync('tar', ['xzf', join(folder, commit, archive), '-C', to]);
 }
 
 /** Packs the data directories of `cluster`, none of whose servers runs, with what was read. */
 export function packData(commit: string, cluster: Cluster, reading: Reading): void {
+  pack(commit, DATA, join(cluster.dataDir(0), '..'));
+  writeFileSync(join(folder, commit, READING), `${JSON.stringify(reading, null, 1)}\n`);
+}
+
+/** Packs the contents of `root` as an archive of the release. */
+export function pack(commit: string, archive: Archive, root: string): void {
   const target = join(folder, commit);
   mkdirSync(target, { recursive: true });
-  const root = join(cluster.dataDir(0), '..');
   // A killed process leaves its socket behind, which no archive holds.
   const options = [
     '--exclude=lock-*',
@@ -72,8 +81,7 @@ export function packData(commit: string, cluster: Cluster, reading: Reading): vo
     '--numeric-owner',
     '--sparse',
   ];
-  execFileSync('tar', [...options, '-czf', join(target, DATA), '-C', root, ...readdirSync(root).sort()]);
-  writeFileSync(join(target, READING), `${JSON.stringify(reading, null, 1)}\n`);
+  execFileSync('tar', [...options, '-czf', join(target, archive), '-C', root, ...readdirSync(root).sort()]);
 }
 
 /** Sends a message to a server, and returns its answer. */

@@ -1,0 +1,46 @@
+import { expect } from 'chai';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import {
+  Cluster,
+  PATIENCE_MS,
+  quickElections,
+  stopEverything,
+  temporaryFolder,
+} from '../e2e/support/cluster.js';
+import { surfstore } from '../e2e/support/program.js';
+import { filesOn, readingOf, releasesWithData, unpackData } from './release.js';
+
+async function succeeds(...args: readonly string[]): Promise<void> {
+  const program = surfstore(args);
+  expect(await program.closed, program.stdout + program.stderr).to.equal(0);
+}
+
+for (const release of releasesWithData('backup.tar.gz'))
+  describe(`the backup and the synced folder of ${release}`, function () {
+    this.timeout(120_000);
+    after(stopEverything);
+
+    it('restore to the same files, and sync only what changes afterwards', async () => {
+      const [saved, synced, fresh] = [temporaryFolder(), temporaryFolder(), temporaryFolder()];
+      unpackData(release, saved, 'backup.tar.gz');
+      unpackData(release, synced, 'folder.tar.gz');
+      const backup = join(saved, readdirSync(saved).find((name) => name.endsWith('.jsonl')) ?? '');
+      const cluster = await Cluster.prepareDurable(1, quickElections);
+      await succeeds('backup', 'restore', backup, cluster.configFile, '0', '--data-dir', cluster.dataDir(0));
+      await cluster.restart(0);
+      await cluster.leader(PATIENCE_MS);
+      const { files } = readingOf(release);
+      expect(await filesOn(cluster, 0)).to.deep.equal(files);
+
+      await succeeds('sync', cluster.configFile, synced);
+      expect(await filesOn(cluster, 0)).to.deep.equal(files);
+
+      rmSync(join(synced, 'naïve.md'));
+      writeFileSync(join(synced, 'report.txt'), 'edited\n');
+      await succeeds('sync', cluster.configFile, synced);
+      await succeeds('sync', cluster.configFile, fresh);
+      expect(readdirSync(fresh)).to.have.members(['.surfstore', 'index.txt', 'report.txt', 'with a block']);
+      expect(readFileSync(join(fresh, 'report.txt'), 'utf8')).to.equal('edited\n');
+    });
+  });
