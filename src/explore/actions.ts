@@ -77,6 +77,7 @@ function offerLocal(
   offer({ kind: 'kill', place }, price.kills);
   offer({ kind: 'wipe', place }, price.wipes);
   if (host.hasBackup) offer({ kind: 'rollback', place }, price.rollbacks);
+  if (!host.isDiskless) offer({ kind: 'diskless', place }, price.diskless);
 }
 
 /** The place that the loss of a packet belongs to. */

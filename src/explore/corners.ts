@@ -23,6 +23,7 @@ const HAZARDS: readonly Partial<ClusterModel>[] = [
   { wipes: 1, join: true },
   { moved: true },
   { echoes: 1 },
+  { diskless: 1 },
 ];
 
 /** A model drawn from a seed: a start, a grain, and two or three kinds of action beside elections and writes. */

@@ -52,6 +52,7 @@ const countedTexts: Readonly<Record<CountedKind, string>> = {
   wipes: 'ends of a process that lose all it has stored; without directories it then votes no more',
   rollbacks:
     'starts on an older copy of a directory, which the core cannot always notice; implies --directories',
+  diskless: 'starts without --data-dir, each until the next kill of that server; implies --directories',
 };
 
 function between(least: number, most: number): (text: string) => number {
@@ -161,7 +162,7 @@ export function readFlags(command: Command, words: readonly string[]): ExploreFl
     );
   if (model.servers < 3 && model.twin)
     command.error('error: a second process is admitted by a majority of the others; use --servers 3 or more');
-  if (model.servers < 3 && model.wipes + model.rollbacks > 0)
+  if (model.servers < 3 && model.wipes + model.rollbacks + model.diskless > 0)
     command.error('error: a lost disk is made up for by a majority of the others; use --servers 3 or more');
   if (model.stranger && twinStarts.includes(model.start))
     command.error(`error: the start "${model.start}" has its second process already; leave out --stranger`);

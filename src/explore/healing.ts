@@ -49,15 +49,17 @@ export function settle(cluster: ClusterState, among: readonly Place[], isDone = 
 }
 
 /**
- * The check of liveness. From now on nothing fails and no bound holds: everything arrives, leaders send heartbeats, and
- * without a leader the servers time out in turn. That must lead to a leader whose new entry is acknowledged, and applied
- * by all, and whose reads are answered.
+ * The check of liveness. From now on nothing fails and no bound holds: every server runs on its directory, everything
+ * arrives, leaders send heartbeats, and without a leader the servers time out in turn. That must lead to a leader whose
+ * new entry is acknowledged, and applied by all, and whose reads are answered.
  *
  * @throws RuleBroken
  */
 export function heal(cluster: ClusterState): void {
   let proposed = { term: 0, index: 0 };
   let turn = 0;
+  for (const { place, isDiskless } of activeIn(cluster))
+    if (isDiskless) cluster.make({ kind: 'kill', place });
   for (let round = 0; round < ROUNDS_PER_SERVER * cluster.space.model.servers; round += 1) {
     settle(
       cluster,

@@ -58,6 +58,8 @@ export abstract class Host {
   lost: readonly StoredState[] = [];
   /** An older copy of the directory. */
   backup: StoredState | undefined;
+  /** The directory, while the process runs without it. */
+  unusedDirectory: StoredState | undefined;
   /** Snapshots on their way to the disk, oldest first. */
   staging: Snapshot[] = [];
   /** The state machine, which remembers nothing else. */
@@ -134,7 +136,7 @@ export abstract class Host {
 
   /** Equal for hosts that react alike to all that may follow. */
   digest(): Digest {
-    const { place, core, durable, lost, backup, wipes, staging, applied, draws } = this;
+    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, draws } = this;
     const exchanges: Record<NodeId, Record<string, unknown>> = {};
     for (const exchange of this.exchanges) {
       const { to, term } = exchange.request;
@@ -156,6 +158,7 @@ export abstract class Host {
       durable,
       lost,
       backup,
+      unusedDirectory,
       wipes,
       writes,
       staging,
@@ -195,7 +198,7 @@ export abstract class Host {
       roster: this.roster,
       joins: join && this.generation > 0 && this.id > 0,
       ...(large ? { appendBytesMax: 1 } : {}),
-      hasDirectory: directories,
+      hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
       voteDelayTicks: this.wipes > 0 && !directories ? defaultRaftConfig.electionMaxTicks : 0,
       tailEntriesMax: 0,
@@ -346,20 +349,26 @@ export abstract class Host {
       case 'stage':
         this.stage();
         return;
+      case 'crash':
+        this.restart(false);
+        return;
       case 'start':
       case 'kill':
-      case 'crash':
-        this.restart(stimulus.kind !== 'crash');
+        this.restartWithDirectory(this.unusedDirectory);
         return;
       case 'wipe':
         this.wipes += 1;
+        this.restartWithDirectory(nothingStored);
+        return;
+      case 'diskless':
+        this.unusedDirectory = this.durable;
         this.restart(true, nothingStored);
         return;
       case 'backup':
         this.backup = this.durable;
         return;
       case 'rollback':
-        this.restart(true, this.backup);
+        this.restartWithDirectory(this.backup);
         return;
     }
   }
@@ -391,6 +400,11 @@ export abstract class Host {
   private stage(): void {
     this.justStaged = this.staging.shift() ?? null;
     if (this.justStaged !== null) this.staged(this.justStaged);
+  }
+
+  private restartWithDirectory(otherDisk: StoredState | undefined): void {
+    this.unusedDirectory = undefined;
+    this.restart(true, otherDisk);
   }
 
   /**

@@ -14,6 +14,7 @@ export const counted = [
   'echoes',
   'wipes',
   'rollbacks',
+  'diskless',
 ] as const;
 export type CountedKind = (typeof counted)[number];
 
@@ -93,6 +94,7 @@ export const defaultModel: ClusterModel = {
   echoes: 0,
   wipes: 0,
   rollbacks: 0,
+  diskless: 0,
   twin: false,
   stranger: false,
   join: false,
@@ -112,9 +114,9 @@ export const defaultModel: ClusterModel = {
 /** The default model with these changes. Unless they say otherwise, there is one timeout for each term. */
 export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
   const model = { ...defaultModel, timeouts: changes.terms ?? defaultModel.terms, ...changes };
-  const { twin, stranger, join, moved, start, rollbacks } = model;
+  const { twin, stranger, join, moved, start, rollbacks, diskless } = model;
   const needsDirectories =
-    (twin && !stranger) || join || moved || rollbacks > 0 || directoryStarts.includes(start);
+    (twin && !stranger) || join || moved || rollbacks + diskless > 0 || directoryStarts.includes(start);
   return {
     ...model,
     twin: twin || stranger,

@@ -32,6 +32,7 @@ export interface HostState {
   readonly hasNewsForSnapshot: boolean;
   readonly isHandingOver: boolean;
   readonly hasBackup: boolean;
+  readonly isDiskless: boolean;
   readonly disk: DiskView;
   /** The way on which it was first reached, by which it can be rebuilt. */
   readonly origin: { readonly state: HostState; readonly stimulus: Stimulus } | undefined;
@@ -261,6 +262,7 @@ export class StateSpace {
         ),
         isHandingOver: core !== undefined && isHandingOver(core),
         hasBackup: host.backup !== undefined,
+        isDiskless: host.unusedDirectory !== undefined,
         disk: this.checks.diskOf(place, host),
         steps: new Map(),
         checkpoint: undefined,

@@ -11,6 +11,7 @@ import type { StoredState } from '../server/storage/storage.js';
  * - `crash`: the crash hook, and the restore. `kill`: a new process on what is durable. `start`: one on an empty disk.
  * - `wipe`: a new process, and all that was stored is lost. `backup`: its directory is copied. `rollback`: a new process
  *   on that copy.
+ * - `diskless`: a new process without the directory, which the next `kill` brings back.
  */
 export const localKinds = [
   'write',
@@ -30,6 +31,7 @@ export const localKinds = [
   'wipe',
   'backup',
   'rollback',
+  'diskless',
 ] as const;
 export type LocalKind = (typeof localKinds)[number];
 

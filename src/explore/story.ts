@@ -162,7 +162,8 @@ function effectsOf(space: StateSpace, before: HostState, { next, stimulus }: Hos
   if (now === undefined) return before.role === 'down' ? [] : ['stops, since its directory is replaced'];
   if (before.role !== 'down' && (next.role !== before.role || next.term !== before.term))
     effects.push(`is now ${next.role} in term ${next.term}`);
-  if (standing !== undefined && now.standing !== standing) effects.push(`is now a ${now.standing ?? ''}`);
+  if (standing !== undefined && now.standing !== null && now.standing !== standing)
+    effects.push(`is now a ${now.standing}`);
   if (outputs.some(({ dropped }) => dropped.length > 0)) effects.push('sends its waiting reads away');
   if (now.commitIndex > commitIndex) effects.push(`commits up to entry ${now.commitIndex}`);
   return [
@@ -190,6 +191,7 @@ const localTexts: Readonly<Record<Exclude<Move, { packet: object }>['kind'], str
   wipe: 'is killed, and starts again with nothing stored',
   backup: 'has its directory copied',
   rollback: 'is killed, and starts again on the copy of its directory',
+  diskless: 'is killed, and starts again without --data-dir',
 };
 
 function moveText({ space }: ClusterState, move: Move): string {

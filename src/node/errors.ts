@@ -1,6 +1,6 @@
 import { addressOf } from '../wire/net/connections.js';
 import type { CoreStatus } from '../raft/status.js';
-import type { NodeId, RefusalReason } from '../raft/types.js';
+import type { NodeId, MismatchReason } from '../raft/types.js';
 
 /** Whether an operation that ended in an error is certain to have no effect, or may have one. */
 export type FailureOutcome = 'notDone' | 'unknown';
@@ -104,6 +104,8 @@ export function leaderIn(message: string): LeaderAddress | undefined {
   return { id: Number(id), host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) };
 }
 
+const DISKLESS_FIX = 'restart it with --data-dir (to move a cluster into memory, stop all its servers first)';
+
 const OTHER_SERVERS =
   'was started with another list of servers: give all servers the same cluster file, or the same --cluster-name where ' +
   'the files must differ';
@@ -117,7 +119,7 @@ export function strangerText(stranger: NodeId): string {
 }
 
 /** A message for the operator: why this server and another one ignore each other, and what to do about it. */
-export function estrangementText(peer: NodeId, reason: RefusalReason | 'replaced'): string {
+export function estrangementText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
   switch (reason) {
     case 'roster':
       return `server ${peer} ${OTHER_SERVERS}`;
@@ -130,6 +132,13 @@ export function estrangementText(peer: NodeId, reason: RefusalReason | 'replaced
       return (
         `server ${peer} leads with a log that lacks what is committed here: a majority has lost its data; keep this ` +
         "server's data"
+      );
+    case 'peerDiskless':
+      return `server ${peer} runs without --data-dir, although it has a data directory, so it is ignored: ${DISKLESS_FIX}`;
+    case 'selfDiskless':
+      return (
+        `this server runs without --data-dir, although server ${peer} knows it to have a data directory, so it neither ` +
+        `votes nor stores entries: ${DISKLESS_FIX}`
       );
     case 'replaced':
       return `server ${peer} runs twice: its old process, whose directory was replaced, counts no more; stop that process`;

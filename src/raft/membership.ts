@@ -12,6 +12,7 @@ import {
   type LeaderRequest,
   type Life,
   type Message,
+  type MismatchReason,
   type NodeId,
   type RefusalReason,
   type Sender,
@@ -43,6 +44,9 @@ type Reminders = Pick<Message, 'acknowledged' | 'met' | 'founder' | 'admitted'>;
  *
  * A server that kept running when its directory was replaced elsewhere stays refused until it is stopped: were it taken
  * back, the two would replace each other forever. One that is started on such a directory is a learner.
+ *
+ * A process that was started without the directory of its server has forgotten the same promises, and cannot be
+ * admitted. It and the servers that know of that directory refuse each other.
  *
  * The entry that founds the cluster names the directories that its leader has seen by then. A server that has one of
  * them and has never been restarted has lost nothing: it counts at once, even if it has missed everything that happened
@@ -95,8 +99,7 @@ export class Membership {
   /** Whether this server takes part in majorities: it is a member, and no entry names another directory in its place. */
   get isVoter(): boolean {
     const { identity } = this;
-    if (identity === null) return true;
-    return this.isMember && this.admitted.names(this.state.id, identity.directory);
+    return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');
   }
 
   /** Whether this directory was in use before this start, and no leader has said since what it remembers of that. */
@@ -221,6 +224,11 @@ export class Membership {
     // Also a learner needs a new id then: its peers would refuse the old one for ever.
     if (this.hasForgottenLife(message)) this.startOver();
     else if (this.hasForgottenEntries(message)) this.loseStanding();
+    const diskless = this.disklessSide(message);
+    if (diskless !== null) {
+      this.estrange(message, diskless);
+      return 'cluster';
+    }
     if (message.type === 'refusal') {
       // The server that refuses a founder may belong to the cluster to join, or to the one joined meanwhile.
       if (message.reason === 'cluster' && sender !== undefined) {
@@ -314,15 +322,32 @@ export class Membership {
   /** A `stranger` belongs to no cluster yet, while this server does: the refusal tells it which one to join. */
   private reasonToRefuse(sender: Sender): RefusalReason | 'stranger' | null {
     const { identity } = this;
-    const { config } = this.state;
-    const isOtherList = config.roster !== '' && sender.roster !== '' && sender.roster !== config.roster;
-    if (isOtherList && !areOneCluster(this.sender ?? { cluster: null }, sender)) return 'roster';
+    if (this.isOtherList(sender) && !areOneCluster(this.sender ?? { cluster: null }, sender)) return 'roster';
     if (identity === null || sender.directory === '') return null;
     if (identity.cluster === null || identity.cluster === sender.cluster) return null;
     // Founders follow a server that leads them into its cluster; they have nothing to lose.
     if (sender.standing === 'founder')
       return identity.standing === 'founder' && sender.cluster === null ? null : 'stranger';
     return 'cluster';
+  }
+
+  private isOtherList(sender: Sender | undefined): boolean {
+    const { roster } = this.state.config;
+    return roster !== '' && (sender?.roster ?? '') !== '' && sender?.roster !== roster;
+  }
+
+  /**
+   * Which end of a message, if any, runs without a directory although its server is known to have one. A server that
+   * has always run in memory is never named or met. A process in memory has no record of its own directory, but the
+   * messages of its peers mention it.
+   */
+  private disklessSide({ from, sender, met, founder, admitted }: Message): MismatchReason | null {
+    const { identity } = this;
+    if (this.isOtherList(sender)) return null;
+    if (identity === null && (met ?? founder ?? admitted) !== undefined) return 'selfDiskless';
+    if ((sender?.directory ?? '') !== '') return null;
+    const wasSeen = (identity?.met[from] ?? identity?.founders[from]) !== undefined;
+    return wasSeen || !this.admitted.names(from, '') ? 'peerDiskless' : null;
   }
 
   /**
@@ -456,12 +481,14 @@ export class Membership {
       const isNewer = known?.directory !== life.directory || life.starts > known.starts;
       return isNewer ? [[peer, life] as const] : [];
     });
+    // Followers do not talk to each other, so only the leader can tell that a peer is back on its directory.
+    for (const [peer] of newer) if (this.strangers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
     if (newer.length > 0)
       this.setIdentity({ ...identity, met: { ...identity.met, ...Object.fromEntries(newer) } });
   }
 
   /** Records that this server and the sender ignore each other; returns the reason. */
-  private estrange({ from: peer, sender }: Message, reason: RefusalReason): RefusalReason {
+  private estrange<Reason extends MismatchReason>({ from: peer, sender }: Message, reason: Reason): Reason {
     const claim = (reason === 'roster' ? sender?.roster : sender?.cluster) ?? '';
     this.strangers.ignored(peer, reason, claim, this.state.ticksSinceStart);
     this.report({ peer, reason }, claim);

@@ -5,7 +5,7 @@ import {
   type Identity,
   type Message,
   type NodeId,
-  type RefusalReason,
+  type MismatchReason,
   type Role,
   type Snapshot,
   isRequest,
@@ -100,7 +100,7 @@ export interface RoleChange {
  */
 export interface Estrangement {
   readonly peer: NodeId;
-  readonly reason: RefusalReason | 'replaced' | null;
+  readonly reason: MismatchReason | 'replaced' | null;
 }
 
 /** Why no other server has taken over. */

@@ -2,7 +2,7 @@ import type { Follower } from './follower.js';
 import type { Leader } from './leader.js';
 import type { Membership } from './membership.js';
 import type { RaftState } from './state.js';
-import type { NodeId, RefusalReason, Role, Standing } from './types.js';
+import type { NodeId, MismatchReason, Role, Standing } from './types.js';
 
 /** A leader's view of one peer. `contactTicks` is undefined while the peer has never answered this leader. */
 export interface PeerStatus {
@@ -41,7 +41,7 @@ export interface CoreStatus {
   /** The id of the cluster; null while it is not founded, and without a directory. */
   readonly cluster: string | null;
   /** The servers that this one ignores, and why. */
-  readonly estranged: ReadonlyMap<NodeId, RefusalReason>;
+  readonly estranged: ReadonlyMap<NodeId, MismatchReason>;
   /** The servers whose directory the leader has not taken back yet; known to the leader alone. */
   readonly learners: readonly NodeId[];
   readonly peers: readonly PeerStatus[];

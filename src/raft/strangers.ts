@@ -1,5 +1,5 @@
 import type { Estrangement } from './output.js';
-import type { NodeId, RefusalReason } from './types.js';
+import type { NodeId, MismatchReason } from './types.js';
 
 /** A stranger that was heard within this time is still there: its number may be that of two servers. */
 const PRESENT_TICKS = 1_000;
@@ -9,7 +9,7 @@ const GONE_TICKS = 6_000;
 const REPORTED_MAX = 1_000;
 
 interface Stranger {
-  readonly reason: RefusalReason;
+  readonly reason: MismatchReason;
   readonly claim: string;
   readonly heardAt: number;
 }
@@ -22,7 +22,7 @@ export class Strangers {
   private readonly known = new Map<NodeId, Stranger>();
   private readonly reported = new Set<string>();
 
-  isKnown(peer: NodeId, reason: RefusalReason): boolean {
+  isKnown(peer: NodeId, reason: MismatchReason): boolean {
     return this.known.get(peer)?.reason === reason;
   }
 
@@ -31,7 +31,7 @@ export class Strangers {
    *
    * @param claim its list of servers, cluster or directory, whichever is the reason
    */
-  ignored(peer: NodeId, reason: RefusalReason, claim: string, tick: number): void {
+  ignored(peer: NodeId, reason: MismatchReason, claim: string, tick: number): void {
     this.known.set(peer, { reason, claim, heardAt: tick });
   }
 
@@ -48,13 +48,14 @@ export class Strangers {
     const stranger = this.known.get(peer);
     if (stranger === undefined) return false;
     const { reason, claim, heardAt } = stranger;
-    if (reason !== 'history' && tick - heardAt < PRESENT_TICKS) return false;
+    const mayBeOtherServer = reason === 'roster' || reason === 'cluster';
+    if (mayBeOtherServer && tick - heardAt < PRESENT_TICKS) return false;
     this.known.delete(peer);
     return this.reported.delete(`${peer} ${reason} ${claim}`);
   }
 
   /** The strangers that were heard recently. */
-  present(tick: number): ReadonlyMap<NodeId, RefusalReason> {
+  present(tick: number): ReadonlyMap<NodeId, MismatchReason> {
     const present = [...this.known].filter(([, { heardAt }]) => tick - heardAt < GONE_TICKS);
     return new Map(present.map(([peer, { reason }]) => [peer, reason]));
   }

@@ -279,6 +279,12 @@ export type RequestMessage = PreVote | RequestVote | LeaderRequest;
 /** Why a server ignores another one: it has a different list of servers, cluster, or history. */
 export type RefusalReason = 'roster' | 'cluster' | 'history';
 
+/**
+ * A refusal as the operator hears of it. The last two mean that a server which has a data directory runs without it:
+ * this server or the peer. On the wire both are `cluster`, which all releases understand.
+ */
+export type MismatchReason = RefusalReason | 'selfDiskless' | 'peerDiskless';
+
 /** The response to a request of a server that does not belong to this cluster. It changes no term. */
 interface Refusal extends Envelope {
   readonly type: 'refusal';

@@ -22,6 +22,7 @@ export const allConditions = [
   'moves',
   'handOvers',
   'levels',
+  'diskless',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -45,6 +46,7 @@ const TWINS_FORK = 6;
 const MOVES_FORK = 7;
 const HAND_OVERS_FORK = 8;
 const LEVELS_FORK = 9;
+const DISKLESS_FORK = 10;
 
 /** A plan with some of these conditions in it, each from its own random stream. */
 export function withConditions(plan: Plan, conditions: readonly Condition[], random: Prng): Plan {
@@ -60,6 +62,7 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('moves')) wider = withMoves(wider, random.fork(MOVES_FORK));
   if (has('handOvers')) wider = withHandOvers(wider, random.fork(HAND_OVERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
+  if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
 
@@ -248,6 +251,29 @@ function withLevels(plan: Plan, random: Prng): Plan {
   }
   const levels = { older, afterMs: random.pick([0, 500, 3_000]) };
   return { ...plan, levels, faults: [...plan.faults, ...faults] };
+}
+
+/**
+ * Servers that are restarted without `--data-dir`. Often a minority has just missed some writes and the other servers
+ * are killed, so that only the unused directory could prevent the election of a server that lags.
+ */
+function withDiskless(plan: Plan, random: Prng): Plan {
+  if (plan.servers < 3) return plan;
+  const faults: Fault[] = [];
+  for (let count = random.between(1, 3); count > 0; count -= 1) {
+    const [diskless = 0, ...others] = shuffledIds(random, plan.servers);
+    const when = {
+      atMs: random.between(3_000, Math.max(3_000, plan.chaosMs)),
+      forMs: random.between(100, 8_000),
+    };
+    faults.push({ ...when, kind: 'diskless', targets: [diskless] });
+    if (random.chance(0.3)) continue;
+    const lagging = others.slice(0, Math.floor((plan.servers - 1) / 2));
+    const lagMs = random.between(100, 2_000);
+    faults.push({ atMs: when.atMs - lagMs, forMs: lagMs, kind: 'kill', targets: lagging });
+    faults.push({ ...when, kind: 'kill', targets: others.slice(lagging.length) });
+  }
+  return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
 function withDiskFaults(

@@ -16,6 +16,8 @@ export interface FaultTimes {
 /** The cluster as faults act on it. */
 export interface FaultScene {
   readonly servers: readonly SimServer[];
+  /** The servers, and after them the old processes of those that were started elsewhere. */
+  readonly places: readonly SimServer[];
   readonly network: SimNetwork;
   /** A server that leads right now, if any. */
   currentLeader(): SimServer | undefined;
@@ -45,6 +47,7 @@ export interface FaultScene {
 export function healAll(scene: FaultScene): void {
   const { servers, network } = scene;
   network.heal();
+  for (const server of servers) returnToDirectory(scene, server);
   scene.endTwins((server) => mayLoseDisk(scene, server));
   for (const server of servers) {
     server.disk.slownessMs = 0;
@@ -86,7 +89,7 @@ export function startElsewhere(
   }: { readonly awayMs: number; readonly misled: readonly NodeId[]; readonly isOldKept: boolean },
   old: SimServer,
 ): () => void {
-  if (!old.isAlive || !mayLoseDisk(scene, old)) return () => undefined;
+  if (!old.isAlive || old.withDirectory !== undefined || !mayLoseDisk(scene, old)) return () => undefined;
   const { network, servers } = scene;
   const { id } = old;
   const fresh = scene.replace(old);
@@ -110,6 +113,21 @@ export function startElsewhere(
     if (isOldKept && servers[id] === fresh && mayLoseDisk(scene, fresh)) scene.takeBack(old, fresh);
     else scene.endTwins((server) => mayLoseDisk(scene, server));
   };
+}
+
+/** A server is restarted without `--data-dir`. Its directory stays intact, and is used again at the end. */
+export function startDiskless(scene: FaultScene, server: SimServer): () => void {
+  const hasTwin = scene.places.some((each) => each !== server && each.id === server.id && each.process);
+  if (hasTwin || !isEstablished(scene, server) || !mayLoseDisk(scene, server)) return () => undefined;
+  server.kill();
+  const diskless = scene.replace(server);
+  diskless.withDirectory = server;
+  diskless.start();
+  return () => returnToDirectory(scene, diskless);
+}
+
+function returnToDirectory(scene: FaultScene, server: SimServer): void {
+  if (server.withDirectory !== undefined) scene.takeBack(server.withDirectory, server);
 }
 
 /** How a server gets to its new address: with its disk, on an empty one, or on an empty one while the old process runs on. */

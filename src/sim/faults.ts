@@ -9,6 +9,7 @@ import {
   onEach,
   restartFailed,
   slowLinks,
+  startDiskless,
   startElsewhere,
   type FaultScene,
   type FaultTimes,
@@ -206,6 +207,13 @@ const definitions = {
     members: { targets },
     begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
     words: ({ targets }) => `the disk of ${namesOf(targets)} is replaced by an empty one`,
+  }),
+
+  /** The process is killed, and runs without its data directory until the fault ends. */
+  diskless: define({
+    members: { targets },
+    begin: (scene, { targets }) => onEach(scene, targets, (server) => startDiskless(scene, server)),
+    words: ({ targets }) => `${namesOf(targets)} is restarted without its data directory`,
   }),
 
   /** The process is killed, and comes back on its disk as it was `agoMs` earlier. */

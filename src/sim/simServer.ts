@@ -98,6 +98,8 @@ export class SimServer implements WatchedServer, AtPlace {
   isOlder = false;
   /** Whether its next processes have `--join`. */
   joins = false;
+  /** The same server with its data directory, if this one was started without `--data-dir` in its place. */
+  withDirectory: SimServer | undefined;
   private current: SimProcess | undefined;
   /** The entry that it must hold again before it counts, after its disk was lost. */
   private lost: EntryId | undefined;
@@ -167,7 +169,7 @@ export class SimServer implements WatchedServer, AtPlace {
    * taken back by its cluster.
    */
   get isLost(): boolean {
-    if (this.lost === undefined) return false;
+    if (this.lost === undefined || this.withDirectory !== undefined) return false;
     const { index, term } = this.lost;
     if (index > 0 && this.hasDirectory && this.disk.durableStanding !== 'voter') return true;
     if (index > 0 && this.durableLog[index - 1]?.term !== term) return true;
@@ -182,6 +184,7 @@ export class SimServer implements WatchedServer, AtPlace {
 
   /** Whether a majority may need it: it takes part, and has forgotten nothing. */
   get isMember(): boolean {
+    if (this.withDirectory !== undefined) return false;
     return this.isAlive && !this.isLost && !(this.isNewcomer && this.disk.durableStanding === 'learner');
   }
 
@@ -303,7 +306,7 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   private get hasDirectory(): boolean {
-    return this.settings.hasDirectory ?? true;
+    return this.withDirectory === undefined && (this.settings.hasDirectory ?? true);
   }
 
   private listener(follow: () => void): NodeListener {

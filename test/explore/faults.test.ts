@@ -76,6 +76,22 @@ describe('explorer: lost disks, old messages and handovers', function () {
     expect(finding?.words.join()).to.match(/^handover:0,.*requestVote/);
   });
 
+  describe('of a server that is restarted without its directory', () => {
+    const model = { ...dialogues, start: 'leader', diskless: 1, terms: 1, heartbeats: 1 } as const;
+
+    it('finds no violation', async () => {
+      expect((await search(model)).finding).to.equal(undefined);
+    });
+
+    describe('in a core that counts it', () => {
+      planted(Membership.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
+
+      it('finds a leader that lacks a committed entry', async () => {
+        expect((await search(model)).finding).to.include({ rule: 'leader completeness' });
+      });
+    });
+  });
+
   describe('of a core that refuses nobody', () => {
     planted(Membership.prototype, 'judge', () => null);
 

@@ -1,0 +1,37 @@
+import { expect } from 'chai';
+import { Cluster, PATIENCE_MS, quickElections, stopEverything } from './support/cluster.js';
+import { surfstore } from './support/program.js';
+import { until } from './support/waiting.js';
+
+describe('a durable cluster in which one server is restarted without --data-dir', function () {
+  this.timeout(180_000);
+  after(stopEverything);
+
+  it('loses no acknowledged write, logs the reason, and is degraded until the flag is back', async () => {
+    const cluster = await Cluster.start(3, { durable: true, flags: quickElections, startMs: PATIENCE_MS });
+    const health = async (...flags: readonly string[]): Promise<string> => {
+      const program = surfstore(['health', cluster.configFile, ...flags]);
+      return `${await program.closed} ${program.stdout}`;
+    };
+    expect(await health('--wait', '60s')).to.match(/^0 /);
+    await cluster.kill(2);
+    expect(await cluster.update(await cluster.leader(PATIENCE_MS), 'x', 1)).to.equal(true);
+    await cluster.kill(0, 1);
+
+    const diskless = surfstore(['server', cluster.configFile, '1', ...quickElections]);
+    const lagging = await cluster.startServer(2);
+    const bothLog = (): boolean =>
+      diskless.stderr.includes('this server runs without --data-dir') &&
+      lagging.stderr.includes('server 1 runs without --data-dir');
+    await until('both servers log the reason', bothLog, PATIENCE_MS);
+    await cluster.restart(0);
+    expect(await cluster.leader(PATIENCE_MS)).to.equal(0);
+    await until('server 2 has the write', async () => (await cluster.version(2, 'x')) === 1, PATIENCE_MS);
+    expect(await health()).to.match(/^[1-9].*server 1 runs without --data-dir/s);
+
+    await diskless.kill();
+    await cluster.restart(1);
+    expect(await health('--wait', '30s')).to.match(/^0 /);
+    expect(await cluster.versions('x')).to.deep.equal([1, 1, 1]);
+  });
+});
