@@ -77,7 +77,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
   });
 
   describe('of a server that is restarted without its directory', () => {
-    const model = { ...dialogues, start: 'leader', diskless: 1, terms: 1, heartbeats: 1 } as const;
+    const model = { start: 'leader', diskless: 1, terms: 1, entries: 1, disks: 'instant' } as const;
 
     it('finds no violation', async () => {
       expect((await search(model)).finding).to.equal(undefined);

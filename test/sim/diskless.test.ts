@@ -10,7 +10,7 @@ async function violationsOf(...seeds: readonly number[]): Promise<string[]> {
   for (const seed of seeds) {
     const plan = pinnedPlan(seed, { conditions: ['diskless', 'liveness'] });
     const { violation } = await runPlan(plan, { judge: judgeHistory });
-    if (violation !== undefined) violations.push(violation.message);
+    if (violation !== null) violations.push(violation.message);
   }
   return violations;
 }

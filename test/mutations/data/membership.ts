@@ -253,8 +253,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'sender.roster !== config.roster;',
-        replace: 'sender.roster !== config.roster && config.id < 0;',
+        find: 'sender?.roster !== roster;',
+        replace: 'sender?.roster !== roster && this.state.id < 0;',
       },
     ],
   },
@@ -699,5 +699,17 @@ export const membershipMutations: readonly Mutation[] = [
         replace: 'const NAMES_MAX = 1;',
       },
     ],
+  },
+  {
+    id: 'q65',
+    title: 'a process without its data directory counts for its server',
+    source: ours,
+    edits: [{ file: membership, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
+  },
+  {
+    id: 'q66',
+    title: 'a process in memory votes although its peers know its directory',
+    source: ours,
+    edits: [{ file: membership, find: "return 'selfDiskless';", replace: 'return null;' }],
   },
 ];
