@@ -1,6 +1,7 @@
-import { constants, crc32, deflateRaw, unzip } from 'node:zlib';
+import { constants, crc32, deflateRaw } from 'node:zlib';
+import { inflater, type Inflated } from './inflate.js';
 import type { ByteBudget } from './limits.js';
-import type { ServerRequest } from './message.js';
+import type { ServerReply, ServerRequest } from './message.js';
 
 /** The approximate memory overhead of one piece of a body. */
 const PIECE_BYTES = 128;
@@ -64,25 +65,26 @@ export function codingOf({ headers }: ServerRequest): 'identity' | 'zipped' | un
  * Reads the body of a request as {@link readBody} does, within a budget that all requests share: `'no room'` when it is
  * evicted. A gzip or deflate body, such as Python sends with `encode_threshold`, is inflated. The limit applies to the
  * body both as sent and as inflated: a decompression bomb costs no more than any other.
+ *
+ * @param reply its end releases the memory of an inflated body
  */
 export function readRequestBody(
   request: ServerRequest,
+  reply: ServerReply,
   bytesMax: number,
   budget: ByteBudget,
-  done: (body: Buffer | 'too large' | 'no room' | 'not inflatable') => void,
+  done: (body: Inflated | 'no room') => void,
 ): void {
   if (request.wholeBody !== undefined) {
     readBody(request, bytesMax, done);
     return;
   }
-  let isEvicted = false;
   const share = budget.open(() => {
-    isEvicted = true;
     stop();
     done('no room');
   });
   const release = (): void => share.hold(0);
-  const stop = readBody(
+  let stop = readBody(
     request,
     bytesMax,
     (body) => {
@@ -93,12 +95,19 @@ export function readRequestBody(
         return;
       }
       // The body counts against the budget until it has been inflated.
-      unzip(body, { maxOutputLength: bytesMax }, (error: NodeJS.ErrnoException | null, inflated) => {
+      stop = inflater.inflate(body, bytesMax, (inflated) => {
         release();
-        if (isEvicted || request.socket.destroyed) return;
-        if (error === null) done(inflated);
-        else done(error.code === 'ERR_BUFFER_TOO_LARGE' ? 'too large' : 'not inflatable');
+        done(inflated);
       });
+      const end = (): void => {
+        request.socket.off('close', end);
+        release();
+        stop();
+      };
+      // A reply that waits behind another one on its connection does not notice that the connection has closed.
+      reply.once('close', end);
+      request.socket.once('close', end);
+      if (request.socket.destroyed) end();
     },
     (bytes) => share.hold(bytes),
   );

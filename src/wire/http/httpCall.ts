@@ -202,7 +202,7 @@ export class HttpCall extends ClientCall {
     else if (codingOf(this.request) === undefined) this.refuse(unknownCoding(headers['content-encoding']));
     else if (Number(length ?? 0) > bytesMax) this.refuse(tooLarge(bytesMax));
     else
-      readRequestBody(this.request, bytesMax, receiving ?? receivingBytes, (body) => {
+      readRequestBody(this.request, this.reply, bytesMax, receiving ?? receivingBytes, (body) => {
         if (body === 'too large') this.refuse(tooLarge(bytesMax));
         else if (body === 'no room') this.refuse(noRoom);
         else done(body);
