@@ -86,7 +86,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
 
   /** The servers that a peer reaches under the numbers of its cluster file, as JSON. */
   reachedBy(peer: number, isInDoubt: boolean): Promise<string> {
-    return this.call(peer, 'surfstore.reached', [isInDoubt], this.pingMs, String).promise;
+    return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
   }
 
   private passOn(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {

@@ -18,6 +18,10 @@ const JUDGED_WITHIN_MS = 2_000;
 /** Pause between two rounds of questions, at first and later. */
 const SOON_MS = 200;
 const LATER_MS = 5_000;
+/** The pause between rounds on behalf of peers in doubt, once this server has reached every server. */
+const REFRESH_MS = 1_000;
+/** A peer that answers this much later than the first one counts as unreachable until its answer arrives. */
+const GRACE_MS = 300;
 /** Any caller can send any list; beyond this many no more are looked into. */
 const LISTS_MAX = 100;
 /** The number of names that are remembered of a server that moves from machine to machine. */
@@ -54,6 +58,10 @@ export class ReachedServers {
   private readonly seenAt = new Map<string, number>();
   private readonly sameLists = new Set<string>();
   private askedAt = Number.NEGATIVE_INFINITY;
+  /** The peers with a probe in flight. They get no second one, so that probes never add to an overload. */
+  private readonly asking = new Set<NodeId>();
+  /** The answers of the current round, oldest first. */
+  private answers: { readonly peer: NodeId; readonly account: Account; readonly atMs: number }[] = [];
   /** Whether every server has reached every other. */
   private isComplete = false;
 
@@ -81,7 +89,8 @@ export class ReachedServers {
   /** This server's account, as JSON; a peer in doubt asks again, and then learns of the servers that are reached now. */
   tell(isInDoubt: boolean): string {
     const { name, roster, isNamed } = this.own;
-    if (isInDoubt && !isNamed) this.askAll(SOON_MS, false);
+    this.endRound();
+    if (isInDoubt && !isNamed) this.askAll(isWhole(this.reached) ? REFRESH_MS : SOON_MS, false);
     const reached = isNamed ? [] : this.reached;
     return JSON.stringify({ name, roster, reached, sameLists: [...this.sameLists] } satisfies Account);
   }
@@ -94,6 +103,7 @@ export class ReachedServers {
     const { sender, from } = message;
     const { roster, isNamed } = this.own;
     if (sender === undefined || sender.roster === roster || sender.roster === '' || isNamed) return message;
+    this.endRound();
     const list = `${from} ${sender.roster}`;
     if (this.sameLists.has(list)) {
       if (!this.isComplete) this.askAll(LATER_MS, true);
@@ -103,22 +113,33 @@ export class ReachedServers {
       return message;
     const seenAt = this.seenAt.get(list) ?? this.nowMs();
     this.seenAt.set(list, seenAt);
-    const isNew = this.nowMs() - seenAt < JUDGED_WITHIN_MS;
-    this.askAll(isNew ? SOON_MS : LATER_MS, true);
+    const ageMs = this.nowMs() - seenAt;
+    const isNew = ageMs < JUDGED_WITHIN_MS;
+    this.askAll(isNew ? SOON_MS : Math.min(ageMs / 4, LATER_MS), true);
     return isNew && !this.isKnownById(sender) ? undefined : message;
   }
 
   private askAll(pauseMs: number, isInDoubt: boolean): void {
     if (this.nowMs() - this.askedAt < pauseMs) return;
     this.askedAt = this.nowMs();
-    const answers = this.peers.map(
-      async (peer) => [peer, await this.ask(peer, isInDoubt).then(accountOf, () => undefined)] as const,
-    );
-    // Only a whole round counts: a peer that has yet to answer would pass for one that cannot be reached.
-    void Promise.all(answers).then((round) => {
-      for (const [peer, account] of round) if (account !== undefined) this.remember(peer, account);
-      this.compare();
-    });
+    for (const peer of this.peers) if (!this.asking.has(peer)) void this.probe(peer, isInDoubt);
+  }
+
+  private async probe(peer: NodeId, isInDoubt: boolean): Promise<void> {
+    this.asking.add(peer);
+    const account = await this.ask(peer, isInDoubt).then(accountOf, () => undefined);
+    this.asking.delete(peer);
+    if (account !== undefined) this.answers.push({ peer, account, atMs: this.nowMs() });
+    this.endRound();
+  }
+
+  /** Only a whole round counts: a peer that has yet to answer would pass for one that cannot be reached. */
+  private endRound(): void {
+    const [first] = this.answers;
+    if (first === undefined || (this.asking.size > 0 && this.nowMs() - first.atMs < GRACE_MS)) return;
+    for (const { peer, account } of this.answers) this.remember(peer, account);
+    this.answers = [];
+    this.compare();
   }
 
   private remember(peer: NodeId, account: Account): void {
@@ -133,7 +154,6 @@ export class ReachedServers {
       if (isSame === true) this.sameLists.add(list);
       else if (isSame === false) this.sameLists.delete(list);
     }
-    const isWhole = (reached: Account['reached']): boolean => reached.every((names) => names.length > 0);
     this.isComplete =
       isWhole(this.reached) && [...this.accounts.values()].every((each) => isWhole(each.reached));
   }
@@ -151,6 +171,10 @@ export class ReachedServers {
     }
     return areEqual || sameLists.includes(`${this.own.id} ${this.own.roster}`) || undefined;
   }
+}
+
+function isWhole(reached: Account['reached']): boolean {
+  return reached.every((names) => names.length > 0);
 }
 
 function accountOf(text: string): Account | undefined {

@@ -683,8 +683,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/peers/reachedServers.ts',
-        find: 'this.remember(peer, account);',
-        replace: '{ this.remember(peer, account); this.compare(); }',
+        find: 'const GRACE_MS = 300;',
+        replace: 'const GRACE_MS = 0;',
       },
     ],
   },

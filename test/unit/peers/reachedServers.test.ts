@@ -6,6 +6,8 @@ import { nameOfServer, ReachedServers } from '../../../src/peers/reachedServers.
 class Net {
   nowMs = 0;
   asked = 0;
+  /** The servers that neither answer nor refuse. */
+  readonly silent = new Set<string>();
   private readonly servers = new Map<string, ReachedServers>();
 
   /** @param peers the name of the server that it finds at each number but its own */
@@ -19,6 +21,7 @@ class Net {
     const others = Object.keys(peers).map(Number);
     const ask = (peer: number, isInDoubt: boolean): Promise<string> => {
       this.asked += 1;
+      if (this.silent.has(peers[peer] ?? '')) return new Promise(() => undefined);
       const server = this.servers.get(peers[peer] ?? '');
       return server === undefined
         ? Promise.reject(new Error('connection refused'))
@@ -92,6 +95,19 @@ describe('who is reached under which number', () => {
       expect(net.judges('a', 1, 'B')).to.equal('same');
     }
     expect(net.asked).to.equal(asked);
+  });
+
+  it('neither waits for a silent server nor sends it a second probe', async () => {
+    const net = three();
+    net.silent.add('c');
+    expect(await net.verdict('a', 1, 'B')).to.equal('same');
+    net.silent.add('b');
+    const { asked } = net;
+    for (let times = 0; times < 20; times += 1) {
+      net.judges('a', 2, 'C');
+      await net.pass(200);
+    }
+    expect(net.asked).to.equal(asked + 1);
   });
 
   it('does not hold back a message that the core accepts whatever its list, as during a move', () => {
