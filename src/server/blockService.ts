@@ -67,7 +67,11 @@ export async function openBlockService(
   });
   own.onStored = (hash) => backfill.arrived(hash);
   if (!own.isShared) backfill.start();
-  const changes = new Changes(state, () => node.requireRunning());
+  const changes = new Changes(
+    state,
+    () => node.requireRunning(),
+    (timeoutMs) => router.read(timeoutMs),
+  );
   replica.onChange(() => changes.reconsider());
   metrics.watch(
     () => own.usage(),

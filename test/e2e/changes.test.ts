@@ -82,6 +82,15 @@ describe('the long poll for changes of files', function () {
     expect(await ask(leader, index, 50)).to.deep.equal({ index, epoch: 0, changed: false });
   });
 
+  it('ends with 503 instead of "no change" on a server that is cut off', async () => {
+    const index = await caughtUp();
+    await cluster.call(follower, 'makeUnreachableFrom', [cluster.others(follower)]);
+    await update();
+    const answer = await api.ask(cluster.port(follower), 'GET', `/changes?since=${index}&timeout_ms=50`);
+    await cluster.call(follower, 'makeUnreachableFrom', [[]]);
+    expect(answer.status, answer.text).to.equal(503);
+  });
+
   it('ends when the server crashes, and is answered again after a restart', async () => {
     await update();
     const index = await caughtUp();

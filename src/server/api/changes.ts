@@ -1,5 +1,6 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { ServiceError } from '../../node/errors.js';
+import { waitFor, type PendingCall } from '../../node/pendingRequests.js';
 import { sendJson } from './jsonCall.js';
 import { checkTimeout, InputError } from './commands.js';
 import { answerError, queryOf } from './blocksHttp.js';
@@ -9,6 +10,8 @@ import type { Route } from './surfaces.js';
 const WAITING_MAX = 1_000;
 /** How long a request waits unless it says otherwise. */
 const TIMEOUT_MS = 30_000;
+/** How much longer it waits for a majority to confirm that nothing has changed. */
+const CONFIRM_MS = 2_000;
 
 /** The replicated state, as far as it reports changes to files. */
 interface ChangingFiles {
@@ -34,9 +37,11 @@ export class Changes implements Route {
   private readonly waiters = new Set<Waiter>();
   private isDue = false;
 
+  /** @param read a linearizable read: resolves once this server has applied everything that is committed */
   constructor(
     private readonly state: ChangingFiles,
     private readonly requireRunning: () => void,
+    private readonly read: (timeoutMs: number) => PendingCall<unknown>,
   ) {}
 
   /** Clients that wait. */
@@ -92,11 +97,17 @@ export class Changes implements Route {
     const waiter: Waiter = { since, call, leave };
     const timer = setTimeout(() => {
       leave();
-      this.answer(call, this.isAnswered(since));
+      this.confirm(call, since).catch((error: unknown) => answerError(call, error));
     }, timeoutMs);
     this.waiters.add(waiter);
     this.state.onFilesChanged = this.filesChanged;
     call.onHangUp(leave);
+  }
+
+  /** A server that is cut off hears of no change, so only a majority can say that there was none. */
+  private async confirm(call: HttpCall, since: number): Promise<void> {
+    if (!this.isAnswered(since)) await waitFor(this.read(CONFIRM_MS), call);
+    this.answer(call, this.isAnswered(since));
   }
 
   private readonly filesChanged = (): void => {
