@@ -224,9 +224,20 @@ class FastConnection {
   private readonly onTimeout = (): void => {
     const { socket, options } = this;
     const isIdle = this.isWaiting && performance.now() - this.idleSince >= options.keepAliveMs;
-    if (isIdle || socket.writableLength > 0) socket.destroy();
+    if (socket.writableLength > 0 || (isIdle && !('encrypted' in socket))) socket.destroy();
+    else if (isIdle) this.halfClose();
     else socket.setTimeout(options.unreadMs);
   };
+
+  /**
+   * Ends an idle TLS connection, but leaves it to the client to close the socket. Python 3.10 to 3.12 retries a call
+   * after the end of the stream, but not after a failed write. The socket still gives way at the connection limit.
+   */
+  private halfClose(): void {
+    this.isFinished = true;
+    const cut = (): void => void setTimeout(() => this.cut(), this.options.discardMs).unref();
+    this.socket.off('data', this.take).once('data', cut).setTimeout(0).end();
+  }
 }
 
 function isLineBreak(byte: number | undefined): boolean {
