@@ -24,7 +24,14 @@ async function run(): Promise<void> {
     const config = join(folder, 'cluster.txt');
     writeFileSync(config, [`M: ${SERVERS}\n`, ...lines].join(''));
     print(suggestions(shellWord(config)));
-    await runCluster(config, () => ['--log-level', 'warn', '--log-format', 'pretty']);
+    await runCluster(config, () => [
+      '--log-level',
+      'warn',
+      '--log-format',
+      'pretty',
+      '--allowed-hosts',
+      'localhost',
+    ]);
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { addressOf } from '../wire/net/connections.js';
+import { redactUrls } from '../wire/net/credentials.js';
 import { decodeText, shown } from './savedText.js';
 
 export { addressOf };
@@ -14,7 +15,7 @@ export class ConfigError extends Error {
   readonly code = 'config';
 
   constructor(message: string, options?: ErrorOptions) {
-    super(message.replaceAll(/\p{Cc}+/gu, ' '), options);
+    super(redactUrls(message).replaceAll(/\p{Cc}+/gu, ' '), options);
     this.name = 'ConfigError';
   }
 }

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { getHeapStatistics } from 'node:v8';
 
 interface FlagBase {
@@ -106,6 +107,15 @@ export const serverFlags = {
     placeholder: 'origins',
     complaint: (value) => value.split(',').map(originComplaint).find(Boolean),
     text: 'web pages that may use this server beside its own: http://localhost:3000,https://example.org',
+  },
+  allowedHosts: {
+    kind: 'text',
+    placeholder: 'names',
+    complaint: (value) =>
+      value.split(',').every((name) => isIP(name) !== 0 || /^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_.-]*$/u.test(name))
+        ? undefined
+        : `host names without scheme, port or wildcard, separated by commas, got ${JSON.stringify(value)}`,
+    text: 'accept requests only for these host names, those of the cluster file, localhost and IP addresses (default: any)',
   },
   tls: {
     kind: 'text',

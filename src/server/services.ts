@@ -81,6 +81,7 @@ export async function buildServices(
     ],
     lines: messages,
     access,
+    allowedHosts: options.allowedHosts?.split(',').concat(status.servers.map(({ host }) => host)),
     allowedOrigins: options.allowOrigins?.split(',') ?? [],
     events: metrics.calls.events(({ method }, error) => log.error({ err: error, method }, 'internal error')),
   };

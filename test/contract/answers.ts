@@ -25,6 +25,8 @@ const append = (value: unknown, headers: ApiRequest['headers'] = {}): ApiRequest
 const pages: readonly Request[] = [
   ['GET', '/livez'],
   ['GET', '/readyz'],
+  ['OPTIONS', '/readyz'],
+  ['GET', '/leader'],
   ['GET', '/version'],
   ['GET', '/metrics'],
   ['GET', '/admin/status'],

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assignments } from '../../chaos/grade/assertions/assignments.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
-import { errorTable } from '../../src/node/errors.js';
+import { errorTable, leaderHint } from '../../src/node/errors.js';
 import { encodeHistory } from '../../src/verify/index.js';
 import { FAULT_CODES } from '../../src/wire/xmlrpc/index.js';
 import { root } from '../e2e/support/program.js';
@@ -15,6 +15,7 @@ export function faultLines(): string[] {
       ({ code, word, outcome }) =>
         `fault ${code} begins with ${word}; the operation ${outcome === 'unknown' ? 'may have had an effect' : 'was not done'}`,
     ),
+    `fault notLeader names a known leader as "${leaderHint({ id: 2, host: 'HOST', port: 9003 })}"`,
     ...Object.entries(FAULT_CODES).map(
       ([name, code]) => `fault ${code}: ${name.toLowerCase().replaceAll('_', ' ')}`,
     ),

@@ -157,6 +157,22 @@ export function misdirected(request: ServerRequest, path: string): Refusal | und
   return withoutHost(request) ?? jsonWithoutPath(request, path);
 }
 
+const PRECONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
+
+/**
+ * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold, and this server
+ * evaluates no conditions. PUT is exempt, because it only stores a block under its hash and so overwrites nothing.
+ */
+export function unsupportedPrecondition({ method, headers }: ServerRequest): Refusal | undefined {
+  if (method !== 'POST' && method !== 'DELETE') return undefined;
+  const header = PRECONDITIONS.find((name) => headers[name] !== undefined);
+  if (header === undefined) return undefined;
+  const reason =
+    `Conditional writes are not supported, so this request with the header ${header} was not executed. ` +
+    'Remove the header, or use updatefile, which checks the version of a file.';
+  return { status: 400, reason };
+}
+
 /** RFC 9112, section 3.2. */
 function withoutHost({ headers, httpVersion }: ServerRequest): Refusal | undefined {
   if (httpVersion !== '1.1' || headers.host !== undefined) return undefined;

@@ -6,7 +6,7 @@ import { addHeaders } from './addedHeaders.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './admission.js';
 
 /** The pages that supervisors, load balancers and operators ask for, and the dashboard. */
-const MONITOR_PATH = /^\/(?:|livez|readyz|version|metrics|admin\/status|ui|ui\/.*)$/;
+const MONITOR_PATH = /^\/(?:|livez|readyz|leader|version|metrics|admin\/status|ui|ui\/.*)$/;
 const STREAM_PATH = '/ui/events';
 
 /** The calls of `surfstore status`, and those that the status page and the dashboard of another server make. */

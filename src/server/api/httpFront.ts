@@ -11,10 +11,12 @@ import {
   NO_CONNECTION_LIMITS,
   PageOrigins,
   ProtocolSwitch,
+  unsupportedPrecondition,
   type ConnectionCounts,
   type ConnectionLimits,
   type SwitchTimeouts,
 } from './admission.js';
+import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Gate } from './gate.js';
@@ -60,6 +62,7 @@ export class HttpFront {
   private readonly beyondLimit: BeyondLimit;
   private readonly fastPath: FastPath;
   private readonly origins: PageOrigins;
+  private readonly hosts: AllowedHosts | undefined;
   private readonly gate: Gate | undefined;
 
   /**
@@ -75,6 +78,7 @@ export class HttpFront {
     tls?: TlsOffer,
   ) {
     this.origins = new PageOrigins(surfaces.allowedOrigins);
+    this.hosts = surfaces.allowedHosts && new AllowedHosts(surfaces.allowedHosts);
     const { access } = surfaces;
     this.gate = access && new Gate(access, limits.peerHeader);
     this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
@@ -168,7 +172,11 @@ export class HttpFront {
     const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);
     const isAdmitted = this.connections.admitsRequest(request);
     if (!isAdmitted && !this.beyondLimit.admits(call, isXmlRpc)) return;
-    const refusal = this.origins.check(request, response) ?? misdirected(request, path);
+    const refusal =
+      this.hosts?.check(request) ??
+      this.origins.check(request, response) ??
+      misdirected(request, path) ??
+      unsupportedPrecondition(request);
     if (refusal !== undefined) {
       call.refuse(refusal);
       return;

@@ -1,7 +1,6 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { LeaderAddress } from '../../node/errors.js';
-import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
 import { escapeText } from '../../wire/xmlrpc/index.js';
 import type { StatusSource } from './adminStatus.js';
@@ -9,9 +8,9 @@ import type { Page, Pages, RequestLevels, Route } from './surfaces.js';
 
 const TEXT = 'text/plain; charset=utf-8';
 
-/** Answers GET and HEAD with the page, and any other method with 405. */
+/** Answers GET and HEAD with the page, and so OPTIONS of a health check. Any other method gets 405. */
 export function servePage(call: HttpCall, makePage: () => Page): void {
-  if (!call.isRead) {
+  if (!call.isRead && !(`${call.request.method ?? ''} ${call.path}` in pageLevels)) {
     call.text(405, 'This page is read with GET.', { Allow: 'GET, HEAD' });
     return;
   }
@@ -27,30 +26,44 @@ function jsonPage(value: object): Page {
   return { status: 200, contentType: 'application/json; charset=utf-8', body: `${JSON.stringify(value)}\n` };
 }
 
-/** Supervisors and load balancers have no token. */
+/** Supervisors and load balancers have no token. HAProxy sends its health checks with OPTIONS by default. */
 export const pageLevels: RequestLevels = {
   'GET /': 'read',
   'GET /livez': 'open',
   'GET /readyz': 'open',
+  'GET /leader': 'open',
+  'OPTIONS /livez': 'open',
+  'OPTIONS /readyz': 'open',
+  'OPTIONS /leader': 'open',
   'GET /version': 'open',
 };
 
 /**
  * Pages for supervisors, load balancers and browsers: `/livez` (the process answers), `/readyz` (it takes part in the
- * cluster and knows a leader; otherwise 503 and the reason), `/version`, and a page at `/` that introduces the server.
+ * cluster and knows a leader; otherwise 503 and the reason), `/leader` (it is ready and leads), `/version`, and a page
+ * at `/` that introduces the server.
  */
 export function probePages(source: StatusSource, methodNames: readonly string[], scheme = 'http'): Pages {
   return new Map([
     ['/', () => landingPage(source, methodNames, scheme)],
     ['/livez', () => textPage(200, 'ok')],
-    ['/readyz', () => readiness(source.node.status)],
+    ['/readyz', () => readiness(source)],
+    ['/leader', () => leadership(source)],
     ['/version', () => jsonPage({ name: 'surfstore', version: source.version, node: process.version })],
   ]);
 }
 
-function readiness(status: NodeStatus): Page {
-  const reason = whyNotReady(status);
+function readiness({ node, deniedCalls }: StatusSource): Page {
+  const reason = whyNotReady(node.status, deniedCalls);
   return reason === undefined ? textPage(200, 'ok') : textPage(503, reason);
+}
+
+function leadership(source: StatusSource): Page {
+  const page = readiness(source);
+  const { role, leader } = source.node.status.core;
+  return page.status !== 200 || role === 'leader'
+    ? page
+    : textPage(503, `not the leader: server ${leader ?? ''} leads`);
 }
 
 /** `encodeURI` does not leave brackets alone. */
@@ -67,7 +80,7 @@ function landingPage(
   const { core, lifecycle } = node.status;
   const state = lifecycle === 'running' ? core.role : lifecycle;
   const leader = core.leader === null ? 'no leader known' : `server ${core.leader} leads`;
-  const links = ['/livez', '/readyz', '/version', '/metrics', '/admin/status']
+  const links = ['/livez', '/readyz', '/leader', '/version', '/metrics', '/admin/status']
     .map((path) => `<a href="${path}">${path}</a>`)
     .join(', ');
   const { host: ownHost, port: ownPort } = servers[id] ?? { host: 'HOST', port: 'PORT' };

@@ -20,13 +20,17 @@ export interface Surfaces {
   readonly events?: CallEvents;
   /** Origins of web pages that may use all this, beside that of this server: `http://localhost:3000`. */
   readonly allowedOrigins?: readonly string[];
+  /** The host names that requests may carry, beside `localhost` and IP addresses. @default any name */
+  readonly allowedHosts?: readonly string[] | undefined;
 }
 
 /**
  * The lowest level for each request, such as `{ 'GET /keys/*': 'read' }`. A `*` at the end stands for any rest, GET
  * includes HEAD, and the longest path that fits counts. A request that is not listed is served to peers only.
  */
-export type RequestLevels = Readonly<Record<`${'GET' | 'POST' | 'PUT' | 'DELETE'} /${string}`, AccessLevel>>;
+export type RequestLevels = Readonly<
+  Record<`${'GET' | 'POST' | 'PUT' | 'DELETE' | 'OPTIONS'} /${string}`, AccessLevel>
+>;
 
 /** An HTTP surface that matches its paths itself. */
 export interface Route {

@@ -130,6 +130,11 @@ export class HttpClient {
     for (const pool of this.pools.values()) pool.close();
   }
 
+  /** Closes the idle connection to this server that was used last, so that the next request takes another one. */
+  closeLastUsed(server: Pick<HttpRequest, 'host' | 'port'>): void {
+    this.pools.get(addressOf(server))?.takeIdle()?.release(false);
+  }
+
   /** Aborts all requests and closes the connections. Later requests fail with `EABORTED`. */
   close(): void {
     this.isClosed = true;
@@ -325,7 +330,7 @@ class Pool {
   }
 
   /** The most recently used idle connection, so that superfluous ones stay idle until they close. */
-  private takeIdle(): Connection | undefined {
+  takeIdle(): Connection | undefined {
     for (let kept = this.idle.pop(); kept !== undefined; kept = this.idle.pop()) {
       if (kept.isFresh()) return kept;
       kept.release(false);

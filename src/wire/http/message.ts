@@ -48,7 +48,7 @@ export interface ServerReply {
 
 /** The refusal of a request of any kind, with its reason. */
 export interface Refusal {
-  readonly status: 400 | 403 | 405 | 408 | 411 | 413 | 415 | 431 | 503;
+  readonly status: 400 | 403 | 405 | 408 | 411 | 413 | 415 | 421 | 431 | 503;
   /** One human-readable sentence. */
   readonly reason: string;
 }
