@@ -35,6 +35,7 @@ interface SessionOpening<Call, Answer> {
  */
 export class ClusterCaller<Call, Answer> {
   private readonly servers: readonly ServerInfo[];
+  private readonly http: HttpClient;
   private readonly carrier: Carrier<Call, Answer>;
   private readonly list: ServerList;
   private readonly finder: LeaderFinder;
@@ -58,9 +59,9 @@ export class ClusterCaller<Call, Answer> {
     this.list = new ServerList(options.servers, credentials);
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
-    const http = new HttpClient({ credentials });
-    this.carrier = carrierOver(http);
-    this.watch = new LeaderWatch(this.servers, http);
+    this.http = new HttpClient({ credentials });
+    this.carrier = carrierOver(this.http);
+    this.watch = new LeaderWatch(this.servers, this.http);
     this.defaults = {
       deadlineMs: options.deadlineMs ?? 30_000,
       backoff: { minMs: 50, maxMs: 1_000, random: Math.random, ...options.backoff },
@@ -196,9 +197,9 @@ export class ClusterCaller<Call, Answer> {
     operation: ClientOperation,
     attemptAt: (server: ServerInfo) => Promise<Attempt<T>>,
   ): Promise<T> {
+    let failures: Map<number, Failure> | undefined;
     for (;;) {
       let denials: Denials | undefined;
-      let failures: Map<ServerInfo, Failure> | undefined;
       for (const server of this.finder.round()) {
         const attempt = await attemptAt(server);
         if ('value' in attempt) {
@@ -207,7 +208,8 @@ export class ClusterCaller<Call, Answer> {
         }
         this.noteLeader(server, attempt.failure);
         operation.noteFailure(attempt.failure, server.id);
-        (failures ??= new Map()).set(server, attempt.failure);
+        (failures ??= new Map()).set(server.id, attempt.failure);
+        if (this.list.isLastResort(server, failures)) this.http.closeLastUsed(server);
         if (attempt.failure.isDenial === true)
           (denials ??= new Denials(this.servers.length)).add(attempt.failure.error);
       }

@@ -1,3 +1,4 @@
+import { codeOf } from '../wire/errors.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import { errorKindOf, errorTable, type FailureOutcome } from '../node/errors.js';
 import type { RequestId, JsonValue, KeyPage } from '../server/stateMachine/command.js';
@@ -94,8 +95,15 @@ function charsOf(value: XmlRpcValue): number {
 function failureOf(error: Error): Failure {
   if (error instanceof XmlRpcFault)
     return denialOf(new Error(error.faultString, { cause: error }), 200) ?? failureOfFault(error);
+  if (codeOf(error) === 'EMSGSIZE') return tooLarge(error, 'delete files, or store them in larger blocks');
   const status = error instanceof XmlRpcTransportError ? error.status : undefined;
   return denialOf(error, status) ?? (status === undefined ? lostCall(error) : errorPage(error, status));
+}
+
+/** Every server would give the same answer, so another attempt would only download it again. */
+function tooLarge(error: Error, advice: string): Failure {
+  const message = `${error.message}, which is the limit of this client: ${advice}`;
+  return refusal(new Error(message, { cause: error }), 'unknown');
 }
 
 function failureOfFault(fault: XmlRpcFault): Failure {
@@ -145,6 +153,8 @@ export class MessageConnections implements Carrier<KeyValueMessage, MessageAnswe
       );
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
+      if (error.code === 'EMSGSIZE')
+        return { failure: tooLarge(error, 'read the key over HTTP, and split its value') };
       return { failure: denialOf(error) ?? lostCall(error) };
     }
     return readReply(page, message.type);

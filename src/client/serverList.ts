@@ -32,17 +32,36 @@ export class ServerList {
    * After a round of attempts that all failed: looks into a refusal that names the leader by another address. No operation
    * waits for the answer; a later round uses it.
    */
-  followLeader(failures: ReadonlyMap<ServerInfo, Failure>): void {
+  followLeader(failures: ReadonlyMap<number, Failure>): void {
     if (this.isAsking) return;
-    for (const [server, { leader, error }] of failures) {
+    for (const [at, { leader, error }] of failures) {
+      const server = this.servers.find(({ id }) => id === at);
       const known = this.servers.find(({ id }) => id === leader);
-      const [, named] = /server \d+ at (\S+:\d+)/.exec(error.message) ?? [];
-      if (known === undefined || named === undefined || this.foreign.has(named)) continue;
+      const named = namedAddressIn(error);
+      if (server === undefined || known === undefined || named === undefined || this.foreign.has(named))
+        continue;
       if (areSameServers([addressOf(known)], [named])) continue;
       this.isAsking = true;
       void this.adoptListOf(server, named).finally(() => (this.isAsking = false));
       return;
     }
+  }
+
+  /**
+   * Whether the client has no other address at which to find the leader after this refusal. The address may be that of
+   * a TCP load balancer, which chooses a server for each connection; then only a new connection can help.
+   *
+   * @param failures the last failure of the operation at each server, this refusal included
+   */
+  isLastResort(server: ServerInfo, failures: ReadonlyMap<number, Failure>): boolean {
+    const { kind, error } = failures.get(server.id) ?? {};
+    if (kind === undefined || kind === 'overloaded' || error === undefined) return false;
+    const named = namedAddressIn(error);
+    if (named !== undefined && !this.servers.some((own) => areSameServers([addressOf(own)], [named])))
+      return true;
+    const isUnreachable = ({ id }: ServerInfo): boolean =>
+      failures.has(id) && failures.get(id)?.kind === undefined;
+    return this.servers.every((other) => other.id === server.id || isUnreachable(other));
   }
 
   close(): void {
@@ -68,9 +87,14 @@ export class ServerList {
   }
 }
 
+/** The address of the leader that a refusal names. */
+function namedAddressIn({ message }: Error): string | undefined {
+  return /server \d+ at (\S+:\d+)/.exec(message)?.[1];
+}
+
 /** Parses `host:port`, with an IPv6 address in brackets; undefined when the text is not an address. */
 export function parseAddress(text: string): { readonly host: string; readonly port: number } | undefined {
-  const found = /^(?:\[(?<six>[0-9a-fA-F:.%]+)\]|(?<host>[^\s:/[\]]+)):(?<port>\d{1,5})$/.exec(text);
+  const found = /^(?:\[(?<six>[0-9a-fA-F:.%]+)\]|(?<host>[^\s:/@[\]]+)):(?<port>\d{1,5})$/.exec(text);
   const { six, host = six, port } = found?.groups ?? {};
   const number = Number(port);
   return host === undefined || number < 1 || number > 65_535 ? undefined : { host, port: number };

@@ -1,5 +1,6 @@
 import { ClientError, type ServerInfo, type ServerStatus, type SurfStoreClient } from '../client/index.js';
 import { messageOf } from '../wire/errors.js';
+import { addressOf } from '../wire/net/connections.js';
 
 /** A server's own report of its state. */
 export type ServerReport = Pick<ServerStatus, 'id' | 'crashed' | 'role' | 'leader' | 'hasQuorum'>;
@@ -17,7 +18,31 @@ export async function askWhyWaiting(
 ): Promise<string | undefined> {
   const reports = await Promise.all(servers.map(({ id }) => reportOf(client, id, deadlineMs)));
   const leader = reports.find((report) => report?.role === 'leader' && report.hasQuorum);
-  return reasonToWait(reports) ?? (leader && (await refusalOf(client, leader.id, deadlineMs)));
+  return (
+    unreachableLeader(reports, servers) ??
+    reasonToWait(reports) ??
+    (leader && (await refusalOf(client, leader.id, deadlineMs)))
+  );
+}
+
+/**
+ * A follower that has a leader shows that the cluster works, although most servers do not answer here. They know each
+ * other by addresses that this machine cannot use, such as the names of containers.
+ */
+function unreachableLeader(
+  reports: readonly (ServerReport | undefined)[],
+  servers: readonly ServerInfo[],
+): string | undefined {
+  const silent = servers.filter((_server, position) => reports[position] === undefined);
+  const follower = reports.find(
+    (report) => report?.crashed === false && silent.some(({ id }) => id === report.leader),
+  );
+  if (follower === undefined || silent.length * 2 < servers.length) return undefined;
+  const addresses = silent.map((server) => addressOf(server)).join(', ');
+  return (
+    `server ${follower.leader} leads, but this machine cannot resolve or reach ${addresses} ` +
+    '(give sync a cluster file with addresses that work from here),'
+  );
 }
 
 /**

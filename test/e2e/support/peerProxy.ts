@@ -13,22 +13,26 @@ export function portOf(proxy: { readonly port: number } | undefined): number {
 /** Sits between the peers and a server: counts the HTTP requests that go through, and may slow everything down. */
 export class PeerProxy {
   requests = 0;
+  private connections = 0;
   private readonly sockets = new Set<Socket>();
 
   private constructor(
     private readonly server: Server,
-    private target: number,
+    private targets: readonly number[],
     private readonly delayMs: number,
   ) {
     server.on('connection', (socket) => this.connect(socket));
   }
 
-  /** @param delayMs how long what is sent takes to come through, in either direction */
-  static async start(target: number, delayMs = 0): Promise<PeerProxy> {
+  /**
+   * @param target with several ports, the proxy is a TCP load balancer with round robin
+   * @param delayMs how long what is sent takes to come through, in either direction
+   */
+  static async start(target: number | readonly number[], delayMs = 0): Promise<PeerProxy> {
     const server = createServer();
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
-    return new PeerProxy(server, target, delayMs);
+    return new PeerProxy(server, [target].flat(), delayMs);
   }
 
   /** One before each of these ports. */
@@ -42,7 +46,7 @@ export class PeerProxy {
 
   /** Leads to another port from now on; the connections to the old one break. */
   redirect(target: number): void {
-    this.target = target;
+    this.targets = [target];
     for (const socket of this.sockets) socket.destroy();
   }
 
@@ -52,7 +56,8 @@ export class PeerProxy {
   }
 
   private connect(client: Socket): void {
-    const upstream = connect(this.target, '127.0.0.1');
+    this.connections += 1;
+    const upstream = connect(this.targets[this.connections % this.targets.length] ?? 0, '127.0.0.1');
     let rest = '';
     client.on('data', (chunk) => {
       const text = rest + chunk.toString('latin1');
@@ -71,7 +76,7 @@ export class PeerProxy {
       from.on('error', () => undefined);
       from.once('close', () => {
         this.sockets.delete(from);
-        to.destroy();
+        setTimeout(() => to.destroy(), this.delayMs);
       });
     }
   }

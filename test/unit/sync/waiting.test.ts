@@ -3,6 +3,8 @@ import { SurfStoreClient } from '../../../src/client/index.js';
 import { errorTable } from '../../../src/node/errors.js';
 import { askWhyWaiting, reasonToWait, type ServerReport } from '../../../src/sync/waiting.js';
 import { XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
+import { Cluster, quickElections, stopEverything } from '../../e2e/support/cluster.js';
+import { freePorts } from '../../e2e/support/ports.js';
 import { startServer } from '../../support/xmlrpcServer.js';
 
 function follower(id: number, leader: number): ServerReport {
@@ -14,6 +16,8 @@ function leader(id: number, hasQuorum = true): ServerReport {
 }
 
 describe('the reason for which a sync waits', () => {
+  after(stopEverything);
+
   const crashed = { ...follower(2, -1), crashed: true };
   const cases: readonly (readonly [string | undefined, readonly (ServerReport | undefined)[]])[] = [
     ['server 2 leads, but does not answer', [follower(0, 2), follower(1, 2), undefined]],
@@ -45,6 +49,22 @@ describe('the reason for which a sync waits', () => {
       await server.close();
     }
   }
+
+  it('names the addresses that only the servers can use', async () => {
+    const { cluster, leader } = await Cluster.startWithLeader(3, { flags: quickElections });
+    const [reachable = -1] = cluster.others(leader);
+    await cluster.heal();
+    const closed = await freePorts(3);
+    const servers = closed.map((port, id) => ({
+      id,
+      host: '127.0.0.1',
+      port: id === reachable ? cluster.port(id) : port,
+    }));
+    const client = new SurfStoreClient({ servers });
+    const reason = await askWhyWaiting(client, servers, 30_000).finally(() => client.close());
+    expect(reason).to.include(`server ${leader} leads, but this machine cannot resolve or reach`);
+    expect(reason).to.include(`127.0.0.1:${closed[leader] ?? ''}`);
+  });
 
   it('is not that no server answers when a server of the course leads', async () => {
     expect(await reasonAt(new XmlRpcFault(-32601, 'there is no such method'))).to.equal(undefined);
