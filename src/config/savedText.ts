@@ -1,17 +1,35 @@
 import { isUtf8 } from 'node:buffer';
+import { redactUrls } from '../wire/net/credentials.js';
+
+/**
+ * The characters of the bytes 0x80 to 0x9f in Windows-1252; all other bytes are as in Latin-1. The TextDecoder of some
+ * versions of Node.js, such as 20.20, decodes these as Latin-1 too.
+ */
+const WINDOWS_1252 = '€\x81‚ƒ„…†‡ˆ‰Š‹Œ\x8dŽ\x8f\x90‘’“”•–—˜™š›œ\x9džŸ';
 
 /**
  * The text of a file as editors and shells save it: UTF-8 with or without a byte order mark, UTF-16 in either byte
- * order (`>` of PowerShell 5, "Unicode" of Notepad), and otherwise Latin-1. The mark is not part of the text.
+ * order (`>` of PowerShell 5, "Unicode" of Notepad), and otherwise Windows-1252 ("ANSI"). The mark is not part of the
+ * text.
  */
 export function decodeText(bytes: Uint8Array): string {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const order = utf16OrderOf(buffer);
   const text =
     order === undefined
-      ? buffer.toString(isUtf8(buffer) ? 'utf8' : 'latin1')
+      ? decodeLines(buffer)
       : (order === 'little' ? buffer : Buffer.from(buffer).swap16()).toString('utf16le');
   return text.replace(/^\uFEFF/, '');
+}
+
+/** Each line is UTF-8 or Windows-1252: `>>` appends in the shell's encoding, whatever the file's is. */
+function decodeLines(buffer: Buffer): string {
+  if (isUtf8(buffer)) return buffer.toString();
+  return buffer.toString('latin1').replaceAll(/^\xef\xbb\xbf|[^\r\n]+/g, (line) => {
+    const bytes = Buffer.from(line, 'latin1');
+    if (isUtf8(bytes)) return bytes.toString();
+    return line.replaceAll(/[\x80-\x9f]/g, (byte) => WINDOWS_1252.charAt(byte.charCodeAt(0) - 0x80));
+  });
 }
 
 /** Without a mark, UTF-16 is recognized by a first character that is ASCII: one of its two bytes is zero. */
@@ -28,9 +46,13 @@ export function utf16OrderOf(bytes: Buffer): 'little' | 'big' | undefined {
 const UNSEEN = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Cs}\p{Default_Ignorable_Code_Point}]/gu;
 const SHOWN_LENGTH_MAX = 60;
 
-/** Text from the outside for a message: quoted, cut to fit a line, and with invisible characters as `\u200b`. */
+/**
+ * Text from the outside for a message: quoted, without the credentials of URLs, cut to fit a line, and with invisible
+ * characters as `\u200b`.
+ */
 export function shown(text: string): string {
-  const cut = text.length > SHOWN_LENGTH_MAX ? `${text.slice(0, SHOWN_LENGTH_MAX)}...` : text;
+  const redacted = redactUrls(text);
+  const cut = redacted.length > SHOWN_LENGTH_MAX ? `${redacted.slice(0, SHOWN_LENGTH_MAX)}...` : redacted;
   return JSON.stringify(cut).replaceAll(UNSEEN, escaped);
 }
 
