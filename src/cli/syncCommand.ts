@@ -18,6 +18,7 @@ import { TRANSFERS_AT_ONCE } from '../sync/round.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
 import { SyncSchedule, WATCH_TIMES, watchFolder, watchStore } from '../sync/watch.js';
+import { redactUrls } from '../wire/net/credentials.js';
 import { EXIT, CommandError, parseDuration, readCluster } from './command.js';
 import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
@@ -224,9 +225,9 @@ async function syncOnce(
       servers: addressesOf(servers),
       registry: folderRegistry(folder),
       nowMs: () => Date.now(),
+      sleep,
       newId,
-      emit: (event) =>
-        event.kind === 'note' ? stopper.report.note(event.text) : stopper.report.event(event),
+      emit: (event) => (event.kind === 'note' ? stopper.noteOnce(event.text) : stopper.report.event(event)),
       isStopping: () => stopper.isStopping,
     });
   } finally {
@@ -242,7 +243,10 @@ async function serversFor(
 ): Promise<readonly ServerInfo[]> {
   if (existsSync(text)) return readClusterFile(text).servers;
   if (parseAddress(text) === undefined)
-    throw new CommandError(`${text} is neither the host:port of a server nor a cluster file`, EXIT.usage);
+    throw new CommandError(
+      `${redactUrls(text)} is neither the host:port of a server nor a cluster file`,
+      EXIT.usage,
+    );
   const fresh = { id: '', profile: 'classic', cluster: undefined, servers: [] } as const;
   const { state } = await SyncState.load(files, fresh);
   return findServers(text, state.header.servers, signal, onWaiting);
@@ -263,6 +267,7 @@ class Stopper {
   private readonly timer: NodeJS.Timeout | undefined;
   private reason: string | undefined;
   private cause: 'deadline' | 'lost lock' | undefined;
+  private readonly notes = new Set<string>();
   private stopIdling: (() => void) | undefined;
 
   constructor(
@@ -286,6 +291,12 @@ class Stopper {
     this.report.waiting(reason);
     // The files in progress cannot be finished.
     if (this.isStopping && reason !== undefined) this.leave();
+  }
+
+  /** A watch does not repeat a note at every sync. */
+  noteOnce(text: string): void {
+    if (!this.notes.has(text)) this.report.note(text);
+    this.notes.add(text);
   }
 
   lose(): void {

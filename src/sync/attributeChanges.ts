@@ -18,7 +18,6 @@ import type { AttributeView, SyncedView } from './attributeView.js';
 import { systemCodeOf, reasonOf, type FileSystem, type NewAttributes } from './fileSystem.js';
 import type { LeftFile } from './names.js';
 import { foldedName, type AttributeOperation } from './plan.js';
-import { stampOf } from './scan.js';
 import type { SyncState } from './state.js';
 
 type LocalAttributes = KnownAttributes['seen'];
@@ -39,7 +38,6 @@ interface ChangesOptions extends SyncedView {
   readonly entries: AttributeEntries;
   readonly arrivals: Arrivals;
   readonly isDryRun: boolean;
-  readonly nowMs: () => number;
   readonly done: (operation: AttributeOperation) => void;
   readonly leave: (file: LeftFile) => void;
 }
@@ -99,7 +97,7 @@ export class AttributeChanges {
     attributes: NewAttributes,
     taken: KnownAttributes,
   ): Promise<LocalAttributes | 'kept' | 'open'> {
-    const { files, state, scan, isDryRun, nowMs } = this.options;
+    const { files, state, scan, isDryRun } = this.options;
     const scanned = scan.files.get(name);
     const entry = state.base.get(name);
     if (isDryRun) this.options.done({ kind: 'setAttributes', name });
@@ -111,8 +109,8 @@ export class AttributeChanges {
     const stat = await this.attempt(name, () => files.setAttributes(name, attributes, scanned.stat));
     if (stat === undefined || stat === 'missing') return 'open';
     if (stat === 'refused') return { mode: scanned.stat.mode, ms: syncedTimeMs(mtimeMs) };
-    // The content is still known, unless it could have changed unseen before.
-    state.restamp(name, { ...entry, stamp: scanned.stamp && stampOf(stat, nowMs()) });
+    // The new ctime would hide an edit made since the scan, so the file is read again.
+    state.restamp(name, { ...entry, stamp: undefined });
     const ms = syncedTimeMs(stat.mtimeMs);
     const { stored, seen } = taken;
     state.setAttributes(name, {
@@ -129,7 +127,11 @@ export class AttributeChanges {
   private async settleFolder(path: string, theirs: Attributes): Promise<Settlement> {
     const { state, scan } = this.options;
     const folder = path.slice(0, -1);
-    if (scan.isIgnored(path)) return { line: theirs, seen: 'kept' };
+    if (scan.isIgnored(path)) {
+      // Nothing else would show that this line is still to be applied once the rule is removed.
+      if (!state.attributes.has(path)) state.setIgnored(path, true);
+      return { line: theirs, seen: 'kept' };
+    }
     const here = this.view.here.get(path)?.mode;
     const known = state.attributes.get(path);
     const isToClaim = this.view.isToClaim(path) && theirs.mode === undefined;

@@ -10,6 +10,15 @@ export class MissingBlock extends Error {
   override readonly name = 'MissingBlock';
 }
 
+/** The part of a file that has already been downloaded. */
+interface Prefix {
+  readonly blocks: number;
+  readonly bytes: number;
+  readonly blockSize: number;
+}
+
+export const NO_PREFIX: Prefix = { blocks: 0, bytes: 0, blockSize: 0 };
+
 /** Where the folder has a block; without a path it is all zeros. */
 interface BlockLocation {
   readonly path: string | undefined;
@@ -30,24 +39,54 @@ export class BlockSource {
 
   constructor(private readonly round: Pick<Round, 'files' | 'store' | 'scan' | 'emit'>) {}
 
-  /** Hands the blocks of a file to `write`, in order, which writes them to `path`. @throws MissingBlock */
+  /**
+   * The leading blocks of a partial download that match `content`. Other downloads can use them from then on.
+   *
+   * @param likelySize a guess at the block size; if it is wrong, the first block is fetched for its length
+   */
+  async verifiedPrefix(content: Content, path: string, likelySize: number): Promise<Prefix> {
+    const [first = ''] = content;
+    const file = await this.round.files.open(path);
+    try {
+      const head = await file.read(0, likelySize);
+      const blockSize = (hashOf(head) === first ? head : await this.find(first))?.length ?? 0;
+      let [blocks, bytes] = [0, 0];
+      for (const hash of content) {
+        const block = await file.read(bytes, blockSize);
+        if (hashOf(block) !== hash) break;
+        this.remember(hash, block, path, bytes);
+        this.spared(block);
+        blocks += 1;
+        bytes += block.length;
+      }
+      return { blocks, bytes, blockSize };
+    } finally {
+      await file.close();
+    }
+  }
+
+  /**
+   * Hands the blocks of a file that follow `prefix` to `write`, in order, which writes them to `path`.
+   *
+   * @throws MissingBlock
+   */
   async copy(
     content: Content,
     path: string,
+    prefix: Prefix,
     write: (block: Uint8Array, index: number) => Promise<void>,
   ): Promise<void> {
     const ahead: Promise<Uint8Array | undefined>[] = [];
-    let offset = 0;
-    let index = 0;
+    let { bytes: offset, blocks: index } = prefix;
     try {
-      for (const hash of content) {
+      for (const hash of content.slice(index)) {
         for (const next of content.slice(index + ahead.length, index + TRANSFERS_AT_ONCE))
           ahead.push(this.ask(next));
         const block = await ahead.shift();
         if (block === undefined)
           throw new MissingBlock(`block ${index} of ${content.length} is on no server that answers`);
         await write(block, index);
-        this.known().set(hash, { path: isZeros(block) ? undefined : path, offset, length: block.length });
+        this.remember(hash, block, path, offset);
         // A run of equal blocks is not read back for each of them.
         if (content[index + 1] !== hash) this.underWay.delete(hash);
         offset += block.length;
@@ -61,6 +100,10 @@ export class BlockSource {
   /** Records that a temporary file has been moved into place. */
   moved(path: string, name: string): void {
     this.names.set(path, name);
+  }
+
+  private remember(hash: string, block: Uint8Array, path: string, offset: number): void {
+    this.known().set(hash, { path: isZeros(block) ? undefined : path, offset, length: block.length });
   }
 
   private ask(hash: string): Promise<Uint8Array | undefined> {

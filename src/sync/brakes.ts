@@ -25,7 +25,7 @@ interface Circumstances {
   readonly baseProblem?: string | undefined;
   /** The folder is not the one that was here last time. */
   readonly isOtherFolder?: boolean;
-  /** Files in the folder that are in no tree, as their names are refused. */
+  /** Files in the folder that are in no tree, as their names are refused or they are being changed. */
   readonly hasOtherFiles?: boolean;
   /** The cluster of the last sync and this one's, when both are known. */
   readonly clusters?: { readonly last: string; readonly now: string } | undefined;

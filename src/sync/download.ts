@@ -1,11 +1,21 @@
 import { FILE_MODE_MIN } from './attributeEntries.js';
 import type { KnownAttributes } from './attributeMerge.js';
-import { BlockSource, MissingBlock } from './blockSource.js';
-import { isSameStat, parentOf, hashesOf, hashOf, PIECE_BYTES, unlessRefused } from './fileSystem.js';
+import { BlockSource, MissingBlock, NO_PREFIX } from './blockSource.js';
+import { StoreRefusal } from './blockTransport.js';
+import {
+  isSameStat,
+  isSameStatAndCtime,
+  systemCodeOf,
+  parentOf,
+  hashesOf,
+  hashOf,
+  PIECE_BYTES,
+  unlessRefused,
+} from './fileSystem.js';
 import { FOLDER_HERE, twinReason } from './names.js';
 import { foldedName, isSame, type Content, type SyncOperation } from './plan.js';
 import type { OperationEnd, Round } from './round.js';
-import { BUSY, stampOf } from './scan.js';
+import { BUSY } from './scan.js';
 import type { BaseEntry } from './state.js';
 
 type Download = Extract<SyncOperation, { kind: 'download' }>;
@@ -15,11 +25,9 @@ type DeleteLocal = Extract<SyncOperation, { kind: 'deleteLocal' }>;
 /** A temporary file made of verified blocks. */
 interface FetchedFile {
   readonly path: string;
-  /** The entry for the base. Its stamp was taken before any other process could write to the file. */
+  /** The entry for the base. Its stamp only identifies the file, in case the client is killed while placing it. */
   readonly entry: BaseEntry;
   readonly attributes: KnownAttributes | undefined;
-  /** Its modification time is in the past, so every later edit changes it. */
-  readonly isBackdated: boolean;
 }
 
 /**
@@ -84,33 +92,32 @@ export class Downloads {
     return 'done';
   }
 
-  /** The temporary file never outlives the operation, whatever the outcome. */
+  /** The temporary file outlives the operation only if the whole sync is interrupted: the next one resumes it. */
   private async withFetched(
     operation: Download | Conflict,
     place: (fetched: FetchedFile) => Promise<OperationEnd>,
   ): Promise<OperationEnd> {
     const { files, temporaries } = this.round;
-    const path = await temporaries.pathFor(operation.name);
-    let end: OperationEnd | undefined;
+    const { path, isStarted } = await temporaries.partialFor(operation.name);
     try {
-      end = await place(await this.fetch(operation, path));
-    } catch (error) {
-      if (!(error instanceof MissingBlock)) throw error;
-      end = { reason: error.message };
-    } finally {
+      const end = await place(await this.fetch(operation, path, isStarted));
       if (end !== 'done') await unlessRefused(files.remove(path));
+      return end;
+    } catch (error) {
+      const isOfFile =
+        error instanceof MissingBlock || error instanceof StoreRefusal || systemCodeOf(error) !== '';
+      if (isOfFile) await unlessRefused(files.remove(path));
+      if (error instanceof MissingBlock) return { reason: error.message };
+      throw error;
     }
-    return end;
   }
 
-  private async settle(name: string, { path, entry, attributes, isBackdated }: FetchedFile): Promise<'done'> {
-    const { files, state, nowMs } = this.round;
+  private async settle(name: string, { path, entry, attributes }: FetchedFile): Promise<'done'> {
+    const { files, state } = this.round;
     this.blocks.moved(path, name);
     await files.syncDirectory(parentOf(name));
-    const { stamp } = entry;
-    // With a modification time from another machine, an edit in the next moment could get the same time.
-    const isStampReliable = isBackdated || (stamp && stampOf(stamp, nowMs())) !== undefined;
-    await state.record(name, isStampReliable ? entry : { ...entry, stamp: undefined }, attributes);
+    // The move has changed its ctime, so the file gets its stamp at the end of the sync.
+    await state.record(name, { ...entry, stamp: undefined }, attributes);
     return 'done';
   }
 
@@ -128,14 +135,16 @@ export class Downloads {
     if (!isSameStat(scanned.stat, stat)) return false;
     // The new file gets the permissions that this one had.
     if (scanned.stat.mode !== stat?.mode) return false;
-    if (scanned.stamp !== undefined) return true;
-    // It changed so shortly before it was read that its stat would not reveal a further change.
+    if (scanned.stamp !== undefined && scanned.stamp.ctimeMs === stat.ctimeMs) return true;
+    // Its stat cannot tell: it was changed just before the scan, or its ctime has moved, as our own link makes it do.
     const file = await files.open(name);
     try {
-      return isSame(await hashesOf(file, scanned.blockSize, scanned.stat.size), content);
+      if (!isSame(await hashesOf(file, scanned.blockSize, scanned.stat.size), content)) return false;
     } finally {
       await file.close();
     }
+    const now = await files.stat(name);
+    return isSameStatAndCtime(stat, now) && stat.mode === now?.mode;
   }
 
   /** Creates a new file's folders, and frees its name if nothing is lost by that. @returns undefined on success */
@@ -172,21 +181,35 @@ export class Downloads {
   }
 
   /** Writes all blocks to a durable temporary file. @throws MissingBlock */
-  private async fetch({ name, version, content }: Download | Conflict, path: string): Promise<FetchedFile> {
-    const { files, scan, nowMs, arrivals, temporaries } = this.round;
+  private async fetch(
+    { name, version, content }: Download | Conflict,
+    path: string,
+    isStarted: boolean,
+  ): Promise<FetchedFile> {
+    const { files, scan, state, nowMs, arrivals, temporaries } = this.round;
     const arrival = await arrivals?.forFile(name, version);
     const before = (scan.files.get(name) ?? scan.files.get(this.oldNames.get(name) ?? ''))?.stat;
-    const mode = arrival?.mode ?? (before && before.mode | FILE_MODE_MIN);
-    let blockSize = 0;
-    await temporaries.write(path, { mode, owner: before?.owner }, async (file, needs) => {
-      await this.blocks.copy(content, path, async (block, index) => {
-        if (index === 0) {
-          blockSize = block.length;
-          await needs(blockSize * countOfData(content, blockSize));
-        }
-        await file.write(block);
-      });
-    });
+    const mode =
+      arrival?.mode ??
+      (before && before.mode | FILE_MODE_MIN) ??
+      (isStarted ? await state.usualMode() : undefined);
+    const isResumed = isStarted && content.length > 1;
+    const prefix = isResumed
+      ? await this.blocks.verifiedPrefix(content, path, this.round.blockSize)
+      : NO_PREFIX;
+    let { blockSize } = prefix;
+    await temporaries.write(
+      path,
+      { mode, owner: before?.owner },
+      async (file, needs) => {
+        await this.blocks.copy(content, path, prefix, async (block, index) => {
+          if (index === 0) blockSize = block.length;
+          if (index === prefix.blocks) await needs(blockSize * countOfData(content.slice(index), blockSize));
+          await file.write(block);
+        });
+      },
+      prefix.bytes,
+    );
     // Backdated, so that every later change has a different time.
     const mtimeMs = arrival?.mtimeMs ?? Math.floor(nowMs()) - 2_000;
     const dated = await unlessRefused(files.setAttributes(path, { mtimeMs }));
@@ -198,8 +221,7 @@ export class Downloads {
       blockSize: content.length > 1 ? blockSize : Math.max(blockSize, this.round.blockSize),
       stamp: stat && { size: stat.size, mtimeMs: stat.mtimeMs, inode: stat.inode },
     };
-    const isBackdated = arrival === undefined && dated !== undefined;
-    return { path, entry, attributes: stat && arrival?.known(stat), isBackdated };
+    return { path, entry, attributes: stat && arrival?.known(stat) };
   }
 
   private async haveSameBytes(a: string, b: string): Promise<boolean> {

@@ -12,10 +12,12 @@ export interface FileStat {
   readonly owner?: Owner;
   /** The file system that it is on. */
   readonly device?: string;
+  /** The number of its hard links. */
+  readonly links?: number;
   /** The disk space that it uses: less than its size if it has holes. */
   readonly usedBytes?: number;
   /** When its inode last changed, and when it was created. Programs that copy files cannot set the former. */
-  readonly ctimeMs?: number;
+  readonly ctimeMs?: number | undefined;
   readonly birthtimeMs?: number;
 }
 
@@ -37,7 +39,7 @@ export interface OpenFile {
   close(): Promise<void>;
 }
 
-/** A file that is being written from its beginning. */
+/** A file that is being written sequentially. */
 export interface NewFile {
   /** Zeros become holes where the file system has them. */
   write(bytes: Uint8Array): Promise<void>;
@@ -63,7 +65,8 @@ export interface FileSystem {
   /** Undefined when there is nothing at this path. */
   stat(path: string): Promise<FileStat | undefined>;
   open(path: string): Promise<OpenFile>;
-  create(path: string): Promise<NewFile>;
+  /** @param keptBytes the file exists, and writing continues after this many of its bytes */
+  create(path: string, keptBytes?: number): Promise<NewFile>;
   journal(path: string): Promise<Journal>;
   rename(from: string, to: string): Promise<void>;
   /** Creates a hard link. False when `to` exists. Not every file system supports hard links. */
@@ -105,6 +108,14 @@ export function isSameStat(a: FileStat | undefined, b: FileStat | undefined): bo
   return a.kind === b.kind && a.size === b.size && a.mtimeMs === b.mtimeMs && a.inode === b.inode;
 }
 
+/**
+ * Like {@link isSameStat}, but also compares the ctime. That reveals an edit that restores size and mtime, but a link,
+ * a rename or a chmod changes the ctime as well.
+ */
+export function isSameStatAndCtime(a: FileStat, b: FileStat | undefined): boolean {
+  return isSameStat(a, b) && a.ctimeMs === b?.ctimeMs;
+}
+
 /** Whether a file is still the one that was seen, its permissions included. */
 export function hasStat(stat: FileStat, seen: Partial<FileStat>): boolean {
   const facts = ['kind', 'size', 'mtimeMs', 'inode', 'mode'] as const;
@@ -132,23 +143,28 @@ export async function readBytes(files: FileSystem, path: string): Promise<Uint8A
 export async function readText(files: FileSystem, path: string): Promise<string | undefined> {
   const bytes = await readBytes(files, path);
   if (bytes === undefined) return undefined;
-  // UTF-8 that was torn in the middle of a character must not be mistaken for Latin-1.
+  // UTF-8 that was torn in the middle of a character must not be mistaken for Windows-1252.
   return bytes.subarray(0, 4).includes(0) ? decodeText(bytes) : new TextDecoder().decode(bytes);
 }
 
-/** Writes a durable file. One that cannot be finished is removed: it may be the one that has filled the disk. */
+/**
+ * Writes a durable file. One that cannot be finished is removed: it may be the one that has filled the disk.
+ *
+ * @param resumeAt for a resumable file, the number of bytes to keep; only an error of the disk removes such a file
+ */
 export async function writeFile(
   files: FileSystem,
   path: string,
   fill: (file: NewFile) => Promise<void>,
+  resumeAt?: number,
 ): Promise<void> {
-  const file = await files.create(path);
+  const file = await files.create(path, resumeAt);
   try {
     await fill(file);
     await file.finish();
   } catch (error) {
     await unlessRefused(file.abandon());
-    await unlessRefused(files.remove(path));
+    if (resumeAt === undefined || systemCodeOf(error) !== '') await unlessRefused(files.remove(path));
     throw error;
   }
 }

@@ -8,7 +8,12 @@ import lockfile from 'proper-lockfile';
 import { decodeText } from '../config/savedText.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import { OWN_FOLDER } from './names.js';
-import type { FolderRegistry } from './syncFolder.js';
+
+/** Remembers, outside of the folder, which folder was synced at this place. */
+export interface FolderRegistry {
+  lookUp(): Promise<string | undefined>;
+  record(id: string): Promise<void>;
+}
 
 /** The folder that was named on the command line cannot be used. */
 export class FolderError extends Error {

@@ -1,21 +1,42 @@
-import { readFile, stat } from 'node:fs/promises';
+import { isUtf8 } from 'node:buffer';
+import { lstat, readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import ignore from 'ignore';
-import { decodeText, shown } from '../config/savedText.js';
+import { decodeText, shown, utf16OrderOf } from '../config/savedText.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import { FolderError } from './folder.js';
+import { IGNORE_FILE, OWN_FOLDER } from './names.js';
+import { patternsMeantBy } from './nearMisses.js';
 
-const IGNORE_FILE = '.surfignore';
 /** Notepad saves it under this name, and Windows does not show the difference. */
 const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
+/** The start of the name under which a folder's own rules end up when they conflict with the store's. */
+const CONFLICT_COPY = `${IGNORE_FILE} (conflict, `;
 
 const LINE_FEED = 0x0a;
 
+/** Why the user may not have meant to ignore a name. */
+export interface Doubt {
+  /** The rule, and what to do. */
+  readonly reason: string;
+  /** The rule differs only in letter case, which is most likely intended: `*.log` and `NOTES.LOG`. */
+  readonly isOnlyCase: boolean;
+}
+
 /** The names that the user does not want synced; a folder's name ends with a slash. */
-interface IgnoreRules {
+export interface IgnoreRules {
   readonly isIgnored: (name: string) => boolean;
-  /** For a name that is ignored only because a rule almost matches it: the rule, and what to do. */
-  readonly doubtAbout?: (name: string) => string | undefined;
+  /** For a name that is ignored only because a rule almost matches it. */
+  readonly doubtAbout?: ((name: string) => Doubt | undefined) | undefined;
+  /** The rules that this folder would have with another ignore file; undefined when the bytes are not text. */
+  readonly parse?: (bytes: Buffer) => Promise<IgnoreRules | undefined>;
+}
+
+interface RuleFile {
+  readonly name: string;
+  readonly lines: readonly string[];
+  /** It is not Unicode. */
+  readonly isLegacy: boolean;
 }
 
 /**
@@ -25,64 +46,95 @@ interface IgnoreRules {
  * @throws FolderError
  */
 export async function ignoreRules(folder: string): Promise<IgnoreRules> {
-  const own = await linesOf(folder, IGNORE_FILE);
-  const lines = own ?? (await linesOf(folder, MISNAMED_FILE));
-  if (lines === undefined) return { isIgnored: () => false };
-  // As in git, letter case counts unless the disk ignores it.
-  const ignorecase = (await unlessRefused(stat(join(folder, IGNORE_FILE.toUpperCase())))) !== undefined;
-  const exact = ignore({ ignorecase }).add(own ?? []);
-  const lenient = ignore({ ignorecase: true });
-  for (const line of lines)
-    for (const pattern of new Set([line, meantBy(line)])) lenient.add({ pattern, mark: line });
-  // Names from other clients may not be valid paths, which no rule can match.
-  const test = (rules: ignore.Ignore, name: string): ignore.TestResult | undefined =>
-    ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
-  const nearRule = (name: string): string | undefined => {
-    const rule = test(lenient, name)?.rule;
-    return rule === undefined || test(exact, name)?.ignored === true ? undefined : rule.mark;
-  };
+  const own = await readRuleFile(folder, IGNORE_FILE);
+  const names = own === undefined ? [] : ((await unlessRefused(readdir(folder))) ?? []);
+  const others: RuleFile[] = [];
+  for (const name of own === undefined
+    ? [MISNAMED_FILE]
+    : names.filter((each) => each.startsWith(CONFLICT_COPY))) {
+    const file = await readRuleFile(folder, name);
+    if (file !== undefined) others.push(file);
+  }
   return {
-    isIgnored: (name) => test(exact, name)?.ignored === true || test(lenient, name)?.ignored === true,
-    doubtAbout: (name) => {
-      const rule = nearRule(name);
-      if (rule === undefined) return undefined;
-      if (own === undefined)
-        return `${MISNAMED_FILE} has the rule ${shown(rule)}: rename that file to ${IGNORE_FILE}`;
-      return `the rule ${shown(rule)} in ${IGNORE_FILE} almost matches it: write the rule as the name is spelled, or add ${JSON.stringify(`!${name}`)} to sync it`;
+    ...(own === undefined && others.length === 0
+      ? { isIgnored: () => false }
+      : await rulesOf(folder, own, others)),
+    parse: async (bytes) => {
+      const file = ruleFileOf(IGNORE_FILE, bytes);
+      return file && (await rulesOf(folder, file, []));
     },
   };
 }
 
-/** A rule without common mistakes: invisible characters, surrounding spaces, `./`, backslashes. */
-function meantBy(line: string): string {
-  return line
-    .replaceAll(/[\p{Cc}\p{Cf}]/gu, '')
-    .replaceAll(/\p{Z}/gu, ' ')
-    .trim()
-    .replaceAll(/\\(?![ #![\]])/g, '/')
-    .replace(/^(!?)\.\//, '$1/');
+/** @param others files whose rules are not in force, but were meant to be */
+async function rulesOf(
+  folder: string,
+  own: RuleFile | undefined,
+  others: readonly RuleFile[],
+): Promise<IgnoreRules> {
+  // As in git, letter case counts unless the disk ignores it.
+  const exists = async (name: string): Promise<boolean> =>
+    (await unlessRefused(stat(join(folder, name)))) !== undefined;
+  const ignorecase = (await exists(IGNORE_FILE.toUpperCase())) || (await exists(OWN_FOLDER.toUpperCase()));
+  const exact = ignore({ ignorecase }).add(own?.lines ?? []);
+  const anyCase = ignore({ ignorecase: true }).add(own?.lines ?? []);
+  const lenient = ignore({ ignorecase: true });
+  const origins: { readonly file: string; readonly line: string }[] = [];
+  for (const { name, lines, isLegacy } of own === undefined ? others : [...others, own])
+    for (const line of lines) {
+      const mark = String(origins.push({ file: name, line }) - 1);
+      for (const pattern of await patternsMeantBy(line, folder, isLegacy)) lenient.add({ pattern, mark });
+    }
+  // Names from other clients may not be valid paths, which no rule can match.
+  const test = (rules: ignore.Ignore, name: string): ignore.TestResult | undefined =>
+    ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
+  return {
+    isIgnored: (name) => test(exact, name)?.ignored === true || test(lenient, name)?.ignored === true,
+    doubtAbout: (name) => {
+      const origin = origins[Number(test(lenient, name)?.rule?.mark)];
+      if (origin === undefined || test(exact, name)?.ignored === true) return undefined;
+      const isOnlyCase = test(anyCase, name)?.ignored === true;
+      return { reason: adviceFor(name, origin.file, origin.line), isOnlyCase };
+    },
+  };
+}
+
+function adviceFor(name: string, file: string, rule: string): string {
+  if (file === MISNAMED_FILE)
+    return `${file} has the rule ${shown(rule)}: rename that file to ${IGNORE_FILE}`;
+  if (file !== IGNORE_FILE)
+    return `${file} has the rule ${shown(rule)}: move the rules that you need to ${IGNORE_FILE}, and delete that copy`;
+  return `the rule ${shown(rule)} in ${file} almost matches it: write the rule as the name is spelled, or add ${JSON.stringify(`!${name}`)} to sync it`;
 }
 
 /** Undefined when there is no such file. */
-async function linesOf(folder: string, name: string): Promise<string[] | undefined> {
+async function readRuleFile(folder: string, name: string): Promise<RuleFile | undefined> {
   const path = join(folder, name);
+  const unreadable = (why: string): FolderError => new FolderError(`${name} cannot be read: ${why}`);
   let bytes: Buffer;
   try {
     // Reading a pipe would never end.
-    if (!(await stat(path)).isFile()) throw new FolderError(`${name} cannot be read: it is not a file`);
+    if (!(await stat(path)).isFile()) throw unreadable('it is not a file');
     bytes = await readFile(path);
   } catch (error) {
-    if (systemCodeOf(error) === 'ENOENT') return undefined;
-    throw systemCodeOf(error) === ''
-      ? error
-      : new FolderError(`${name} cannot be read: ${systemCodeOf(error)}`);
+    const code = systemCodeOf(error);
+    if (code !== 'ENOENT') throw code === '' ? error : unreadable(code);
+    if ((await unlessRefused(lstat(path)))?.isSymbolicLink() !== true) return undefined;
+    throw unreadable('it is a symbolic link to a missing file; restore that file, or remove the link');
   }
+  const file = ruleFileOf(name, bytes);
+  if (file === undefined) throw unreadable('it is no text, or mixes two encodings; save it as UTF-8');
+  return file;
+}
+
+/** Undefined when the bytes are not text. */
+function ruleFileOf(name: string, bytes: Buffer): RuleFile | undefined {
   const text = decodeText(bytes);
   // `>>` appends in the shell's encoding, whatever the file's is. UTF-16 that ends in a one-byte newline shows that
   // too.
   const isMixed =
     text.includes('\0') || (bytes.includes(0) && bytes.at(-1) === LINE_FEED && bytes.at(-2) !== 0);
-  if (isMixed)
-    throw new FolderError(`${name} cannot be read: it is no text, or mixes two encodings; save it as UTF-8`);
-  return text.normalize().split(/\r?\n|\r/);
+  if (isMixed) return undefined;
+  const isLegacy = utf16OrderOf(bytes) === undefined && !isUtf8(bytes);
+  return { name, lines: text.normalize().split(/\r?\n|\r/), isLegacy };
 }

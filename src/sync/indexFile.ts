@@ -88,8 +88,9 @@ function parseIndex(text: string): IndexLine[] | undefined {
   const lines: IndexLine[] = [];
   for (const line of text.split(/\r?\n|\r/)) {
     if (line.trim() === '') continue;
+    // The name of a deleted file may be any that the store has: empty, or ending in a space.
     const found =
-      /^(?<name>.*?\S) (?<version>\d{1,15})(?<hashes>(?: (?:[0-9a-f]{56,64}|[a-z0-9+/]{43}=|0|-1))*)$/is.exec(
+      /^(?<name>.*(?= \d+ 0$)|.*?\S) (?<version>\d{1,15})(?<hashes>(?: (?:[0-9a-f]{56,64}|[a-z0-9+/]{43}=|0|-1))*)$/is.exec(
         line.trimEnd(),
       );
     const { name, version, hashes = '' } = found?.groups ?? {};

@@ -15,6 +15,9 @@ export const OWN_FOLDER = '.surfstore';
 /** The file in which clients of the course keep their base; no client syncs it. */
 export const INDEX_FILE = 'index.txt';
 
+/** The user's ignore rules; in a tree the file is synced like any other. */
+export const IGNORE_FILE = '.surfignore';
+
 /** The store entry that holds the permissions and times of a folder's content; never a file on disk. */
 const ATTRIBUTES_FILE = '.surfattributes';
 

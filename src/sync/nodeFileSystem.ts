@@ -10,6 +10,7 @@ import {
   statfsSync,
   type BigIntStats,
   type Dirent,
+  type StatsFs,
 } from 'node:fs';
 import * as fs from 'node:fs/promises';
 import { join } from 'node:path';
@@ -86,10 +87,11 @@ export class NodeFileSystem implements FileSystem {
     };
   }
 
-  async create(path: string): Promise<NewFile> {
-    const handle = await fs.open(this.at(path), 'w');
-    let size = 0;
-    let writtenEnd = 0;
+  async create(path: string, keptBytes = 0): Promise<NewFile> {
+    if (keptBytes > 0) await fs.truncate(this.at(path), keptBytes);
+    const handle = await fs.open(this.at(path), keptBytes > 0 ? 'r+' : 'w');
+    let size = keptBytes;
+    let writtenEnd = keptBytes;
     return {
       write: async (bytes) => {
         const offset = size;
@@ -170,10 +172,13 @@ export class NodeFileSystem implements FileSystem {
 
   space(path: string): Promise<FreeSpace | undefined> {
     try {
-      const { bsize, blocks, bfree, bavail } = statfsSync(this.at(path));
+      const stats: StatsFs & { readonly frsize?: number } = statfsSync(this.at(path));
+      const { bsize, frsize = 0, blocks, bfree, bavail } = stats;
+      // Block counts are in units of `frsize`, which only recent versions of Node.js report.
+      const unit = frsize > 0 ? frsize : bsize;
       const free = process.getuid?.() === 0 ? bfree : bavail;
       return Promise.resolve(
-        blocks === 0 ? undefined : { freeBytes: free * bsize, totalBytes: blocks * bsize },
+        blocks === 0 ? undefined : { freeBytes: free * unit, totalBytes: blocks * unit },
       );
     } catch {
       return Promise.resolve(undefined);
@@ -260,8 +265,9 @@ function fileStatOf(stat: BigIntStats): FileStat {
     mode: Number(stat.mode & 0o777n),
     owner: { uid: Number(stat.uid), gid: Number(stat.gid) },
     device: String(stat.dev),
+    links: Number(stat.nlink),
     usedBytes: Number(stat.blocks) * 512,
-    ctimeMs: Number(stat.ctimeMs),
+    ctimeMs: Number(stat.ctimeNs / 1000n) / 1000,
     birthtimeMs: Number(stat.birthtimeMs),
   };
 }

@@ -1,6 +1,6 @@
 import {
   systemCodeOf,
-  isSameStat,
+  isSameStatAndCtime,
   hashesOf,
   parentOf,
   unlessRefused,
@@ -8,6 +8,7 @@ import {
   type FileSystem,
 } from './fileSystem.js';
 import { forEachOf } from '../server/blocks/batches.js';
+import type { Doubt, IgnoreRules } from './ignoreRules.js';
 import { isAttributesEntry, isOutside, isTemporary, type Profile, type LeftFile } from './names.js';
 import { isSame, type BaseFile, type LocalFile } from './plan.js';
 import type { Spellings } from './spellings.js';
@@ -27,6 +28,8 @@ export interface Scan {
   readonly folders: ReadonlyMap<string, number>;
   /** Left alone on both sides in this round: they cannot be read, are being changed, or are not files. */
   readonly skipped: readonly LeftFile[];
+  /** Ignored because a rule almost matches them. */
+  readonly doubts: readonly (LeftFile & Doubt)[];
   /** Names of entries that can never be synced: no file from the store can take these names. */
   readonly occupied: ReadonlySet<string>;
   /** Subfolders that are mount points, including former ones that are missing now. */
@@ -39,19 +42,25 @@ export interface Scan {
   readonly isIgnored: (name: string) => boolean;
 }
 
-interface ScanOptions {
+interface ScanOptions extends IgnoreRules {
   readonly profile: Profile;
   readonly blockSize: number;
   readonly base: ReadonlyMap<string, BaseEntry>;
   readonly spellings: Spellings;
   /** The mount points that the last sync saw. */
   readonly mounts: readonly string[];
-  readonly isIgnored: (name: string) => boolean;
-  readonly doubtAbout?: ((name: string) => string | undefined) | undefined;
   readonly nowMs: () => number;
 }
 
+type FileOptions = Pick<ScanOptions, 'base' | 'blockSize' | 'nowMs'>;
+
 const FILES_AT_ONCE = 8;
+
+/** File system clocks tick every few milliseconds; those that record whole seconds, up to every two seconds. */
+const FINE_TICK_MS = 50;
+const COARSE_TICK_MS = 2_000;
+/** A timer may fire slightly early by the wall clock. */
+const WAIT_MARGIN_MS = 5;
 
 /** A longer list of hashes would not fit into a request to the servers, which take 8 MiB of XML by default. */
 const BLOCKS_MAX = 65_536;
@@ -75,10 +84,10 @@ export const BUSY = 'it is being changed at this moment';
 export async function scanFolder(files: FileSystem, options: ScanOptions): Promise<Scan> {
   const found = new Map<string, ScannedFile>();
   const findings: Findings = {
-    ...{ names: [], folders: new Map(), skipped: [], occupied: new Set() },
+    ...{ names: [], folders: new Map(), skipped: [], doubts: [], occupied: new Set() },
     ...{ closed: [], others: [], mounts: [], temporaries: [] },
   };
-  const { names, folders, skipped, occupied, closed, others, mounts, temporaries } = findings;
+  const { names, folders, skipped, doubts, occupied, closed, others, mounts, temporaries } = findings;
   const device = options.profile === 'tree' ? (await files.stat(''))?.device : undefined;
   await findFiles(files, '', device, options, findings);
   for (const name of others) skipped.push({ name, reason: 'it is neither a file nor a folder' });
@@ -97,7 +106,17 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
   closed.push(...unmounted);
   skipped.push(...unmounted.map((name) => ({ name, reason: UNMOUNTED })));
   const allMounts = [...mounts, ...missed].sort();
-  return { files: found, folders, skipped, occupied, mounts: allMounts, unmounted, temporaries, isIgnored };
+  return {
+    files: found,
+    folders,
+    skipped,
+    doubts,
+    occupied,
+    mounts: allMounts,
+    unmounted,
+    temporaries,
+    isIgnored,
+  };
 }
 
 /** The folders, at any depth, of the files that are in the base but missing locally. */
@@ -114,18 +133,56 @@ export function foldersWithMissingFiles(
 }
 
 /**
- * The stat by which a file's content can be recognized later. Undefined if the modification time is so recent that
- * another change could leave it the same: file system clocks tick every few milliseconds, some only every two seconds.
+ * Reads files again that were changed too recently for a stamp, as every download is: giving a file its name changes
+ * the ctime, so an edit in the same clock tick would be invisible. Waits for that tick to end first.
+ *
+ * @returns the files that could be read
  */
-export function stampOf({ size, mtimeMs, inode }: Stamp, nowMs: number): Stamp | undefined {
-  const tickMs = mtimeMs % 1000 === 0 ? 2_000 : 50;
-  return nowMs - mtimeMs > tickMs ? { size, mtimeMs, inode } : undefined;
+export async function rescanFiles(
+  files: FileSystem,
+  names: Iterable<string>,
+  options: FileOptions & {
+    readonly sleep: (ms: number) => Promise<void>;
+    readonly isStopping: () => boolean;
+  },
+): Promise<Map<string, ScannedFile>> {
+  const { nowMs, sleep, isStopping } = options;
+  const due: string[] = [];
+  let waitMs = 0;
+  for (const name of names) {
+    const stat = await unlessRefused(files.stat(name));
+    const remainingMs = stat === undefined ? Infinity : racyUntilMs(stat) + WAIT_MARGIN_MS - nowMs();
+    // The file is gone, or is dated in the future.
+    if (remainingMs > COARSE_TICK_MS + 2 * WAIT_MARGIN_MS) continue;
+    due.push(name);
+    waitMs = Math.max(waitMs, remainingMs);
+  }
+  if (waitMs > 0 && !isStopping()) await sleep(waitMs);
+  const found = new Map<string, ScannedFile>();
+  await forEachOf(due, FILES_AT_ONCE, async (name) => {
+    const outcome = isStopping() ? undefined : await scanFile(files, name, options).catch(outcomeOf);
+    if (typeof outcome === 'object') found.set(name, outcome);
+  });
+  return found;
+}
+
+/** The stat by which a file's content can be recognized later. Undefined if another change could leave it the same. */
+function stampOf(stat: FileStat, nowMs: number): Stamp | undefined {
+  const { size, mtimeMs, inode, ctimeMs } = stat;
+  return nowMs > racyUntilMs(stat) ? { size, mtimeMs, inode, ctimeMs } : undefined;
+}
+
+/** Until when a change could get the timestamps that the file already has. On FAT, the ctime alone proves nothing. */
+function racyUntilMs({ mtimeMs, ctimeMs = mtimeMs }: FileStat): number {
+  const tickEndMs = (ms: number): number => ms + (ms % 1000 === 0 ? COARSE_TICK_MS : FINE_TICK_MS);
+  return Math.max(tickEndMs(mtimeMs), tickEndMs(ctimeMs));
 }
 
 interface Findings {
   readonly names: string[];
   readonly folders: Map<string, number>;
   readonly skipped: LeftFile[];
+  readonly doubts: (LeftFile & Doubt)[];
   readonly occupied: Set<string>;
   /** Subfolders whose content is unknown. */
   readonly closed: string[];
@@ -154,8 +211,8 @@ async function findFiles(
     if (isOutside(name, profile)) continue;
     const path = kind === 'directory' ? `${name}/` : name;
     if (isIgnored(path)) {
-      const reason = kind === 'directory' && profile === 'classic' ? undefined : doubtAbout?.(path);
-      if (reason !== undefined) findings.skipped.push({ name, reason });
+      const doubt = kind === 'directory' && profile === 'classic' ? undefined : doubtAbout?.(path);
+      if (doubt !== undefined) findings.doubts.push({ name, ...doubt });
     } else if (kind === 'file') findings.names.push(name);
     else if (kind === 'other') findings.others.push(name);
     else if (profile === 'classic') findings.occupied.add(name);
@@ -205,7 +262,7 @@ async function isOneFile(
 async function scanFile(
   files: FileSystem,
   name: string,
-  { base, blockSize: wanted, nowMs }: ScanOptions,
+  { base, blockSize: wanted, nowMs }: FileOptions,
 ): Promise<ScannedFile | string | undefined> {
   const stat = await files.stat(name);
   if (stat === undefined) return isUnreadable(name) ? NOT_UTF8 : undefined;
@@ -228,7 +285,7 @@ async function scanFile(
       usedSize = blockSize;
       content = await hashesOf(file, usedSize, stat.size);
     }
-    if (!isSameStat(stat, await files.stat(name))) return BUSY;
+    if (!isSameStatAndCtime(stat, await files.stat(name))) return BUSY;
     return { content, mtimeMs, stat, blockSize: usedSize, stamp };
   } finally {
     await file.close();
@@ -252,6 +309,8 @@ function isUnreadable(name: string): boolean {
   return name.includes('\ufffd');
 }
 
-function isStamped({ stamp }: BaseEntry, { size, mtimeMs, inode }: FileStat): boolean {
-  return stamp?.size === size && stamp.mtimeMs === mtimeMs && stamp.inode === inode;
+function isStamped({ stamp }: BaseEntry, { size, mtimeMs, inode, ctimeMs }: FileStat): boolean {
+  return (
+    stamp?.size === size && stamp.mtimeMs === mtimeMs && stamp.inode === inode && stamp.ctimeMs === ctimeMs
+  );
 }

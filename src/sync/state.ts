@@ -16,6 +16,8 @@ export interface Stamp {
   readonly size: number;
   readonly mtimeMs: number;
   readonly inode: string;
+  /** Missing in a base written by an earlier version: the file is then read once. */
+  readonly ctimeMs?: number | undefined;
 }
 
 /** A file of the base, and how its content was cut into blocks. */
@@ -78,6 +80,8 @@ interface Line {
   readonly placing?: BaseEntry | null;
   /** With an entry or a placing, or alone for a folder. */
   readonly attributes?: KnownAttributes;
+  /** On a line of its own, which earlier versions skip. */
+  readonly ignored?: true;
 }
 
 /** The next state of a file or folder that is about to be changed here. */
@@ -105,6 +109,8 @@ export class SyncState {
   readonly intents = new Map<string, Intent>();
   /** By path; a folder's path ends with a slash. */
   readonly attributes = new Map<string, KnownAttributes>();
+  /** The paths of the store that an ignore rule covered at the last sync. */
+  readonly ignored = new Set<string>();
   /** Downloads that are about to be moved into place, or were when the last client ended. */
   private readonly placings = new Map<string, PendingChange>();
   private journal: Promise<Journal> | undefined;
@@ -146,7 +152,14 @@ export class SyncState {
   /** The origin that the folder has now; undefined before its first sync. */
   async origin(): Promise<Origin | undefined> {
     const stat = await this.files.stat(MARKER_FILE);
-    return stat && { inode: stat.inode, ctimeMs: stat.ctimeMs, birthtimeMs: stat.birthtimeMs };
+    // Every version records whole milliseconds here.
+    return (
+      stat && {
+        inode: stat.inode,
+        ctimeMs: stat.ctimeMs && Math.floor(stat.ctimeMs),
+        birthtimeMs: stat.birthtimeMs,
+      }
+    );
   }
 
   /** The stat of the base's own file. */
@@ -243,8 +256,16 @@ export class SyncState {
     this.isChanged = true;
   }
 
+  /** The change is durable only after the next rewrite. */
+  setIgnored(path: string, isIgnored: boolean): void {
+    if (isIgnored === this.ignored.has(path)) return;
+    if (isIgnored) this.ignored.add(path);
+    else this.ignored.delete(path);
+    this.isChanged = true;
+  }
+
   /**
-   * Replaces or removes the entry of a name that the store has forgotten. An open update of it is dropped: its version
+   * Replaces or removes the entry of a name, as when the store has forgotten it. An open update of it is dropped: its version
    * may belong to another file by now. The change is durable only after the next rewrite.
    */
   rebase(name: string, entry: BaseEntry | undefined): void {
@@ -278,6 +299,7 @@ export class SyncState {
     for (const [name, entry] of this.base) lines.push({ name, entry });
     for (const [name, attributes] of this.attributes) lines.push({ name, attributes });
     for (const [name, intent] of this.intents) lines.push({ name, intent });
+    for (const name of this.ignored) lines.push({ name, ignored: true });
     // An error may have occurred after the file was moved into place.
     for (const [name, { entry, attributes }] of this.placings)
       lines.push(placingLine(name, entry, attributes));
@@ -356,8 +378,9 @@ export class SyncState {
     });
   }
 
-  private take({ name, entry, intent, placing, attributes }: Line): void {
+  private take({ name, entry, intent, placing, attributes, ignored }: Line): void {
     if (name === undefined) return;
+    if (ignored === true) this.ignored.add(name);
     if (placing !== undefined) {
       this.placings.set(name, { entry: placing, attributes });
       return;

@@ -1,8 +1,13 @@
+import { shown } from '../config/savedText.js';
 import { AttributeSync } from './attributeSync.js';
 import { brakesBefore, brakesOn, renamesIn, usableBase, type Brake, type BrakeKind } from './brakes.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
-import { parentOf, reasonOf, unlessRefused, type FileSystem } from './fileSystem.js';
+import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
+import type { FolderRegistry } from './folder.js';
 import { followForgetting, noteForgetting } from './forgottenNames.js';
+import { followIgnoreRules } from './ignoredPaths.js';
+import type { IgnoreRules } from './ignoreRules.js';
+import { IncomingRules } from './incomingRules.js';
 import { IndexFile } from './indexFile.js';
 import {
   judgeNames,
@@ -14,21 +19,23 @@ import {
   type LeftFile,
 } from './names.js';
 import { carryOut, type RoundOutcome } from './operations.js';
-import { isSame, plan, type AnyOperation, type SyncEvent, type SyncOperation, type Trees } from './plan.js';
-import { BUSY, scanFolder, type Scan } from './scan.js';
+import {
+  isSame,
+  plan,
+  type AnyOperation,
+  type Content,
+  type SyncEvent,
+  type SyncOperation,
+  type Trees,
+} from './plan.js';
+import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
 import { Spellings } from './spellings.js';
 import { SyncState } from './state.js';
 import type { RemoteMap, Store } from './store.js';
 import { Temporaries } from './temporaries.js';
 import { Trash } from './trash.js';
 
-/** Remembers, outside of the folder, which folder was synced at this place. */
-export interface FolderRegistry {
-  lookUp(): Promise<string | undefined>;
-  record(id: string): Promise<void>;
-}
-
-export interface SyncOptions {
+export interface SyncOptions extends IgnoreRules {
   readonly files: FileSystem;
   readonly store: Store;
   readonly profile: Profile;
@@ -39,9 +46,6 @@ export interface SyncOptions {
   readonly allowed: ReadonlySet<BrakeKind>;
   /** Only the plan is made; nothing changes anywhere. */
   readonly isDryRun: boolean;
-  readonly isIgnored: (name: string) => boolean;
-  /** For an ignored name: why the user may not have meant to ignore it. Such names are reported. */
-  readonly doubtAbout?: ((name: string) => string | undefined) | undefined;
   /**
    * The number of small files in flight at a time. When the user stops the sync, those in flight are finished first,
    * which takes a long time over a slow link.
@@ -55,6 +59,7 @@ export interface SyncOptions {
   readonly servers: readonly string[];
   readonly registry: FolderRegistry | undefined;
   readonly nowMs: () => number;
+  readonly sleep: (ms: number) => Promise<void>;
   /** Returns a globally unique id. */
   readonly newId: () => string;
   readonly emit: (event: SyncEvent) => void;
@@ -116,12 +121,16 @@ class Sync {
   private readonly surprises = new Set<string>();
   private readonly index: IndexFile;
   private readonly temporaries: Temporaries;
+  private readonly rules: IncomingRules;
+  /** The notes that this sync has emitted. */
+  private readonly notes = new Set<string>();
   /** In a tree only. */
   private attributes: AttributeSync | undefined;
 
   constructor(private readonly options: SyncOptions) {
     this.temporaries = new Temporaries(options.files, options.newId);
     this.index = new IndexFile(options.files, this.temporaries);
+    this.rules = new IncomingRules(options);
   }
 
   async run(): Promise<SyncResult> {
@@ -137,7 +146,7 @@ class Sync {
     for (let rounds = 0; rounds < ROUNDS_MAX; rounds += 1) {
       const { scan, map } = view ?? (await this.look(state));
       view = undefined;
-      this.renewStamps(scan);
+      this.renewStamps(scan.files);
       noteForgetting(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
       const judged = this.judge(scan, map, state);
@@ -158,6 +167,8 @@ class Sync {
       const isNameFree = outcome.done.length > 0 && left.length + outcome.blocked.length > 0;
       if (isStopping() || !(outcome.open.length > 0 || isNameFree)) break;
     }
+    if (!isStopping()) await this.temporaries.clearPartials();
+    await this.stampChangedFiles(this.done, state);
     const leftAttributes = await this.settleAttributes(last, state);
     const leftOwn = await this.finish(session);
     for (const { name, reason } of waiting) this.failed.set(name, reason);
@@ -184,7 +195,9 @@ class Sync {
     const brakes = brakesBefore(trees, {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
-      hasOtherFiles: [...view.scan.files.keys()].some((name) => problemOfName(name, profile) === undefined),
+      hasOtherFiles:
+        view.scan.skipped.some(({ reason }) => reason === BUSY) ||
+        [...view.scan.files.keys()].some((name) => problemOfName(name, profile) === undefined),
       clusters:
         header.cluster === undefined ? undefined : { last: header.cluster, now: cluster ?? 'unknown' },
     });
@@ -201,10 +214,19 @@ class Sync {
     const trash = new Trash(files, this.temporaries, nowMs, (await state.stat())?.mtimeMs);
     const session = { state, trash, view: unmounted.length === 0 ? view : undefined };
     if (isDryRun) return session;
-    await this.temporaries.clear(view.scan.temporaries);
+    const isMissing = (name: string, content: Content | null): boolean =>
+      content !== null && !isSame(content, trees.local.get(name)?.content ?? null);
+    await this.temporaries.clear(view.scan.temporaries, () =>
+      [...trees.remote].flatMap(([name, { content }]) => (isMissing(name, content) ? [name] : [])),
+    );
     const named = cluster ?? (await store.clusterId(true));
     state.setHeader({ cluster: named, servers });
-    await state.settleIn();
+    await state.settleIn().catch(async (error: unknown) => {
+      if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error))) throw error;
+      // Partial downloads may be what fills the disk.
+      await this.temporaries.clearPartials();
+      await state.settleIn();
+    });
     await registry?.record(state.header.id);
     if (state.intents.size === 0) return session;
     await this.settleIntents(state);
@@ -241,13 +263,23 @@ class Sync {
   }
 
   /** Files that were only touched, or read too early after a change, need not be read next time. */
-  private renewStamps({ files }: Scan): void {
+  private renewStamps(files: Scan['files']): void {
     for (const [name, { content, stamp, blockSize }] of files) {
       const entry = this.state?.base.get(name);
       if (entry === undefined || stamp === undefined || entry.blockSize !== blockSize) continue;
-      const isKnown = entry.stamp?.mtimeMs === stamp.mtimeMs && entry.stamp.inode === stamp.inode;
-      if (!isKnown && isSame(entry.content, content)) this.state?.restamp(name, { ...entry, stamp });
+      if (stamp !== entry.stamp && isSame(entry.content, content))
+        this.state?.restamp(name, { ...entry, stamp });
     }
+  }
+
+  /** Stamps the files of these operations, so that the next sync need not read them. */
+  private async stampChangedFiles(operations: readonly AnyOperation[], { base }: SyncState): Promise<void> {
+    if (this.options.isDryRun) return;
+    const names = [...new Set(operations.map(({ name }) => name))].filter((name) => {
+      const entry = base.get(name);
+      return entry !== undefined && entry.content !== null && entry.stamp === undefined;
+    });
+    this.renewStamps(await rescanFiles(this.options.files, names, { ...this.options, base }));
   }
 
   /** Permissions, times and empty folders. @param last undefined when something has changed since */
@@ -264,6 +296,7 @@ class Sync {
       new Set(this.done.map(({ name }) => name)),
     );
     this.done.push(...operations);
+    await this.stampChangedFiles(operations, state);
     return [...left];
   }
 
@@ -273,8 +306,15 @@ class Sync {
     const spellings = new Spellings();
     spellings.addFiles(base);
     spellings.addFolders(attributes.keys());
-    const options = { ...this.options, base, spellings, mounts: header.mounts ?? [] };
-    const scan = await scanFolder(files, options);
+    const scanNow = (): Promise<Scan> =>
+      scanFolder(files, {
+        ...this.options,
+        ...this.rules.current,
+        base,
+        spellings,
+        mounts: header.mounts ?? [],
+      });
+    let scan = await scanNow();
     const listed = await store.readMap();
     this.index.know(base.keys());
     const map = followForgetting(state, listed);
@@ -282,7 +322,10 @@ class Sync {
     const unknown = paths.filter((path) => spellings.otherFormOf(path) === undefined);
     spellings.addFiles(map.files);
     const isRespelled = unknown.some((path) => spellings.otherFormOf(path) !== undefined);
-    return { scan: isRespelled ? await scanFolder(files, options) : scan, map };
+    const hasNewRules = await this.rules.follow(map, scan, base);
+    if (isRespelled || hasNewRules) scan = await scanNow();
+    followIgnoreRules(state, scan, this.rules.current.isIgnored);
+    return { scan, map };
   }
 
   private isHeld(brakes: readonly Brake[]): boolean {
@@ -295,8 +338,9 @@ class Sync {
     map: RemoteMap,
     { base }: SyncState,
   ): { trees: Trees; left: LeftFile[]; wanted: Trees } {
-    const { profile, isIgnored } = this.options;
-    const left = [...scan.skipped, ...this.doubtsAbout(map, scan)];
+    const { profile } = this.options;
+    const { isIgnored } = this.rules.current;
+    const left = [...scan.skipped, ...this.reportDoubts(map, scan), ...this.rules.heldBack(scan, map)];
     const isLive = (name: string): boolean => (map.files.get(name)?.content ?? null) !== null;
     for (const name of scan.occupied)
       if (isLive(name)) left.push({ name, reason: 'the folder has something else of this name' });
@@ -313,19 +357,25 @@ class Sync {
     return { trees, left: [...left, ...refused], wanted };
   }
 
-  /**
-   * Files in the store that are not downloaded because of a rule that may not be meant for them, if not reported yet.
-   */
-  private doubtsAbout(map: RemoteMap, scan: Scan): LeftFile[] {
-    const { profile, doubtAbout } = this.options;
+  /** The paths on either side that a rule only almost matches. Those that differ only in case get a note instead. */
+  private reportDoubts(map: RemoteMap, scan: Scan): LeftFile[] {
+    const { profile, emit } = this.options;
+    const { doubtAbout } = this.rules.current;
     if (doubtAbout === undefined) return [];
-    const reported = new Set(scan.skipped.map(({ name }) => name));
+    const reported = new Set([...scan.skipped, ...scan.doubts].map(({ name }) => name));
     const isReported = (path: string): boolean =>
       path !== '' && (reported.has(path) || isReported(parentOf(path)));
-    return [...map.files].flatMap(([name, { content }]) => {
-      const reason = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
-      return reason === undefined || isReported(name) ? [] : [{ name, reason }];
+    const inStore = [...map.files].flatMap(([name, { content }]) => {
+      const doubt = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
+      return doubt === undefined || isReported(name) ? [] : [{ name, ...doubt }];
     });
+    const left: LeftFile[] = [];
+    for (const { name, reason, isOnlyCase } of [...scan.doubts, ...inStore]) {
+      const text = `${shown(name)} is ignored: ${reason}`;
+      if (!isOnlyCase) left.push({ name, reason });
+      else if (this.notes.size < this.notes.add(text).size) emit({ kind: 'note', text });
+    }
+    return left;
   }
 
   private announce(operations: readonly SyncOperation[], scan: Scan): void {

@@ -1,6 +1,7 @@
 import {
   systemCodeOf,
-  isSameStat,
+  hashOf,
+  isSameStatAndCtime,
   parentOf,
   PIECE_BYTES,
   systemError,
@@ -31,43 +32,68 @@ export class Temporaries {
   private readonly places = new Map<string, Promise<string>>();
   /** The disk space that is reserved for the files being written. */
   private promisedBytes = 0;
+  /** Partial downloads of an earlier sync that no download has taken over yet. */
+  private readonly unclaimed = new Set<string>();
 
   constructor(
     private readonly files: FileSystem,
     private readonly newId: () => string,
   ) {}
 
-  /** Removes what a killed client has left. @param scattered those among the user's files */
-  async clear(scattered: readonly string[]): Promise<void> {
-    const { files } = this;
-    const own = (await unlessRefused(files.list(TEMPORARY_FOLDER))) ?? [];
-    for (const path of [...own.map(({ name }) => `${TEMPORARY_FOLDER}/${name}`), ...scattered])
-      await unlessRefused(files.remove(path));
+  /**
+   * Removes what an interrupted client has left, except for the partial downloads of the targets that are still wanted.
+   *
+   * @param scattered those among the user's files
+   */
+  async clear(scattered: readonly string[], wanted: () => readonly string[]): Promise<void> {
+    const own = (await unlessRefused(this.files.list(TEMPORARY_FOLDER))) ?? [];
+    const paths = [...own.map(({ name }) => `${TEMPORARY_FOLDER}/${name}`), ...scattered];
+    const partials = new Set(paths.length === 0 ? [] : wanted().map(partialName));
+    for (const path of paths)
+      if (partials.has(path.slice(path.lastIndexOf('/') + 1))) this.unclaimed.add(path);
+      else await unlessRefused(this.files.remove(path));
+  }
+
+  /** Removes the partial downloads of an earlier sync that this one has not resumed. */
+  async clearPartials(): Promise<void> {
+    for (const path of this.unclaimed) await unlessRefused(this.files.remove(path));
+    this.unclaimed.clear();
   }
 
   /** A free path from which a file can be renamed to `target`. @throws when the target's folder takes no file */
   async pathFor(target: string): Promise<string> {
-    const folder = target.startsWith(`${OWN_FOLDER}/`) ? OWN_FOLDER : parentOf(target);
-    const place = this.places.get(folder) ?? this.findPlace(folder);
-    this.places.set(folder, place);
-    try {
-      return pathIn(await place, this.newName(target));
-    } catch (error) {
-      // The user may have removed the folder, and may create it again.
-      this.places.delete(folder);
-      throw error;
-    }
+    return pathIn(await this.placeFor(target), this.newName(target));
+  }
+
+  /**
+   * Like {@link pathFor}, but the same path in every sync, so that an interrupted download can be resumed.
+   *
+   * @returns `isStarted` if the path has a writable file from an earlier sync, whose bytes are not verified
+   */
+  async partialFor(target: string): Promise<{ readonly path: string; readonly isStarted: boolean }> {
+    const { files } = this;
+    const path = pathIn(await this.placeFor(target), partialName(target));
+    this.unclaimed.delete(path);
+    const stat = await files.stat(path);
+    if (stat === undefined) return { path, isStarted: false };
+    // A client that was killed in `place` has left a second link to what is now the user's file.
+    const isStarted = stat.kind === 'file' && stat.links === 1;
+    if (isStarted) await unlessRefused(files.setAttributes(path, { mode: 0o600 }));
+    else await files.remove(path);
+    return { path, isStarted };
   }
 
   /**
    * Writes a durable file. Its permissions are set before its bytes are written, because they may be confidential.
    *
    * @param fill calls `needs` as soon as it knows the file's size; `needs` throws ENOSPC if that does not fit
+   * @param resumeAt as for {@link writeFile}
    */
   async write(
     path: string,
     { mode, owner }: NewAttributes,
     fill: (file: NewFile, needs: (bytes: number) => Promise<void>) => Promise<void>,
+    resumeAt?: number,
   ): Promise<void> {
     const { files } = this;
     let promised = 0;
@@ -81,10 +107,15 @@ export class Temporaries {
       this.promisedBytes += bytes;
     };
     try {
-      await writeFile(files, path, async (file) => {
-        if (mode !== undefined) await unlessRefused(files.setAttributes(path, { mode, owner }));
-        await fill(file, needs);
-      });
+      await writeFile(
+        files,
+        path,
+        async (file) => {
+          if (mode !== undefined) await unlessRefused(files.setAttributes(path, { mode, owner }));
+          await fill(file, needs);
+        },
+        resumeAt,
+      );
     } finally {
       this.promisedBytes -= promised;
     }
@@ -131,7 +162,7 @@ export class Temporaries {
     } finally {
       await source.close();
     }
-    if (!isSameStat(stat, await files.stat(from))) throw systemError('ENOENT', `${from} has changed`);
+    if (!isSameStatAndCtime(stat, await files.stat(from))) throw systemError('ENOENT', `${from} has changed`);
     await unlessRefused(files.setAttributes(path, { mtimeMs: stat.mtimeMs }));
   }
 
@@ -141,6 +172,19 @@ export class Temporaries {
       return await this.files.link(from, to);
     } catch (error) {
       if (NO_LINK.includes(systemCodeOf(error))) return undefined;
+      throw error;
+    }
+  }
+
+  private async placeFor(target: string): Promise<string> {
+    const folder = target.startsWith(`${OWN_FOLDER}/`) ? OWN_FOLDER : parentOf(target);
+    const place = this.places.get(folder) ?? this.findPlace(folder);
+    this.places.set(folder, place);
+    try {
+      return await place;
+    } catch (error) {
+      // The user may have removed the folder, and may create it again.
+      this.places.delete(folder);
       throw error;
     }
   }
@@ -169,6 +213,10 @@ export class Temporaries {
     this.count += 1;
     return temporaryName(this.newId(), this.count, target);
   }
+}
+
+function partialName(target: string): string {
+  return temporaryName(`partial-${hashOf(Buffer.from(target)).slice(0, 32)}`, 0, target);
 }
 
 function pathIn(folder: string, name: string): string {

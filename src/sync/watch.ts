@@ -1,5 +1,5 @@
 import { statfs } from 'node:fs/promises';
-import { basename, relative, sep } from 'node:path';
+import { basename, relative, resolve, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
@@ -133,12 +133,14 @@ export function watchFolder(
   host: WatchHost = { fileSystemOf: statfs, pollMs: POLL_MS },
 ): () => Promise<void> {
   const own = new Set([OWN_FOLDER, INDEX_FILE]);
+  const isOwn = (path: string): boolean =>
+    own.has(relative(folder, path).split(sep, 1)[0] ?? '') || isTemporary(basename(path));
   const watcher = watch(folder, {
     ignoreInitial: true,
     followSymlinks: false,
     // The sync itself reports what it cannot read.
     ignorePermissionErrors: true,
-    ignored: (path) => own.has(relative(folder, path).split(sep, 1)[0] ?? '') || isTemporary(basename(path)),
+    ignored: isOwn,
     ...(isDeep ? {} : { depth: 0 }),
   });
   let polling: NodeJS.Timeout | undefined;
@@ -157,6 +159,11 @@ export function watchFolder(
     }
   };
   watcher.on('all', onChanged);
+  // The library drops the event of an edit that restores the modification time.
+  watcher.on('raw', (_event, path: string | null, details) => {
+    const { watchedPath = folder } = details as { readonly watchedPath?: string };
+    if (!isOwn(resolve(watchedPath, path ?? ''))) onChanged();
+  });
   watcher.on('error', (error) => poll(`it cannot be watched: ${messageOf(error)}`));
   void inspect([folder]);
   if (isDeep) {

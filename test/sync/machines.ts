@@ -28,7 +28,19 @@ export class Machine {
     const { files, store, profile, host } = this;
     const newId = (): string => `${host}${(this.ids += 1)}`;
     const nowMs = (): number => (this.nowMs += 1);
-    return syncFolder({ files, store, profile, host, blockSize: 64, ...usual, nowMs, newId, ...changes });
+    const sleep = (ms: number): Promise<void> => Promise.resolve(void (this.nowMs += ms));
+    return syncFolder({
+      files,
+      store,
+      profile,
+      host,
+      blockSize: 64,
+      ...usual,
+      nowMs,
+      sleep,
+      newId,
+      ...changes,
+    });
   }
 
   /** One sync, which no brake may stop. @returns the reason for each file that it has left alone */

@@ -10,7 +10,7 @@ import {
   type NewFile,
   type OpenFile,
 } from '../../src/sync/fileSystem.js';
-import { isTemporary } from '../../src/sync/names.js';
+import { isTemporary, OWN_FOLDER } from '../../src/sync/names.js';
 import { Drive } from './drive.js';
 
 /** A file, which may have several names. */
@@ -19,6 +19,8 @@ export interface MemoryFile {
   /** The number of its bytes that survive a power failure. */
   durableBytes: number;
   mtimeMs: number;
+  /** Writes, links, renames and changes of attributes all set it. */
+  ctimeMs: number;
   mode: number;
   /** It also serves as the file's creation time. */
   readonly inode: string;
@@ -179,10 +181,15 @@ export class MemoryFileSystem implements FileSystem {
     };
   }
 
-  async create(name: string): Promise<NewFile> {
+  async create(name: string, keptBytes = 0): Promise<NewFile> {
     await this.onStep(`create ${name}`);
     const path = this.changeable(name);
-    const file = this.newFile(Buffer.alloc(0));
+    if (keptBytes > 0) this.at(path);
+    // As on a real disk, an existing file is truncated under all of its names.
+    const file = this.names.get(path) ?? this.newFile(Buffer.alloc(0));
+    file.bytes = file.bytes.subarray(0, keptBytes);
+    file.durableBytes = Math.min(file.durableBytes, keptBytes);
+    this.torn.delete(file);
     this.change([[path, file]]);
     return {
       write: (bytes) => this.add(path, file, bytes, `write ${path}`),
@@ -297,6 +304,7 @@ export class MemoryFileSystem implements FileSystem {
       const file = this.at(path);
       file.mode = mode ?? file.mode;
       file.mtimeMs = mtimeMs ?? file.mtimeMs;
+      file.ctimeMs = this.nowMs();
     }
     return this.statOf(path);
   }
@@ -309,8 +317,21 @@ export class MemoryFileSystem implements FileSystem {
         ? mode
         : { kind: 'directory', size: 0, mtimeMs: 0, inode: this.drive.keyOf(path), mode };
     }
-    const { bytes, mtimeMs, inode, mode } = node;
-    return { kind: 'file', size: bytes.length, mtimeMs, inode, mode, ctimeMs: Number(inode) };
+    const { bytes, mtimeMs, ctimeMs, inode, mode } = node;
+    const links = isTemporary(path)
+      ? [...this.names.values()].filter((file) => file === node).length
+      : undefined;
+    // No copy is made within the clock tick in which the original was created.
+    const created = path === `${OWN_FOLDER}/id` ? Number(inode) : ctimeMs;
+    return {
+      kind: 'file',
+      size: bytes.length,
+      mtimeMs,
+      inode,
+      mode,
+      ctimeMs: created,
+      ...(links && { links }),
+    };
   }
 
   private newPath(path: string): string {
@@ -337,6 +358,9 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   protected change(change: NameChange): void {
+    const nowMs = this.nowMs();
+    for (const [path, next] of change)
+      for (const file of [this.names.get(path), next]) if (file !== undefined) file.ctimeMs = nowMs;
     apply(this.names, change);
     this.unsynced.push(change);
   }
@@ -375,13 +399,21 @@ export class MemoryFileSystem implements FileSystem {
       throw systemError('ENOSPC', `no room for ${path}`);
     }
     file.bytes = Buffer.concat([file.bytes, bytes]);
-    file.mtimeMs = this.nowMs();
+    file.mtimeMs = file.ctimeMs = this.nowMs();
     this.noteWritten(path, Buffer.from(bytes).toString());
   }
 
   private newFile(bytes: Buffer): MemoryFile {
     this.inodes += 1;
-    return { bytes, durableBytes: 0, mtimeMs: this.nowMs(), mode: 0o644, inode: String(this.inodes) };
+    const nowMs = this.nowMs();
+    return {
+      bytes,
+      durableBytes: 0,
+      mtimeMs: nowMs,
+      ctimeMs: nowMs,
+      mode: 0o644,
+      inode: String(this.inodes),
+    };
   }
 
   protected addDirectories(path: string): void {

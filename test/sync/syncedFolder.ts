@@ -14,6 +14,7 @@ export const usual = {
   servers: [],
   registry: undefined,
   emit: () => undefined,
+  sleep: () => Promise.resolve(),
   isStopping: () => false,
 } satisfies Partial<SyncOptions>;
 

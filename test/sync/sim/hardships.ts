@@ -16,6 +16,9 @@ export const hardshipKinds = [
   'brokenCopies',
   'privateFiles',
   'ownIndex',
+  'hiddenEdits',
+  'ignoreRules',
+  'interruptedDownloads',
 ] as const;
 
 export type Hardship = (typeof hardshipKinds)[number];

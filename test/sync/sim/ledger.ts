@@ -148,9 +148,13 @@ export class Ledger {
       );
   }
 
+  textOf(content: Content): string | undefined {
+    return this.textOfList.get(content.join());
+  }
+
   /** A client makes a conflict copy because the store has this. */
   checkConflict(client: number, name: string, content: Content): void {
-    const text = this.textOfList.get(content.join());
+    const text = this.textOf(content);
     const by = text === undefined ? undefined : this.authored.get(keyOf(name, text))?.by;
     if (by?.size === 1 && by.has(client))
       this.fail('nobody is in conflict with himself', `client ${client} with ${name}, ${text ?? ''}`);

@@ -2,12 +2,14 @@ import type { Prng } from '../../../src/sim/prng.js';
 import type { Trace } from '../../../src/sim/trace.js';
 import { systemCodeOf } from '../../../src/sync/fileSystem.js';
 import { INDEX_FILE, isAttributesEntry, type LeftFile, type Profile } from '../../../src/sync/names.js';
+import type { SyncOperation } from '../../../src/sync/plan.js';
 import { syncFolder, type SyncResult } from '../../../src/sync/syncFolder.js';
 import { Drive } from '../drive.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import { ClientLife, type LastStep } from './clientLife.js';
 import { Mishaps } from './mishaps.js';
 import { SimFolder } from './simFolder.js';
+import { SimRules } from './simRules.js';
 import { SimStore, type StoreWorld } from './simStore.js';
 import { familyOf, KEPT_FILE, SimUser, type UserNames } from './simUser.js';
 import type { FolderPlan } from './syncPlan.js';
@@ -16,6 +18,9 @@ import type { FolderPlan } from './syncPlan.js';
 const BEGINNING_MS = Date.UTC(2026, 10, 28, 14, 3);
 const RESTART_MAX_MS = 1_500;
 const OWN_INDEX = 'Chapter 1\nChapter 2\n';
+
+/** The store gives up, as it does when the deadline of a sync passes. */
+class DeadlinePassed extends Error {}
 
 /** Counts for the summary. */
 export interface ClientCounts {
@@ -30,6 +35,10 @@ export interface ClientCounts {
   /** Syncs that could not begin, for lack of space for their base. */
   unbegun: number;
   brokenCopies: number;
+  /** Files that users have deleted while they were ignored. */
+  ignoredDeletions: number;
+  /** Syncs whose deadline has passed during a download. */
+  deadlines: number;
 }
 
 interface ClientWorld extends StoreWorld {
@@ -46,7 +55,8 @@ export class SimClient {
   readonly user: SimUser;
   readonly mishaps: Mishaps;
   private readonly hasOwnIndex: boolean;
-  /** Files that a broken copy has lost, until the folder has them again. */
+  private readonly rules: SimRules;
+  /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
   private readonly lost = new Set<string>();
   private life: ClientLife | undefined;
   private lives = 0;
@@ -89,6 +99,7 @@ export class SimClient {
     );
     this.user = new SimUser(id, this.folder, world.names, ledger, attributes, random.fork(1));
     this.mishaps = new Mishaps(world.time, this.folder, random.fork(2), (what) => this.note('mishap', what));
+    this.rules = new SimRules(world.names, random.fork(3));
     this.hasOwnIndex = id === 1 && world.names.hardships.includes('ownIndex');
   }
 
@@ -123,6 +134,7 @@ export class SimClient {
   sync(): Promise<SyncResult> {
     return new Promise((resolve) => {
       this.onEnd = resolve;
+      this.rules.remove();
       this.begin(false);
     });
   }
@@ -140,9 +152,34 @@ export class SimClient {
     this.world.time.after(this.plan.syncMaxMs * this.random.next(), () => {
       if (!this.isChaos) return;
       if (this.world.names.hardships.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
+      if (this.world.names.hardships.includes('ignoreRules')) this.changeRules();
       this.onEnd = () => this.thenSync();
       this.begin(this.random.chance(this.plan.dryRuns));
     });
+  }
+
+  private changeRules(): void {
+    this.deleteIgnored();
+    const change = this.rules.mayChange(this.committedNames());
+    if (change !== undefined) this.note('user', change);
+  }
+
+  private committedNames(): string[] {
+    const { folder, world } = this;
+    return folder.userNames.filter((name) => world.ledger.wasCommitted(name, folder.textOf(name)));
+  }
+
+  /** The user frees disk space by deleting ignored files that the store has. */
+  private deleteIgnored(): void {
+    const { folder, world } = this;
+    for (const name of this.committedNames()) {
+      if (!this.rules.isLocalOnly(name) || this.random.chance(0.2)) continue;
+      folder.damage(name, undefined);
+      this.lost.add(name);
+      world.attributes.missed(name);
+      world.counts.ignoredDeletions += 1;
+      this.note('user', `delete ${name}, which is ignored`);
+    }
   }
 
   /** The folder moves to another machine, and the copy is interrupted. It loses only what the store can give back. */
@@ -164,12 +201,18 @@ export class SimClient {
   private begin(isDryRun: boolean): void {
     const { random, plan, world, folder } = this;
     const isKilled = this.isChaos && random.chance(plan.kills);
+    const isInterrupted =
+      this.isChaos && world.names.hardships.includes('interruptedDownloads') && random.chance(0.5);
+    const killedInDownload =
+      isInterrupted && random.chance(0.5)
+        ? { kind: 'write .surfstore/tmp/', count: random.between(2, 6) }
+        : undefined;
     this.lives += 1;
     const name = `${this.id}.${this.lives}`;
     const life = new ClientLife(world.time, random.fork(10 + this.lives), {
       name,
       stepMaxMs: plan.stepMaxMs,
-      lastStep: isKilled ? drawLastStep(random, plan.lastStepMax) : undefined,
+      lastStep: isKilled ? drawLastStep(random, plan.lastStepMax) : killedInDownload,
       isDryRun,
       onStep: (step) => this.note('step', step),
       onForbidden: (step) => world.ledger.fail('a dry run changes nothing', step),
@@ -184,6 +227,7 @@ export class SimClient {
     this.note('begin', isDryRun ? 'dry run' : name);
     folder.onStep = (step) => life.step(step);
     const store = new SimStore(life, world, random.fork(1_000_000 + this.lives));
+    if (isInterrupted && killedInDownload === undefined) giveUpAfter(store, random.between(1, 6));
     syncFolder({
       files: folder,
       store,
@@ -192,37 +236,43 @@ export class SimClient {
       host: plan.host,
       allowed: new Set(['mass-deletion']),
       isDryRun,
-      isIgnored: () => false,
+      isIgnored: this.rules.isIgnored,
       trashDays: 30,
       servers: [],
       registry: undefined,
       nowMs: () => this.now(1),
+      sleep: (ms) => new Promise((resolve) => void life.host.after(ms, resolve)),
       newId: () => life.newId(),
       emit: (event) => {
         hasPlan ||= event.kind === 'planned';
-        if (
-          event.kind === 'done' &&
-          event.operation.kind === 'deleteRemote' &&
-          this.lost.has(event.operation.name)
-        )
-          world.ledger.fail(
-            'what a copy has lost is not deleted',
-            `${event.operation.name} by client ${this.id}`,
-          );
-        if (event.kind !== 'done' || event.operation.kind !== 'conflict') return;
-        const { name: of, content } = event.operation;
-        world.counts.conflicts += 1;
-        // Its permissions went with the copy.
-        world.attributes.missed(of);
-        // Another folder that was copied may have brought back an old text of this one.
-        if (!this.hasLostRecords && world.counts.brokenCopies === 0 && familyOf(of) === undefined)
-          world.ledger.checkConflict(this.id, of, content);
+        if (event.kind === 'done' && 'version' in event.operation) this.checkDone(event.operation);
       },
       isStopping: () => false,
     }).then(
       (result) => this.ended(life, isDryRun, result),
       (error: unknown) => this.failed(life, error, hasPlan),
     );
+  }
+
+  private checkDone(operation: SyncOperation): void {
+    const { ledger, attributes, counts } = this.world;
+    const { kind, name } = operation;
+    const where = `${name} by client ${this.id}`;
+    if (this.rules.isIgnored(name)) ledger.fail('an ignored file is not synced', where);
+    if (kind === 'deleteRemote' && this.lost.has(name))
+      ledger.fail('what was lost by a copy, or deleted while ignored, stays in the store', where);
+    if (kind !== 'download' && kind !== 'conflict') return;
+    // A file that was deleted while ignored comes back, although its time may never have been published. A new file of
+    // that name conflicts with it, whoever wrote it.
+    const mayReturn = this.rules.wasEverIgnored(name);
+    if (mayReturn) attributes.cameBack(ledger.textOf(operation.content) ?? '');
+    if (kind !== 'conflict') return;
+    counts.conflicts += 1;
+    // Its permissions went with the copy.
+    attributes.missed(name);
+    // Another folder that was copied may have brought back an old text of this one.
+    if (!mayReturn && !this.hasLostRecords && counts.brokenCopies === 0 && familyOf(name) === undefined)
+      ledger.checkConflict(this.id, name, operation.content);
   }
 
   private ended(life: ClientLife, isDryRun: boolean, result: SyncResult): void {
@@ -233,11 +283,12 @@ export class SimClient {
     if (isDryRun) counts.dryRuns += 1;
     else {
       counts.syncs += 1;
+      this.rules.synced();
       counts.operations += result.operations.length;
       counts.left += result.left.length;
       if (this.syncable(result.left).length === 0) {
         this.folder.told(this.beganMs);
-        this.folder.repaired();
+        this.folder.repaired(this.rules.isIgnored);
       }
       this.checkTidy();
     }
@@ -260,6 +311,11 @@ export class SimClient {
 
   private failed(life: ClientLife, error: unknown, hasPlan: boolean): void {
     if (this.life !== life) return;
+    if (error instanceof DeadlinePassed) {
+      this.world.counts.deadlines += 1;
+      this.kill(life);
+      return;
+    }
     if (systemCodeOf(error) === 'ENOSPC' && !hasPlan) {
       this.life = undefined;
       this.world.counts.unbegun += 1;
@@ -332,6 +388,13 @@ export class SimClient {
   private note(kind: string, what: string): void {
     this.world.trace.note(kind, null, [this.id, ...Buffer.from(what)], () => `folder ${this.id} ${what}`);
   }
+}
+
+/** Makes the store fail once it has been asked for this many blocks. */
+function giveUpAfter(store: SimStore, blocks: number): void {
+  const getBlock = store.getBlock.bind(store);
+  let asked = 0;
+  store.getBlock = (hash) => ((asked += 1) > blocks ? Promise.reject(new DeadlinePassed()) : getBlock(hash));
 }
 
 /** Any of the steps, or one of a kind after which much depends on what was recorded. */

@@ -1,6 +1,12 @@
 import type { Drive } from '../drive.js';
 import { isVisible, MemoryFileSystem } from '../memoryFileSystem.js';
-import { parentOf, type FileStat, type NewAttributes } from '../../../src/sync/fileSystem.js';
+import {
+  parentOf,
+  type FileStat,
+  type NewAttributes,
+  type NewFile,
+  type OpenFile,
+} from '../../../src/sync/fileSystem.js';
 import { isTemporary } from '../../../src/sync/names.js';
 import type { Prng } from '../../../src/sim/prng.js';
 
@@ -29,6 +35,12 @@ export interface FolderWatch {
 export class SimFolder extends MemoryFileSystem {
   /** The user's changes since the client's last look at it. */
   private readonly unseen = new Set<string>();
+  /** The files that the client has opened since it last took their stat. */
+  private readonly opened = new Set<string>();
+  /** Those of them that were edited within one clock tick: the stat that follows the reading cannot reveal that. */
+  private readonly racy = new Set<string>();
+  /** The number of downloads that have continued a partial file. */
+  resumed = 0;
   private readonly unseenModes = new Set<string>();
   /** For each path, the permissions that it had since a sync told the store of them. */
   private readonly untoldModes = new Map<string, { readonly modes: Set<number>; changedMs: number }>();
@@ -140,9 +152,9 @@ export class SimFolder extends MemoryFileSystem {
     this.watch.released(name, cut);
   }
 
-  /** A sync has left nothing undone. */
-  repaired(): void {
-    this.damaged.clear();
+  /** A sync has left nothing undone but the ignored files. */
+  repaired(isIgnored: (name: string) => boolean): void {
+    for (const name of this.damaged.keys()) if (!isIgnored(name)) this.damaged.delete(name);
   }
 
   /** A program writes a new file and gives it this name. */
@@ -156,16 +168,20 @@ export class SimFolder extends MemoryFileSystem {
   }
 
   /** A program writes into the file itself, which an interrupted client may have left under two names. */
-  overwrite(name: string, text: string): void {
+  overwrite(name: string, text: string, mtimeMs = this.nowMs()): void {
     const file = this.at(name);
     const names = this.namesOf(name);
     for (const each of names) this.release(each);
     // One of its names may be in the trash, put there by a client that then left the file as it was.
     if ([...this.names].some(([each, other]) => other === file && isTrash(each)))
       this.owed.delete(file.bytes.toString());
+    const isStatKept =
+      file.bytes.length === text.length && file.mtimeMs === mtimeMs && file.ctimeMs === this.nowMs();
+    for (const each of names) if (isStatKept && this.opened.has(each)) this.racy.add(each);
     file.bytes = Buffer.from(text);
     file.durableBytes = file.bytes.length;
-    file.mtimeMs = this.nowMs();
+    file.mtimeMs = mtimeMs;
+    file.ctimeMs = this.nowMs();
     for (const each of names) this.author(each, text);
   }
 
@@ -215,7 +231,7 @@ export class SimFolder extends MemoryFileSystem {
       this.unseenModes.add(each);
     }
     if (file === undefined) this.directories.set(path, mode);
-    else file.mode = mode;
+    else Object.assign(file, { mode, ctimeMs: this.nowMs() });
     return changes;
   }
 
@@ -262,9 +278,21 @@ export class SimFolder extends MemoryFileSystem {
     return stat;
   }
 
+  override async open(path: string): Promise<OpenFile> {
+    const file = await super.open(path);
+    this.opened.add(this.spelled(path));
+    return file;
+  }
+
+  override create(name: string, keptBytes = 0): Promise<NewFile> {
+    if (keptBytes > 0) this.resumed += 1;
+    return super.create(name, keptBytes);
+  }
+
   override async stat(path: string): Promise<FileStat | undefined> {
     const stat = await super.stat(path);
-    this.unseen.delete(this.spelled(path));
+    this.opened.delete(this.spelled(path));
+    if (!this.racy.delete(this.spelled(path))) this.unseen.delete(this.spelled(path));
     this.unseenModes.delete(this.spelled(path));
     return stat;
   }

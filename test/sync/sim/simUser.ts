@@ -78,12 +78,24 @@ export class SimUser {
       letterCase: () => this.changeCase(`case${owner()}`, inside()),
       swaps: () => (isTree ? this.swap(`swap${owner()}`) : undefined),
       privateFiles: () => this.chmod(),
+      hiddenEdits: () => this.editKeepingTime(),
     };
     for (const hardship of names.hardships) {
       const action = actions[hardship];
       if (action !== undefined && random.chance(0.15)) return action();
     }
     return undefined;
+  }
+
+  /** Edits a file as tag editors and encrypted containers do: its size and modification time stay the same. */
+  private editKeepingTime(): string | undefined {
+    const { random, folder } = this;
+    const files = folder.userNames.filter((name) => name !== KEPT_FILE && this.mayChange(name));
+    if (files.length === 0) return undefined;
+    const file = random.pick(files);
+    const text = this.text(folder.textOf(file).length);
+    folder.overwrite(file, text, folder.timeOf(file));
+    return `overwrite ${file} and restore its time: ${text}`;
   }
 
   /** Changes the letter case of a file's name, or of its folder's. */

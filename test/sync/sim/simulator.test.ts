@@ -30,6 +30,13 @@ describe('sync clients on the simulator', () => {
       expect((await run(seed, hardshipKinds)).violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
   });
 
+  it('lose nothing to edits that keep size and time, to ignore rules, or to interrupted downloads', async () => {
+    for (const seed of [4, 52]) {
+      const { violation } = await run(seed, ['hiddenEdits', 'ignoreRules', 'interruptedDownloads']);
+      expect(violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
+    }
+  });
+
   it('do the same again with the same seed, and something else with another one', async () => {
     const [first, again, other] = [await run(19), await run(19), await run(20)];
     expect(again).to.deep.equal(first);

@@ -85,6 +85,8 @@ class SyncRun {
     left: 0,
     unbegun: 0,
     brokenCopies: 0,
+    ignoredDeletions: 0,
+    deadlines: 0,
   };
   private isChaos = true;
   /** How often users had to rename files that were in each other's way. */
@@ -146,6 +148,7 @@ class SyncRun {
         ...clientCounts,
         ...ledgerCounts,
         ...blocks.counts,
+        resumed: this.clients.reduce((total, { folder }) => total + folder.resumed, 0),
         renamings: this.renamings,
         unknown: wire.unknown,
         collections: sum((counts) => counts.collections),

@@ -12,6 +12,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeFileSystem } from '../../../src/sync/nodeFileSystem.js';
 import type { SyncOptions, SyncResult } from '../../../src/sync/syncFolder.js';
 import type { MemoryStore } from '../../sync/memoryStore.js';
@@ -60,8 +61,8 @@ describe('attributes in a tree', () => {
     await mkdir(join(a.path, 'empty/inner'), { recursive: true });
     await make(a, 'bin/run', 0o755, '2026-11-28T14:03:00.125Z');
     await make(a, 'secret', 0o600, '2026-11-28T14:03:00.750Z');
-    await sync(a);
-    await sync(b);
+    await sync(a, { sleep });
+    await sync(b, { sleep });
   }
 
   it('permissions, times and empty folders travel, and then nothing is left to do', async () => {
@@ -89,7 +90,7 @@ describe('attributes in a tree', () => {
     expect(store.read(`empty/inner/${TOP}`)).to.equal(undefined);
   });
 
-  it('changes on both sides are kept, each by itself, and no content is read or sent again', async () => {
+  it('changes on both sides are kept, each by itself, and the next sync reads no content', async () => {
     await prepare();
     await chmod(join(a.path, 'bin/run'), 0o700);
     const touched = new Date('2026-12-01T08:00:00.000Z');
@@ -107,7 +108,7 @@ describe('attributes in a tree', () => {
       opened.push(path);
       return NodeFileSystem.prototype.open.call(files, path);
     };
-    await sync(a, { files });
+    expect(kindsOf(await sync(a, { sleep }))).to.deep.equal(['setAttributes bin/', 'setAttributes bin/run']);
     await sync(a, { files });
     expect(opened.filter((path) => !path.startsWith('.surfstore'))).to.deep.equal([]);
     expect(await attributesIn(a)).to.deep.equal(await attributesIn(b));

@@ -16,6 +16,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileStat } from '../../../src/sync/fileSystem.js';
 import { NodeFileSystem } from '../../../src/sync/nodeFileSystem.js';
 import type { MemoryStore } from '../../sync/memoryStore.js';
@@ -85,6 +86,13 @@ describe('what belongs to the user of a synced folder', () => {
       expect(kindsOf(await b.sync())).to.deep.equal(['upload f']);
       expect(await b.text('index.txt')).to.match(/^f 2 [0-9a-f ]+\ngone 2 2 0\n$/);
     });
+  });
+
+  it('the index is still recognized when it lists deleted files whose names are blank', async () => {
+    for (const name of [' ', '', 'note ']) store.write(name, null);
+    await syncBoth({ f: '1' });
+    await a.write('f', '2');
+    expect((await a.sync()).left).to.deep.equal([]);
   });
 
   it('a file keeps its permissions and its owner when it is replaced, in conflict, or renamed elsewhere', async () => {
@@ -160,6 +168,9 @@ describe('what belongs to the user of a synced folder', () => {
       });
 
     it('but a folder that was moved, or synced by an earlier version, deletes as ever', async () => {
+      await a.write('first', 'downloaded, and stamped with its inode');
+      await a.sync();
+      await b.sync({ sleep });
       await syncBoth(texts);
       await makeEarlierVersion();
       await rm(join(b.path, 'missing'));

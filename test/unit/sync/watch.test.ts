@@ -1,8 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { SyncSchedule, watchFolder, type WatchTimes } from '../../../src/sync/watch.js';
+import { SyncSchedule, watchFolder, watchStore, type WatchTimes } from '../../../src/sync/watch.js';
 import { until } from '../../support/xmlrpcServer.js';
 
 const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100, rescanMs: 1_000 };
@@ -106,6 +108,52 @@ describe('when a watched folder is synced', () => {
     expect(watched.syncsMs).to.deep.equal([]);
     expect(watched.isEnded).to.equal(true);
     expect(await watched.schedule.next()).to.equal(false);
+  });
+});
+
+describe('a watch', () => {
+  it('notices an edit that restores the modification time', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'watched-'));
+    const edit = (text: string): void => {
+      writeFileSync(join(folder, 'song'), text);
+      utimesSync(join(folder, 'song'), 2_000_000_000, 1_000_000_000);
+    };
+    edit('old');
+    let looks = 0;
+    const close = watchFolder(
+      folder,
+      false,
+      () => (looks += 1),
+      () => undefined,
+    );
+    try {
+      // The watcher starts in the background, so the edit is repeated until one is seen.
+      await until(() => (edit('new'), looks > 0));
+      expect(looks).to.be.above(0);
+    } finally {
+      await close();
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  it('moves on from a server that cannot confirm that nothing has changed', async () => {
+    const asked: number[] = [];
+    const listeners = [503, 200].map((status) =>
+      createServer((_request, response) => {
+        asked.push(status);
+        response.writeHead(status).end(JSON.stringify(status === 200 ? { index: 7, changed: true } : {}));
+      }).listen(0, '127.0.0.1'),
+    );
+    await until(() => listeners.every(({ listening }) => listening));
+    const servers = listeners.map((each, id) => ({
+      id,
+      host: '127.0.0.1',
+      port: (each.address() as AddressInfo).port,
+    }));
+    const ended = new AbortController();
+    await watchStore(servers, () => ended.abort(), ended.signal);
+    for (const listener of listeners) listener.close();
+    expect(asked).to.deep.equal([503, 200]);
   });
 });
 
