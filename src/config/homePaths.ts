@@ -1,4 +1,4 @@
-import type { Argument, Command, Option } from 'commander';
+import { type Argument, type Command, InvalidArgumentError, type Option } from 'commander';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -6,10 +6,13 @@ import { join, resolve } from 'node:path';
 /** Flags and arguments that take a path are recognized by the name of their value. */
 const PATH_FLAG = /<(?:dir|file)>$/;
 const PATH_ARGUMENTS: readonly string[] = ['backup', 'config', 'folder', 'server'];
+/** A flag that accepts `-` says so in its help. */
+const READS_STDIN = '- is stdin';
 
 /**
  * Makes a leading `~/` the home directory in every path that a program and its commands take. Shells leave it alone
- * after `--flag=` and in quotes, and systemd and Docker always do. To be called when all flags are added.
+ * after `--flag=` and in quotes, and systemd and Docker always do. Also refuses `-`, by which users mean stdin or
+ * stdout, instead of taking it for a file name. To be called when all flags are added.
  */
 export function expandHomePaths(command: Command): Command {
   for (const option of command.options) if (PATH_FLAG.test(option.flags)) expandFirst(option);
@@ -22,6 +25,10 @@ export function expandHomePaths(command: Command): Command {
 function expandFirst(taker: Argument | Option): void {
   const parse = taker.parseArg?.bind(taker);
   taker.argParser((text: string, previous: unknown) => {
+    if (text === '-' && !taker.description.includes(READS_STDIN))
+      throw new InvalidArgumentError(
+        'It cannot be stdin or stdout: give a path, or ./- for a file or directory named -.',
+      );
     const path = withHome(text);
     return parse === undefined ? path : parse(path, previous);
   });
