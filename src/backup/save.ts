@@ -1,27 +1,24 @@
-import { randomBytes } from 'node:crypto';
 import { createWriteStream, existsSync } from 'node:fs';
-import { open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { rename, rm, utimes } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { HASHES_MAX } from '../server/api/blocksHttp.js';
 import { referencedBlocks } from '../server/api/collections.js';
 import { forEachOf } from '../server/blocks/batches.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
-import { OWNER } from '../server/storage/fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';
 import { StorageError } from '../server/storage/storage.js';
+import { codeOf } from '../wire/errors.js';
+import { publish, refuseDataDirectory, removeAbandoned, unfinishedPathIn } from './backupDirectory.js';
 import { type Backup, LAST_LINE, linesOf } from './backupFile.js';
 import type { BackupSource } from './backupSource.js';
 import { type AbsentLine, BackupError, Seal } from './format.js';
+import { PruneFence } from './pruneFence.js';
 import { BLOCKS_AT_ONCE, SavedBlocks } from './savedBlocks.js';
 
 /** The number of states that are tried while blocks vanish. */
 const ATTEMPTS_MAX = 3;
-
-const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
-/** An unfinished file of this age belongs to no save that still runs. */
-const ABANDONED_MS = 7 * 24 * 60 * 60 * 1000;
 
 /** The calls of a save. */
 type SaveSource = Pick<BackupSource, 'state' | 'stored' | 'epoch' | 'block'>;
@@ -40,24 +37,24 @@ interface SavedBackup extends Backup {
  * @throws BackupError, or an error of the file system or of the store of blocks
  */
 export async function saveBackup(source: SaveSource, directory: string): Promise<SavedBackup> {
-  if (existsSync(join(directory, OWNER)))
-    throw new BackupError(
-      'usage',
-      `${directory} is the data directory of a server, which removes blocks that backups need; name another directory`,
-    );
+  refuseDataDirectory(directory);
   const saved = new SavedBlocks(directory);
   await makeDirectory(resolve(directory)).catch((error: unknown) => {
     // Its words are those for a data directory.
     if (!(error instanceof StorageError)) throw error;
     throw new BackupError('usage', `${directory} is not a directory; if it is a link, is its disk mounted?`);
   });
-  const copier = new BlockCopier(source, saved, await DirectoryBlockStore.open(saved.folder));
+  const store = await DirectoryBlockStore.open(saved.folder, { isShared: true });
+  const copier = new BlockCopier(source, saved, store);
   await removeAbandoned(directory);
-  const unfinished = join(directory, `unfinished-${randomBytes(6).toString('hex')}`);
+  const unfinished = unfinishedPathIn(directory);
   try {
-    const backup = await copyState(source, copier, unfinished);
+    const { hashes, ...backup } = await copyState(source, copier, unfinished);
     if (backup.absent.size > 0) await addAbsent(unfinished, backup.absent);
-    return { ...backup, file: await publish(unfinished, directory), fetched: copier.fetched };
+    await touchBlocks(saved, hashes);
+    await syncBlocks(saved, hashes);
+    const file = await publish(unfinished, directory);
+    return { ...backup, file, blocks: hashes.length, fetched: copier.fetched };
   } finally {
     for (const path of [unfinished, `${unfinished}.absent`]) await rm(path, { force: true });
   }
@@ -72,13 +69,13 @@ async function copyState(
   source: SaveSource,
   copier: BlockCopier,
   path: string,
-): Promise<Backup & { readonly blocks: number }> {
+): Promise<Backup & { readonly hashes: readonly string[] }> {
   let known: ReadonlySet<string> = new Set();
   for (let attempt = 1; ; attempt += 1) {
     const backup = await source.state(path);
     const needed = await referencedBlocks(backup.state.files.list());
     const absent = await copier.copy(needed, known);
-    const result = { ...backup, absent, blocks: needed.size - absent.size };
+    const result = { ...backup, absent, hashes: [...needed].filter((hash) => !absent.has(hash)) };
     if ([...absent].every((hash) => known.has(hash))) return result;
     known = absent;
     if (attempt < ATTEMPTS_MAX) continue;
@@ -110,7 +107,9 @@ class BlockCopier {
    */
   async copy(needed: ReadonlySet<string>, known: ReadonlySet<string>): Promise<ReadonlySet<string>> {
     const { source, saved, verified } = this;
-    const open = [...needed].filter((hash) => !verified.has(hash));
+    await PruneFence.revokeAll(saved.folder);
+    // A prune may have deleted a verified block while the state was downloaded again.
+    const open = [...needed].filter((hash) => !verified.has(hash) || !existsSync(saved.pathOf(hash)));
     const absent = new Set<string>();
     // First of all, since the question starts their grace period anew.
     for (const part of partsOf(open.filter((hash) => !existsSync(saved.pathOf(hash))))) {
@@ -134,6 +133,23 @@ class BlockCopier {
   }
 }
 
+/** Makes the blocks at least as recent as the backup's file, so that a cleanup by age never takes them first. */
+async function touchBlocks(saved: SavedBlocks, hashes: readonly string[]): Promise<void> {
+  const now = new Date();
+  await forEachOf(hashes, BLOCKS_AT_ONCE, (hash) =>
+    utimes(saved.pathOf(hash), now, now).catch((error: unknown) => {
+      // The block may belong to another user, or be on a file system that cannot set times.
+      if (codeOf(error) === 'ENOENT') throw error;
+    }),
+  );
+}
+
+/** A save that was killed, or is still running, may have created these names without syncing them. */
+async function syncBlocks(saved: SavedBlocks, hashes: readonly string[]): Promise<void> {
+  const folders = new Set(hashes.map((hash) => dirname(saved.pathOf(hash))));
+  await forEachOf([...folders, saved.folder, dirname(saved.folder)], BLOCKS_AT_ONCE, syncDirectory);
+}
+
 function* partsOf(hashes: readonly string[]): Iterable<string[]> {
   for (let from = 0; from < hashes.length; from += HASHES_MAX) yield hashes.slice(from, from + HASHES_MAX);
 }
@@ -149,27 +165,4 @@ async function addAbsent(path: string, hashes: ReadonlySet<string>): Promise<voi
   }
   await pipeline(pieces, createWriteStream(`${path}.absent`, { mode: PRIVATE_FILE }));
   await rename(`${path}.absent`, path);
-}
-
-/** Names the file after this second, or the next free one. */
-async function publish(path: string, directory: string): Promise<string> {
-  const handle = await open(path, 'r+');
-  await handle.sync().finally(() => handle.close());
-  for (let time = Date.now(); ; time += 1_000) {
-    const second = new Date(time).toISOString().slice(0, 19).replaceAll(':', '-');
-    const file = join(directory, `${second}Z.jsonl`);
-    if (existsSync(file)) continue;
-    await rename(path, file);
-    await syncDirectory(directory);
-    return file;
-  }
-}
-
-/** Removes what saves that were killed have left behind. */
-async function removeAbandoned(directory: string): Promise<void> {
-  for (const name of (await readdir(directory)).filter((each) => UNFINISHED.test(each))) {
-    const path = join(directory, name);
-    const status = await stat(path).catch(() => undefined);
-    if (status !== undefined && Date.now() - status.mtimeMs > ABANDONED_MS) await rm(path, { force: true });
-  }
 }

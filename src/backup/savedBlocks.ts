@@ -1,8 +1,8 @@
-import { readFile, realpath } from 'node:fs/promises';
+import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { referencedBlocks } from '../server/api/collections.js';
 import { forEachOf } from '../server/blocks/batches.js';
-import { keyOf } from '../server/blocks/blockStore.js';
+import { isKey, keyOf } from '../server/blocks/blockStore.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { codeOf } from '../wire/errors.js';
 import type { Backup } from './backupFile.js';
@@ -49,6 +49,20 @@ export class SavedBlocks {
     }
   }
 
+  /** The sizes of all other blocks in the folder, by hash. */
+  async sizesExcept(hashes: ReadonlySet<string>): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>();
+    for (const prefix of (await readdir(this.folder).catch(ifMissing)) ?? []) {
+      if (!/^[0-9a-f]{2}$/.test(prefix)) continue;
+      for (const name of (await readdir(join(this.folder, prefix)).catch(ifMissing)) ?? []) {
+        if (!isKey(name) || hashes.has(name)) continue;
+        const status = await stat(this.pathOf(name)).catch(ifMissing);
+        if (status?.isFile() === true) sizes.set(name, status.size);
+      }
+    }
+    return sizes;
+  }
+
   /** Reads every block that the files of a backup need. */
   async readAll(
     { state, absent }: Backup,
@@ -67,6 +81,12 @@ export class SavedBlocks {
     });
     return count;
   }
+}
+
+/** For `catch`: undefined if the path does not exist. */
+export function ifMissing(error: unknown): undefined {
+  if (codeOf(error) === 'ENOENT' || codeOf(error) === 'ENOTDIR') return undefined;
+  throw error;
 }
 
 const NAMES_SHOWN_MAX = 3;

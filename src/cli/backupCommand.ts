@@ -1,8 +1,9 @@
-import { join } from 'node:path';
-import { type Command, Option } from 'commander';
+import { join, resolve } from 'node:path';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type Backup, readBackup } from '../backup/backupFile.js';
 import { BackupSource } from '../backup/backupSource.js';
 import { BackupError } from '../backup/format.js';
+import { pruneBackups } from '../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../backup/restore.js';
 import { saveBackup } from '../backup/save.js';
 import { blocksText, counted, SavedBlocks } from '../backup/savedBlocks.js';
@@ -12,13 +13,20 @@ import { shellWord } from '../config/ownCommand.js';
 import { BlockStoreFullError } from '../server/blocks/blockStore.js';
 import { BlocksUnavailableError } from '../server/blocks/clusterBlocks.js';
 import { S3BlockStore } from '../server/blocks/s3BlockStore.js';
+import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../wire/errors.js';
-import { CommandError, EXIT, parseDuration, print, readCluster, terminalText } from './command.js';
+import { CommandError, EXIT, parseAge, parseDuration, print, readCluster, terminalText } from './command.js';
 
 interface SaveFlags {
   readonly timeout: number;
   readonly allowMissingBlocks?: boolean;
+}
+
+interface PruneFlags {
+  readonly keepLast?: number;
+  readonly keepWithin?: number;
+  readonly dryRun?: boolean;
 }
 
 interface RestoreFlags {
@@ -38,7 +46,9 @@ const EXIT_CODES = {
 export function backupCommand(program: Command): void {
   const backup = program
     .command('backup')
-    .description('save a running cluster with its blocks, check a backup, or make a new cluster from one');
+    .description(
+      'save a running cluster with its blocks, check or prune backups, or make a new cluster from one',
+    );
   backup
     .command('save')
     .description('add a backup to a directory, with the blocks that are not there yet')
@@ -58,6 +68,16 @@ export function backupCommand(program: Command): void {
     .description('read a backup and all its blocks; exit code 1 when it is not whole')
     .argument('<backup>', 'its .jsonl file')
     .action((file: string) => explained(`cannot check ${file}`, () => check(file)));
+  backup
+    .command('prune')
+    .description('delete old backups, and the blocks that no other backup needs; the latest is always kept')
+    .argument('<folder>', 'directory of the backups')
+    .option('--keep-last <count>', 'keep this many of the latest backups', parseCount)
+    .option('--keep-within <duration>', 'keep all backups up to this age, such as 30d', parseAge)
+    .option('--dry-run', 'only print what would be deleted')
+    .action((folder: string, flags: PruneFlags) =>
+      explained(`cannot prune ${folder}`, () => prune(folder, flags)),
+    );
   backup
     .command('restore')
     .description('make the data directories of a new cluster, of any number of servers, from a backup')
@@ -101,6 +121,23 @@ async function check(file: string): Promise<void> {
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
 }
 
+async function prune(folder: string, flags: PruneFlags): Promise<void> {
+  if (flags.keepLast === undefined && flags.keepWithin === undefined)
+    throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
+  const { files, blocks, bytes, kept } = await pruneBackups(folder, flags);
+  const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
+  for (const file of files) print(`${deleted} ${file}`);
+  print(
+    `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
+      `${counted(kept, 'backup')} kept`,
+  );
+}
+
+function parseCount(text: string): number {
+  if (!/^[1-9]\d{0,8}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
+  return Number(text);
+}
+
 async function restore(file: string, config: string, id: string, flags: RestoreFlags): Promise<void> {
   const { blocks, reusePrefix, allowMissingBlocks } = flags;
   if (reusePrefix === true && blocks === undefined)
@@ -110,6 +147,8 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
     const backup = await readBackup(file);
+    // With "all" it is only the parent of the data directories, and would get the default mode.
+    await makeDirectory(resolve(flags.dataDir));
     const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks };
     const result = await restoreBackup(backup, await SavedBlocks.beside(file), target);
     await warnOfAbsent(backup);

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { fork, type ChildProcess } from 'node:child_process';
-import { join } from 'node:path';
+import { join, resolve as resolvePath } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { CredentialOptions } from '../client/credentials.js';
@@ -10,10 +10,12 @@ import type { ServerOptions } from '../config/options.js';
 import { shellWord } from '../config/ownCommand.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import { watchedTokens } from '../config/tokensFile.js';
+import { onStopSignal } from '../server/process/signals.js';
+import { makeDirectory } from '../server/storage/directory.js';
 import { addressOf } from '../wire/net/connections.js';
 import { errorOf } from '../node/errors.js';
 import { messageOf } from '../wire/errors.js';
-import { CommandError, EXIT, type ExitCode, onStopSignal, liveWithoutOutput, stopText } from './command.js';
+import { CommandError, EXIT, type ExitCode, liveWithoutOutput, stopText } from './command.js';
 import { ALL_STOP_MESSAGE, READY_MESSAGE, addServerFlags, serverOptionsFrom } from './serverCommand.js';
 import { clusterTable, leaderOf, viewCluster, waitForLeader, type ServerAnswer } from './statusCommand.js';
 
@@ -37,7 +39,7 @@ export function clusterCommand(program: Command): void {
     .argument('<config>', 'cluster file');
   addServerFlags(command).action((config: string, flags: Partial<ServerOptions>, self: Command) => {
     const credentials = credentialsFor(serverOptionsFrom(flags));
-    return runCluster(config, (id) => flagsOf(self, id), credentials);
+    return runCluster(config, (id) => flagsOf(self, id), credentials, flags.dataDir);
   });
 }
 
@@ -53,11 +55,13 @@ function credentialsFor({ tokens, tls }: ServerOptions): CredentialOptions {
  * Runs all servers of the file until this process is told to stop.
  *
  * @param credentials to ask them with; those of the environment belong to some other cluster
+ * @param dataDir the parent of the servers' data directories
  */
 export async function runCluster(
   config: string,
   serverFlags: (id: number) => readonly string[],
   credentials: CredentialOptions = { token: '', ca: '' },
+  dataDir?: string,
 ): Promise<void> {
   liveWithoutOutput();
   const cluster = readClusterFile(config);
@@ -73,6 +77,8 @@ export async function runCluster(
   });
   const ending = new AbortController();
   try {
+    // A server would create it with the default mode. The servers report a failure.
+    if (dataDir !== undefined) await makeDirectory(resolvePath(dataDir)).catch(() => undefined);
     const ready = children.startAll(cluster);
     const started = await Promise.race([ready, children.anyExit, interrupted]);
     if (started === 'interrupted') return;

@@ -80,15 +80,17 @@ export function parseDuration(text: string): number {
   return Number(found[1]) * (unitsMs[found[2] ?? 's'] ?? 1_000);
 }
 
-/**
- * Calls the listener for each signal that asks this process to stop. SIGHUP, which a terminal sends when it is closed,
- * is one of them, unless the process was started by `nohup ./run-server.sh`: Node gives every signal its default
- * meaning at its start, so the script, which sees that SIGHUP was to be ignored, says so in the environment.
- */
-export function onStopSignal(listener: (signal: NodeJS.Signals) => void): void {
-  for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, listener);
-  const ignoresHangUp = process.env['SURFSTORE_NOHUP'] === '1';
-  process.on('SIGHUP', ignoresHangUp ? () => undefined : listener);
+const DAY_MS = 86_400_000;
+/** Its seconds must fit an int of XML-RPC. */
+const DAYS_MAX = 20_000;
+
+/** Days, or a duration. It needs a unit: a bare 30 would be seconds, and remove nearly everything. */
+export function parseAge(text: string): number {
+  const [, count, unit] = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text) ?? [];
+  if (count === undefined) throw new InvalidArgumentError('Write an age with its unit, such as 90d or 12h.');
+  const ms = unit === 'd' ? Number(count) * DAY_MS : parseDuration(text);
+  if (ms > DAYS_MAX * DAY_MS) throw new InvalidArgumentError(`Write at most ${DAYS_MAX}d.`);
+  return ms;
 }
 
 /** For the log of a server that a signal stops. Many programs take SIGHUP to mean "reopen your log". */

@@ -1,5 +1,8 @@
 #!/usr/bin/env node
 import { DESCRIPTORS_MIN, descriptorLimit } from '../server/process/descriptors.js';
+import { installDefaultSignalHandlers } from '../server/process/signals.js';
+
+installDefaultSignalHandlers();
 
 // Loading the program opens many files at once. If there are too many, Node only says that it cannot find a package, so
 // the limit is checked before anything else is loaded.

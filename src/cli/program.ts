@@ -2,9 +2,11 @@ import { Command, CommanderError } from 'commander';
 import { ListenError } from '../server/api/httpFront.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
+import { printError } from '../server/process/journal.js';
 import { NewerVersionError } from '../server/stateMachine/stateMachine.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../wire/errors.js';
+import { redactUrls } from '../wire/net/credentials.js';
 import { programVersion } from '../server/setup.js';
 import { backupCommand } from './backupCommand.js';
 import { blocksCommand } from './blocksCommand.js';
@@ -27,8 +29,12 @@ function createProgram(): Command {
     .description('A fault-tolerant SurfStore metadata service')
     .version(programVersion)
     .configureOutput({
-      outputError: (text, write) =>
-        write(`surfstore: ${text.trim().replace(/^error: /, '')} (${hintFor(text)})\n`),
+      outputError: (text) =>
+        printError(
+          `surfstore: ${redactUrls(text)
+            .trim()
+            .replace(/^error: /, '')} (${hintFor(text)})`,
+        ),
     })
     .enablePositionalOptions()
     .exitOverride();
@@ -65,13 +71,13 @@ function hintFor(text: string): string {
 function report(error: unknown): number {
   // Commander has already printed its message; help and version are not errors.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
-  const message = messageOf(error);
-  process.stderr.write(`surfstore: ${message}\n`);
+  const message = redactUrls(messageOf(error));
+  printError(`surfstore: ${message}`);
   if (error instanceof CommandError) return error.exitCode;
   if (error instanceof ConfigError) return EXIT.usage;
   if (error instanceof ListenError || error instanceof NewerVersionError) return EXIT.failure;
   if (error instanceof StorageError) return error.kind === 'unusable' ? EXIT.usage : EXIT.failure;
-  if (error instanceof Error && error.stack !== undefined) process.stderr.write(`${error.stack}\n`);
+  if (error instanceof Error && error.stack !== undefined) printError(redactUrls(error.stack));
   return EXIT.failure;
 }
 

@@ -16,9 +16,11 @@ import { blockedPortWarning } from '../server/dashboard/blockedPorts.js';
 import { addressOf } from '../wire/net/connections.js';
 import { programVersion } from '../server/setup.js';
 import { startServer } from '../server/start.js';
-import { EXIT, onStopSignal, liveWithoutOutput, stopText } from './command.js';
+import { EXIT, liveWithoutOutput, stopText } from './command.js';
 import { NodeLog } from '../server/health/nodeLog.js';
+import { printError } from '../server/process/journal.js';
 import { createLogger } from '../server/process/logger.js';
+import { onStopSignal } from '../server/process/signals.js';
 import { tuneV8 } from '../server/process/v8.js';
 
 /** A start that takes longer is announced, once. */
@@ -61,9 +63,16 @@ async function run(config: string, idText: string, flags: Partial<ServerOptions>
   listener.holdBack();
   const failed = new Promise<Error>((resolve) => (listener.onFailed = resolve));
   const slow = setTimeout(() => log.info(SLOW_START), SLOW_START_MS).unref();
-  const running = await startServer({ cluster, server, options, tls, tokens, log, listener }).finally(() =>
-    clearTimeout(slow),
-  );
+  const running = await startServer({
+    cluster,
+    clusterFile: config,
+    server,
+    options,
+    tls,
+    tokens,
+    log,
+    listener,
+  }).finally(() => clearTimeout(slow));
   const ended = untilStopped(failed, log);
   const allStop = watchForAllStop();
   process.stdout.write(
@@ -93,22 +102,23 @@ function watchForAllStop(): AbortSignal {
  */
 function untilStopped(failed: Promise<Error>, log: Logger): Promise<number> {
   return new Promise((resolve) => {
-    let first: NodeJS.Signals | undefined;
+    let isStopping = false;
     const onSignal = (signal: NodeJS.Signals): void => {
-      if (first !== undefined) {
-        // One Ctrl-C reaches a server of `cluster` twice: as SIGINT from the terminal, and as SIGTERM from its parent.
-        if (process.send !== undefined && signal !== first) return;
+      if (isStopping) {
+        // A signal to the process group of `cluster` reaches its servers twice: directly, and as SIGTERM from their
+        // parent. The parent kills them if it gets a second signal itself.
+        if (process.send !== undefined) return;
         log.info({ signal }, `stopping at once on ${signal}, the second signal`);
         process.exit(EXIT.failure);
       }
-      first = signal;
+      isStopping = true;
       // SIGHUP is rarely meant to stop a service.
       log[signal === 'SIGHUP' ? 'warn' : 'info']({ signal }, stopText(signal));
       resolve(EXIT.ok);
     };
     onStopSignal(onSignal);
     void failed.then(({ message }) => {
-      process.stderr.write(`surfstore: ${message}\n`);
+      printError(`surfstore: ${message}`);
       resolve(EXIT.failure);
     });
     if (process.send === undefined) return;

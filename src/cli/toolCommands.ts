@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { constants } from 'node:os';
 import { graderProgram, monkeyProgram, raftPage, simulatorProgram } from '../config/builtFiles.js';
+import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { messageOf } from '../wire/errors.js';
-import { CommandError, EXIT, onStopSignal } from './command.js';
+import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {
   const what = 'crash, cut off and kill servers while clients work, and judge what they saw (chaos --help)';
@@ -64,9 +64,6 @@ export function simCommand(program: Command): void {
     });
 }
 
-/** Shells add this to the number of the signal that ended a program. */
-const OF_SIGNALS = 128;
-
 /**
  * Resolves to the program's exit code. The program gets every signal that asks this one to stop, and takes its time to
  * undo what it did. A Ctrl-C reaches it twice, which it counts as one.
@@ -77,7 +74,7 @@ function runChild(main: string, args: readonly string[]): Promise<number> {
   return new Promise((resolve, reject) => {
     child.once('error', reject);
     child.once('exit', (code, signal) =>
-      resolve(code ?? (signal === null ? EXIT.failure : OF_SIGNALS + constants.signals[signal])),
+      resolve(code ?? (signal === null ? EXIT.failure : exitCodeOf(signal))),
     );
   });
 }

@@ -1,4 +1,4 @@
-import { readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { keyOf } from '../../src/server/blocks/blockStore.js';
@@ -71,6 +71,22 @@ describe('surfstore backup', function () {
     await restored.leader(PATIENCE_MS);
     expect(await restored.update(0, 'a.txt', 2, [hash])).to.equal(true);
     expect(Buffer.from((await restored.call(0, 'getblock', [hash])) as Uint8Array)).to.deep.equal(block);
+  });
+
+  it('prunes only with a rule, and says what it deletes', async () => {
+    const older = join(folder, '2020-01-01T00-00-00Z.jsonl');
+    copyFileSync(file, older);
+    for (const wrong of [[], ['--keep-last', '0'], ['--keep-within', '30']])
+      expect((await backup('prune', folder, ...wrong)).status).to.equal(2);
+    const text = (verb: string): string =>
+      `${verb} ${older}\n${verb} 1 backup and 0 blocks (0 bytes); 1 backup kept\n`;
+    expect((await backup('prune', folder, '--keep-within', '30d', '--dry-run')).stdout).to.equal(
+      text('would delete'),
+    );
+    expect(await backup('prune', folder, '--keep-last', '1')).to.include({
+      status: 0,
+      stdout: text('deleted'),
+    });
   });
 
   it('exits with 1 for a backup that has lost a block, and names the file that needs it', async () => {

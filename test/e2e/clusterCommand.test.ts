@@ -52,6 +52,13 @@ describe('surfstore cluster', function () {
     expectOutagesOnly(program.stderr);
   });
 
+  it('stops all servers gracefully on `kill %1`, which signals the whole process group', async () => {
+    await table();
+    process.kill(-program.pid, 'SIGTERM');
+    expect(await within(program.closed, 5_000, 'the end of all processes')).to.equal(0);
+    expect(program.stderr).not.to.contain('second signal');
+  });
+
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     it(`stops all servers on a ${signal} of its own, and exits with 0`, async () => {
       await table();

@@ -3,6 +3,7 @@ import { isatty } from 'node:tty';
 import { type Logger, pino } from 'pino';
 import type { ServerOptions } from '../../config/options.js';
 import type { NodeId } from '../../raft/types.js';
+import { withPriority } from './journal.js';
 
 /**
  * JSON lines on stderr, or human-readable lines. Lines that cannot be written are lost, and counted; the server
@@ -16,8 +17,13 @@ export async function createLogger(
   const form = logFormat === 'pretty' ? await formForPeople() : (line: string) => line;
   return pino(
     { level, base: { server }, timestamp: pino.stdTimeFunctions.isoTime },
-    { write: (line) => output.write(form(line)) },
+    { write: (line) => output.write(withPriority(levelOf(line), form(line))) },
   );
+}
+
+/** pino begins every line with its level. */
+function levelOf(line: string): number {
+  return Number(/^\{"level":(\d+)/.exec(line)?.[1]);
 }
 
 /** Loaded only where it is wanted: it takes a quarter of the time of a start. */
@@ -76,7 +82,7 @@ export class LogOutput {
 
   /** Whether the line, and before it the number of those lost, was taken or is on its way. */
   private tryLine(line: string): boolean {
-    const note = this.lost === 0 ? '' : `${lossLine(this.lost)}\n`;
+    const note = this.lost === 0 ? '' : withPriority(40, `${lossLine(this.lost)}\n`);
     try {
       this.rest = this.sink.write(Buffer.from(note + line));
     } catch {

@@ -6,6 +6,7 @@ const reader = 'src/backup/backupFile.ts';
 const blocks = 'src/backup/savedBlocks.ts';
 const source = 'src/backup/backupSource.ts';
 const save = 'src/backup/save.ts';
+const prune = 'src/backup/prune.ts';
 const restore = 'src/backup/restore.ts';
 const directory = 'src/backup/newDirectory.ts';
 
@@ -89,6 +90,8 @@ const rows: readonly Row[] = [
     'this.options.allowMissingBlocks && isOutOfReach(failures)',
     'isOutOfReach(failures)',
   ],
+  ['a save does not fence off a running prune', save, 'await PruneFence.revokeAll(saved.folder);', ''],
+  ['a prune ignores saves in progress', prune, 'if (isUnfinished(name)) await this.add(name);', ';'],
 ];
 
 /** Saving, checking and restoring backups. */

@@ -10,16 +10,12 @@ import { type BlockPeer, PeerUnavailableError } from '../../../src/server/blocks
 import { encodePut, encodeRaiseEpoch } from '../../../src/server/stateMachine/commandText.js';
 import { closeServers, listen } from '../../support/xmlrpcServer.js';
 import { rejection } from '../blocks/suite.js';
-import { cleanUp, newFolder, SavedServer, sourceOf } from './savedServer.js';
+import { cleanUp, lostIn, newFolder, SavedServer, sourceOf } from './savedServer.js';
 
 const hashOf = (text: string): string => keyOf(Buffer.from(text));
 const serving = (listener: RequestListener): Promise<number> => listen(createServer(listener));
 const down = (): Promise<never> => Promise.reject(new PeerUnavailableError('server 1 is down'));
 const silentPeer: BlockPeer = { id: 1, put: down, get: down, has: down };
-
-async function lostIn(file: string): Promise<string[]> {
-  return [...(await (await SavedBlocks.beside(file)).readAll(await readBackup(file))).lost];
-}
 
 describe('saving a backup', () => {
   let server: SavedServer;

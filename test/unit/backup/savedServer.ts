@@ -2,8 +2,10 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { readBackup } from '../../../src/backup/backupFile.js';
 import { BackupSource } from '../../../src/backup/backupSource.js';
 import { saveBackup } from '../../../src/backup/save.js';
+import { SavedBlocks } from '../../../src/backup/savedBlocks.js';
 import type { ServerAddress } from '../../../src/config/clusterFile.js';
 import { ServiceError } from '../../../src/node/errors.js';
 import { CutLinks } from '../../../src/peers/cutLinks.js';
@@ -91,6 +93,11 @@ export class SavedServer {
   save(directory: string, allowMissingBlocks = false): ReturnType<typeof saveBackup> {
     return saveBackup(sourceOf([this.port], allowMissingBlocks), directory);
   }
+}
+
+/** The blocks that a backup needs and its directory lacks. */
+export async function lostIn(file: string): Promise<string[]> {
+  return [...(await (await SavedBlocks.beside(file)).readAll(await readBackup(file))).lost];
 }
 
 export function applyTo(state: ServiceState, command: string): CommandResult {

@@ -1,0 +1,68 @@
+// The names in a directory of backups.
+import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { OWNER } from '../server/storage/fileNames.js';
+import { syncDirectory } from '../server/storage/fileSystem.js';
+import { BackupError } from './format.js';
+
+const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
+/** An unfinished file of this age belongs to no save that still runs. */
+const ABANDONED_MS = 7 * 24 * 60 * 60 * 1000;
+
+/** Both kinds of directory have a folder `blocks`, and each would lose the blocks that the other does not need. */
+export function refuseDataDirectory(directory: string): void {
+  if (existsSync(join(directory, OWNER)))
+    throw new BackupError(
+      'usage',
+      `${directory} is the data directory of a server, which removes blocks that backups need; name another directory`,
+    );
+}
+
+/** A new path for the file of a save that is in progress. */
+export function unfinishedPathIn(directory: string): string {
+  return join(directory, `unfinished-${randomBytes(6).toString('hex')}`);
+}
+
+export function isUnfinished(name: string): boolean {
+  return UNFINISHED.test(name);
+}
+
+/** When a backup was saved, in milliseconds since 1970; undefined for a name that `publish` does not give. */
+export function timeOf(name: string): number | undefined {
+  const time = Date.parse(name.replace(/^(.{13})-(\d\d)-(\d\dZ)\.jsonl$/, '$1:$2:$3'));
+  return !Number.isNaN(time) && nameAt(time) === name ? time : undefined;
+}
+
+function nameAt(time: number): string {
+  return `${new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')}Z.jsonl`;
+}
+
+/** Names the file after this second, or the next free one. The caller removes the old name, if it remains. */
+export async function publish(path: string, directory: string): Promise<string> {
+  const handle = await open(path, 'r+');
+  await handle.sync().finally(() => handle.close());
+  for (let time = Date.now(); ; time += 1_000) {
+    const file = join(directory, nameAt(time));
+    try {
+      // Unlike a rename, a link never replaces the backup of a concurrent save.
+      await link(path, file);
+    } catch {
+      if (existsSync(file)) continue;
+      // Not every file system has hard links.
+      await rename(path, file);
+    }
+    await syncDirectory(directory);
+    return file;
+  }
+}
+
+/** Removes what saves that were killed have left behind. */
+export async function removeAbandoned(directory: string): Promise<void> {
+  for (const name of (await readdir(directory)).filter(isUnfinished)) {
+    const path = join(directory, name);
+    const status = await stat(path).catch(() => undefined);
+    if (status !== undefined && Date.now() - status.mtimeMs > ABANDONED_MS) await rm(path, { force: true });
+  }
+}

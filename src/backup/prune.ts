@@ -1,0 +1,141 @@
+import { readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { referencedBlocks } from '../server/api/collections.js';
+import { isSystemName } from '../server/storage/fileNames.js';
+import { syncDirectory } from '../server/storage/fileSystem.js';
+import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
+import { readBackup } from './backupFile.js';
+import { BackupError } from './format.js';
+import { PruneFence } from './pruneFence.js';
+import { ifMissing, SavedBlocks } from './savedBlocks.js';
+
+/** A backup dated further ahead than this was saved with a wrong clock, and must not displace the latest ones. */
+const CLOCK_SKEW_MS = 24 * 60 * 60 * 1000;
+
+/** A file with such a name is a backup even if it cannot be read as one. */
+const BACKUP_NAME = /\.jsonl(?:\.(?:gz|bz2|xz|zst|lz4|zip|7z|gpg|age|enc))?$/;
+
+/** A backup is kept if either rule keeps it. The latest backup is always kept. */
+interface PruneOptions {
+  readonly keepLast?: number;
+  /** An age in milliseconds. */
+  readonly keepWithin?: number;
+  readonly dryRun?: boolean;
+}
+
+/** What was deleted, or would be in a dry run. */
+interface PruneResult {
+  /** The paths of the backups, oldest first. */
+  readonly files: readonly string[];
+  readonly blocks: number;
+  readonly bytes: number;
+  /** The number of backups that the rules keep. */
+  readonly kept: number;
+}
+
+/**
+ * Deletes old backups, and then the blocks that no remaining backup needs. It may be killed at any point.
+ *
+ * @throws BackupError, or an error of the file system
+ */
+export async function pruneBackups(directory: string, options: PruneOptions): Promise<PruneResult> {
+  refuseDataDirectory(directory);
+  const names = ((await readdir(directory).catch(ifMissing)) ?? []).filter(
+    (name) => timeOf(name) !== undefined,
+  );
+  if (names.length === 0)
+    throw new BackupError(
+      'usage',
+      `${directory} holds no backups; name the directory that backup save wrote`,
+    );
+  const expired = expiredAmong(names, options);
+  const files = expired.map((name) => join(directory, name));
+  const result = { files, kept: names.length - files.length };
+  if (options.dryRun !== true) await removeAbandoned(directory);
+  const references = new BlockReferences(directory);
+  await references.update(expired);
+  const saved = new SavedBlocks(directory);
+  const unused = await saved.sizesExcept(references.hashes);
+  if (options.dryRun === true) return { ...result, ...totalOf([...unused.values()]) };
+  for (const file of files) await rm(file, { force: true });
+  return { ...result, ...totalOf(await deleteBlocks(saved, unused, references)) };
+}
+
+function expiredAmong(names: readonly string[], { keepLast = 1, keepWithin = 0 }: PruneOptions): string[] {
+  const now = Date.now();
+  const ageOf = (name: string): number => now - (timeOf(name) ?? now);
+  return names
+    .filter((name) => ageOf(name) > -CLOCK_SKEW_MS)
+    .sort()
+    .slice(0, -keepLast)
+    .filter((name) => keepWithin === 0 || ageOf(name) > keepWithin);
+}
+
+/** Deletes those of the blocks that no save has begun to use. @returns their sizes */
+async function deleteBlocks(
+  saved: SavedBlocks,
+  unused: Map<string, number>,
+  references: BlockReferences,
+): Promise<number[]> {
+  const sizes: number[] = [];
+  while (unused.size > 0) {
+    const fence = await PruneFence.create(saved.folder);
+    try {
+      await references.update();
+      // After a power failure, a deleted backup must not reappear without its blocks.
+      await syncDirectory(references.directory);
+      for (const [hash, size] of unused) {
+        const outcome = references.hashes.has(hash) ? 'needed' : await fence.delete(saved.pathOf(hash));
+        if (outcome === 'revoked') break;
+        if (outcome === 'deleted') sizes.push(size);
+        unused.delete(hash);
+      }
+    } finally {
+      await fence.revoke();
+    }
+  }
+  // Cleans up after prunes that were killed. One that still runs continues with a new fence.
+  await PruneFence.revokeAll(saved.folder).catch(ifMissing);
+  return sizes;
+}
+
+function totalOf(sizes: readonly number[]): Pick<PruneResult, 'blocks' | 'bytes'> {
+  return { blocks: sizes.length, bytes: sizes.reduce((sum, size) => sum + size, 0) };
+}
+
+/** The blocks that the backups in a directory need, including renamed backups and saves in progress. */
+class BlockReferences {
+  readonly hashes = new Set<string>();
+  private readonly seen = new Set<string>();
+
+  constructor(readonly directory: string) {}
+
+  /** Reads the files that are new or have changed. @throws BackupError if a backup cannot be read */
+  async update(ignored: readonly string[] = []): Promise<void> {
+    // Two listings in this order, so that a save which finishes meanwhile is found under one of its names.
+    for (const name of await readdir(this.directory)) if (isUnfinished(name)) await this.add(name);
+    for (const name of await readdir(this.directory))
+      if (!isUnfinished(name) && !isSystemName(name) && !ignored.includes(name)) await this.add(name);
+  }
+
+  private async add(name: string): Promise<void> {
+    const path = join(this.directory, name);
+    const status = await stat(path).catch(ifMissing);
+    if (status?.isFile() !== true) return;
+    const version = `${name} ${status.ino} ${status.size} ${status.mtimeMs}`;
+    if (this.seen.has(version) && !isUnfinished(name)) return;
+    try {
+      const { state } = await readBackup(path);
+      for (const hash of await referencedBlocks(state.files.list())) this.hashes.add(hash);
+      this.seen.add(version);
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+      // The file has just been removed, is still being written, or is not a backup.
+      if (error.kind === 'usage' || (error.kind === 'damaged' && !BACKUP_NAME.test(name))) return;
+      throw new BackupError(
+        error.kind,
+        `cannot tell which blocks ${name} needs; repair it or move it out of the directory, and prune again (${error.message})`,
+      );
+    }
+  }
+}
