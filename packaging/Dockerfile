@@ -1,6 +1,6 @@
 # From the root of the sources:
 #   docker build -f packaging/Dockerfile -t surfstore .
-#   docker run -v ./cluster.txt:/etc/surfstore/cluster.txt:ro -v data0:/var/lib/surfstore -p 9001:9001 surfstore \
+#   docker run --init -v ./cluster.txt:/etc/surfstore/cluster.txt:ro -v data0:/var/lib/surfstore -p 9001:9001 surfstore \
 #     server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks
 
 FROM node:22-bookworm-slim AS build
@@ -19,7 +19,7 @@ COPY --from=build /opt/surfstore/node_modules /opt/surfstore/node_modules
 COPY --from=build /opt/surfstore/dist /opt/surfstore/dist
 COPY LICENSE /opt/surfstore/
 RUN ln -s /opt/surfstore/dist/src/cli/main.js /usr/local/bin/surfstore \
-  && install -d -o node -g node -m 0700 /var/lib/surfstore
+  && install -d -o node -g node -m 0700 /var/lib/surfstore /var/backups/surfstore
 USER node
 VOLUME /var/lib/surfstore
 ENTRYPOINT ["surfstore"]

@@ -1,7 +1,11 @@
 # Three servers on one machine, each with a volume of its own:
 #   docker compose -f packaging/compose.yaml up --build --wait
 #   docker compose -f packaging/compose.yaml exec server0 surfstore health /etc/surfstore/cluster.txt
+#   docker compose -f packaging/compose.yaml exec server0 surfstore backup save /etc/surfstore/cluster.txt /var/backups/surfstore
+# Clients on the host use the cluster file with the published ports:
+#   surfstore sync packaging/cluster-host.txt FOLDER
 # The dashboard is at http://localhost:9001/ui/. The ports are open to this machine only, since there are no tokens.
+# Before Docker 28, hosts on the local network can reach them nevertheless: upgrade, or use a firewall.
 
 name: surfstore
 
@@ -9,6 +13,7 @@ x-server: &server
   build:
     context: ..
     dockerfile: packaging/Dockerfile
+  init: true
   restart: unless-stopped
   read_only: true
   configs:
@@ -27,7 +32,7 @@ services:
     <<: *server
     command: server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks
     ports: ['127.0.0.1:9001:9001']
-    volumes: ['data0:/var/lib/surfstore']
+    volumes: ['data0:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
       test: surfstore health /etc/surfstore/cluster.txt --server 0
@@ -36,7 +41,7 @@ services:
     <<: *server
     command: server /etc/surfstore/cluster.txt 1 --data-dir /var/lib/surfstore --no-chaos-hooks
     ports: ['127.0.0.1:9002:9002']
-    volumes: ['data1:/var/lib/surfstore']
+    volumes: ['data1:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
       test: surfstore health /etc/surfstore/cluster.txt --server 1
@@ -45,7 +50,7 @@ services:
     <<: *server
     command: server /etc/surfstore/cluster.txt 2 --data-dir /var/lib/surfstore --no-chaos-hooks
     ports: ['127.0.0.1:9003:9003']
-    volumes: ['data2:/var/lib/surfstore']
+    volumes: ['data2:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
       <<: *healthcheck
       test: surfstore health /etc/surfstore/cluster.txt --server 2
@@ -58,3 +63,4 @@ volumes:
   data0:
   data1:
   data2:
+  backups:

@@ -5,9 +5,10 @@ set -eu
 unit=$(dirname -- "$(readlink -f -- "$0")")/../../packaging/surfstore@.service
 mkdir -p "$MACHINE/run"
 
-# setting NAME ID: its value in the unit, without the minus sign that makes it optional.
+# setting NAME ID: its value in the unit, on one line, without the minus sign that makes it optional.
 setting() {
-  sed -n -E "s#^$1=-?##p" "$unit" | sed -E "s#%i#$2#g; s#/(etc|var)/#$MACHINE&#g"
+  sed -e ':a' -e '/\\$/ { N; s/\\\n//; ba }' "$unit" | sed -n -E "s#^$1=-?##p" |
+    sed -E "s#%i#$2#g; s#/(etc|var)/#$MACHINE&#g; s#[$][$]#\$#g"
 }
 
 start() {
@@ -19,9 +20,10 @@ start() {
   fi
   exec </dev/null >>"$MACHINE/run/$1.log" 2>&1
   mkdir -p "$MACHINE/var/lib/$(setting StateDirectory "$1")"
+  umask "$(setting UMask "$1")"
   bash -c "exec $(setting ExecStart "$1")" &
   echo $! >"$MACHINE/run/$1.pid"
-  bash -c "$(setting ExecStartPost "$1")" || true
+  MAINPID=$! bash -c "$(setting ExecStartPost "$1")" || true
 }
 
 stop() {
