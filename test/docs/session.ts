@@ -70,7 +70,7 @@ export class Workplace {
 
   /** The documented ports, and the first one after them, replaced by those of this place. */
   toReal(text: string): string {
-    const placed = this.isMachine ? text.replace(/\/(?:etc|var)\//g, `${this.folder}$&`) : text;
+    const placed = this.isMachine ? text.replace(/\/(?:etc|mnt|var)\//g, `${this.folder}$&`) : text;
     return placed.replace(/\b900[1-6]\b/g, (port) => String(this.firstPort + Number(port) - DOCUMENTED_PORT));
   }
 
@@ -88,7 +88,7 @@ export class Workplace {
     writeFileSync(script, '#!/bin/sh\nexec sleep 600\n', { mode: 0o755 });
   }
 
-  /** From here on the package is installed, `/etc` and `/var` are in this place, and there is one user. */
+  /** From here on the package is installed, `/etc`, `/mnt` and `/var` are in this place, and there is one user. */
   pretendToBeMachine(): void {
     const bin = join(this.folder, 'bin');
     mkdirSync(bin);
