@@ -7,7 +7,7 @@ import { DirectoryBlockStore } from '../../../src/server/blocks/directoryBlockSt
 import { DiskWatch } from '../../../src/server/storage/diskSpace.js';
 import { beforeEachSync, replaceFsCall, restoreFsCalls } from '../../support/fsCalls.js';
 import { rejection } from '../blocks/suite.js';
-import { cleanUp, lostIn, newFolder, SavedServer } from './savedServer.js';
+import { cleanUp, newFolder, SavedServer } from './savedServer.js';
 
 const failure = (code: string): Error => Object.assign(new Error(code), { code, syscall: 'test' });
 
