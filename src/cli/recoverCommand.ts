@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { serverOf } from '../config/clusterFile.js';
 import { founderOf } from '../raft/founding.js';
@@ -56,6 +57,17 @@ async function run(
     print(whatToDo(server.id, cluster.servers.length));
   } finally {
     await close(storage);
+    restoreOwnership(dataDir);
+  }
+}
+
+/** Files that root has created here are private, so the server's user could not read them. */
+function restoreOwnership(dataDir: string): void {
+  const { uid, gid } = statSync(dataDir);
+  if (process.getuid?.() !== 0 || uid === 0) return;
+  for (const path of readdirSync(dataDir).map((name) => join(dataDir, name))) {
+    const status = lstatSync(path, { throwIfNoEntry: false });
+    if (status?.isFile() === true && status.uid === 0 && status.nlink === 1) lchownSync(path, uid, gid);
   }
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
@@ -86,5 +86,21 @@ describe('the paths that commands are given', function () {
     }
     expect(exposedIn('existing').filter((path) => path !== 'existing')).to.deep.equal([]);
     expect([modeOf('existing'), modeOf('parent')]).to.deep.equal([existingMode, 0o755]);
+  });
+
+  it("leaves a directory that root has recovered usable for the server's user", async function () {
+    if (process.getuid?.() !== 0) this.skip();
+    const others = (await freePorts(3)).filter((other) => other !== port).slice(0, 2);
+    const server = start('server', writeClusterFile([port, ...others]), '0', '--data-dir', 'data');
+    await server.firstLine(PATIENCE_MS);
+    server.signal('SIGTERM');
+    await server.closed;
+    const user = 12_345;
+    for (const name of ['', ...namesIn('data')]) chownSync(join(cwd, 'data', name), user, user);
+    // The new address makes the command write the file `owner` again.
+    await run('recover', writeClusterFile([1, ...others]), '0', '--data-dir', 'data', '--accept-loss');
+    expect(namesIn('data').filter((name) => statSync(join(cwd, 'data', name)).uid !== user)).to.deep.equal(
+      [],
+    );
   });
 });
