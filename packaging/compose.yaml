@@ -6,6 +6,7 @@
 #   surfstore sync packaging/cluster-host.txt FOLDER
 # The dashboard is at http://localhost:9001/ui/. The ports are open to this machine only, since there are no tokens.
 # Before Docker 28, hosts on the local network can reach them nevertheless: upgrade, or use a firewall.
+# --allowed-hosts keeps web pages out that use DNS rebinding; add the host name of your proxy, if you have one.
 
 name: surfstore
 
@@ -30,7 +31,7 @@ x-healthcheck: &healthcheck
 services:
   server0:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks
+    command: server /etc/surfstore/cluster.txt 0 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
     ports: ['127.0.0.1:9001:9001']
     volumes: ['data0:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
@@ -39,7 +40,7 @@ services:
 
   server1:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 1 --data-dir /var/lib/surfstore --no-chaos-hooks
+    command: server /etc/surfstore/cluster.txt 1 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
     ports: ['127.0.0.1:9002:9002']
     volumes: ['data1:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:
@@ -48,7 +49,7 @@ services:
 
   server2:
     <<: *server
-    command: server /etc/surfstore/cluster.txt 2 --data-dir /var/lib/surfstore --no-chaos-hooks
+    command: server /etc/surfstore/cluster.txt 2 --data-dir /var/lib/surfstore --no-chaos-hooks --allowed-hosts localhost
     ports: ['127.0.0.1:9003:9003']
     volumes: ['data2:/var/lib/surfstore', 'backups:/var/backups/surfstore']
     healthcheck:

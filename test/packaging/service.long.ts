@@ -110,7 +110,7 @@ describe('under systemd and in a container', function () {
 
   it('has a compose file with an init process, a volume for backups, and a cluster file for the host', () => {
     const { services } = parse(readFileSync(packaged('compose.yaml'), 'utf8'), { merge: true }) as {
-      services: Record<string, { init: boolean; ports: string[]; volumes: string[] }>;
+      services: Record<string, { command: string; init: boolean; ports: string[]; volumes: string[] }>;
     };
     const inside = readClusterFile(packaged('cluster.txt')).servers;
     const outside = readClusterFile(packaged('cluster-host.txt')).servers;
@@ -120,6 +120,7 @@ describe('under systemd and in a container', function () {
         init: true,
         ports: [`127.0.0.1:${outside[id]?.port}:${own}`],
       });
+      expect(services[host]?.command).to.contain(' --allowed-hosts ');
       expect(services[host]?.volumes).to.include('backups:/var/backups/surfstore');
     }
   });
