@@ -10,6 +10,7 @@ import type { HealthVerdict } from '../server/dashboard/sample.js';
 import { messageOf } from '../wire/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
+import { FAULT_CODES, XmlRpcFault } from '../wire/xmlrpc/index.js';
 import {
   CommandError,
   EXIT,
@@ -22,6 +23,10 @@ import {
 
 /** The pause between two rounds of questions. */
 const STEP_MS = 250;
+/** The pause after a restart check that has failed: each check makes every server call all others. */
+const CHECK_STEP_MS = 1_000;
+/** How long a server may take for its restart check, which reads its whole log and snapshot. */
+const CHECK_MS = 60_000;
 
 const exitCodes: Readonly<Record<HealthVerdict['level'], ExitCode>> = {
   healthy: EXIT.ok,
@@ -51,19 +56,32 @@ export function healthCommand(program: Command): void {
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const cluster = readCluster(config);
-  const checkup = new Checkup(server === undefined ? undefined : serverOf(cluster, server).id);
+  const only = server === undefined ? undefined : serverOf(cluster, server).id;
+  const checkup = new Checkup(only);
   const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
   const endsAt = performance.now() + wait;
+  const isFinal = (verdict: HealthVerdict | undefined): verdict is HealthVerdict =>
+    verdict !== undefined && (verdict.level === 'healthy' || performance.now() >= endsAt);
   try {
     for (;;) {
       const answers = await askAll(connections, cluster.servers);
-      const verdict = checkup.judge(answers, performance.now());
-      if (verdict !== undefined && (verdict.level === 'healthy' || performance.now() >= endsAt)) {
+      const askedAt = performance.now();
+      if (!isFinal(checkup.judge(answers, askedAt))) {
+        await sleep(STEP_MS);
+        continue;
+      }
+      const checked = answers.map(async (answer) =>
+        (only ?? answer.id) === answer.id
+          ? withRestartCheck(connections, serverOf(cluster, String(answer.id)), answer)
+          : answer,
+      );
+      const verdict = checkup.judge(await Promise.all(checked), askedAt);
+      if (isFinal(verdict)) {
         print(output === 'json' ? JSON.stringify(verdict) : textOf(verdict));
         process.exitCode = exitCodes[verdict.level];
         return;
       }
-      await sleep(STEP_MS);
+      await sleep(CHECK_STEP_MS);
     }
   } finally {
     connections.close();
@@ -83,6 +101,11 @@ async function askAll(connections: Connections, servers: readonly ServerAddress[
       return { ...who, failure: reasonOf(error), isDenied: isDenial === true };
     }
     try {
+      const { clusterSize = servers.length } = readSample(attempt.value, undefined);
+      if (clusterSize !== servers.length) {
+        const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
+        return { ...who, failure, isOfOtherCluster: true };
+      }
       return { ...who, sample: readSample(attempt.value, server.id) };
     } catch (error) {
       return { ...who, failure: messageOf(error) };
@@ -95,6 +118,29 @@ async function askAll(connections: Connections, servers: readonly ServerAddress[
     throw new CommandError(messageOf(error), EXIT.usage);
   }
   return answers;
+}
+
+/**
+ * Adds the findings of a server's restart check to its sample. The rest of the sample stays: checks take different
+ * times, and positions in the log can be compared only if they are from the same moment.
+ */
+async function withRestartCheck(
+  connections: Connections,
+  server: ServerAddress,
+  answer: SampleAnswer,
+): Promise<SampleAnswer> {
+  if (!('sample' in answer)) return answer;
+  const call = { methodName: 'surfstore.sample', params: [true] };
+  const attempt = await connections.attempt(server, call, { timeoutMs: CHECK_MS, headMs: CHECK_MS });
+  try {
+    if ('failure' in attempt) throw attempt.failure.error;
+    const { concerns, failedCalls } = readSample(attempt.value, server.id);
+    return { ...answer, sample: { ...answer.sample, concerns, failedCalls } };
+  } catch (error) {
+    // Earlier versions have no such check.
+    if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.INVALID_PARAMS) return answer;
+    return { ...answer, sample: { ...answer.sample, checkFailure: reasonOf(error, CHECK_MS) } };
+  }
 }
 
 function textOf({ headline, next, notes, warnings }: HealthVerdict): string {

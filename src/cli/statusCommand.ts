@@ -15,6 +15,9 @@ const TRACE_MS = 2_000;
 /** How long a server may take to send its status. */
 const STATUS_MS = 1_000;
 
+const MISDIRECTED =
+  "its answer does not match this cluster file: list the servers' own addresses, not that of a load balancer";
+
 interface StatusFlags {
   readonly watch?: boolean;
   readonly output: 'table' | 'json';
@@ -212,7 +215,9 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
 function notesOn({ server, status, reason }: ServerAnswer, views: readonly ServerAnswer[]): string[] {
   if (status !== undefined) {
     const { unreachableFrom, estranged, isJoining } = status;
+    const isMisdirected = status.id !== server.id || status.leader >= views.length;
     return [
+      ...(isMisdirected ? [MISDIRECTED] : []),
       ...(isJoining === true ? ['it waits for its cluster (--join): surfstore health says what to do'] : []),
       ...(unreachableFrom.length === 0 ? [] : [cutOffText(unreachableFrom)]),
       ...estranged.map((each) => each.reason),

@@ -3,6 +3,7 @@ import { HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { reasonIn } from '../wire/http/patientRequest.js';
 import { addressOf } from '../wire/net/connections.js';
+import { TOKEN_EXPOSED } from '../wire/net/credentials.js';
 import { ClientError, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 
@@ -12,10 +13,15 @@ const DENIAL = /^(?:\S+:\d+: )?(?:HTTP status 40[13]: )?notAllowed: /;
 /** Advice, by the code of an `HttpError` or the status of a response. */
 const ADVICE: Readonly<Record<string, string>> = {
   ECERT: 'check SURFSTORE_CA (option ca), and the certificate of the server',
-  ENOTLS: 'unset SURFSTORE_CA (option ca) until all servers have it',
+  ENOTLS:
+    'start the server with --tls; behind a proxy that terminates TLS, list only the addresses of the proxy in a cluster file',
   ETOKEN: 'check the option token',
   401: 'check SURFSTORE_TOKEN (option token)',
 };
+
+/** How nginx, and proxies written in Go, answer a plain request on a TLS port. */
+const PROXY_NEEDS_TLS = /HTTP request (?:was sent )?to (?:an )?HTTPS/;
+const PROXY_ADVICE = `the proxy needs TLS: set SURFSTORE_CA (option ca); if a token was set, ${TOKEN_EXPOSED}`;
 
 /**
  * The failure for an error by which a server and this client do not accept each other; undefined for any other error.
@@ -24,10 +30,13 @@ const ADVICE: Readonly<Record<string, string>> = {
  * @param status of the response whose text the error holds, if there was one
  */
 export function denialOf(error: Error, status?: number): Failure | undefined {
-  const advice = ADVICE[status ?? (error instanceof HttpError ? error.code : '')];
+  const usual = ADVICE[status ?? (error instanceof HttpError ? error.code : '')];
+  const isPlainToProxy = status === 400 && PROXY_NEEDS_TLS.test(error.message);
   // Without this word the status may come from a proxy, or from another implementation.
-  const isDenied = status === undefined ? advice !== undefined : DENIAL.test(error.message);
-  if (!isDenied) return undefined;
+  const isDenied = status === undefined ? usual !== undefined : DENIAL.test(error.message);
+  if (!isDenied && !isPlainToProxy) return undefined;
+  // The text for an expired certificate has its own advice.
+  const advice = isPlainToProxy ? PROXY_ADVICE : error.message.includes('renew it') ? undefined : usual;
   const told =
     advice === undefined
       ? error

@@ -1,8 +1,9 @@
 import { constants, createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { checkServerIdentity, createSecureContext, type SecureContext } from 'node:tls';
+import { createSecureContext, type SecureContext } from 'node:tls';
 import { domainToASCII } from 'node:url';
 import { certificatesIn } from '../wire/net/pem.js';
+import { certificateErrorText, tryHandshake, WRONG_NAME } from '../wire/net/tlsClient.js';
 import { ConfigError } from './clusterFile.js';
 import { decodeText } from './savedText.js';
 import { WatchedFiles } from './watchedFiles.js';
@@ -17,8 +18,6 @@ export interface TlsFiles {
   readonly serial: string;
   /** When the certificate ends, or one that vouches for it, in milliseconds since 1970. */
   readonly endsAt: number;
-  /** Why peers that have the same files would refuse the certificate. */
-  readonly flaw: string | undefined;
 }
 
 /** The files in the directory of `--tls`; the names are those in a TLS secret of Kubernetes. */
@@ -30,28 +29,62 @@ export function tlsPathsIn(directory: string): Readonly<Record<'certificate' | '
   };
 }
 
+const WHAT_CA_HOLDS =
+  'it must hold the root certificate at the top of the chain in tls.crt; if the issuer delivers none, as with ACME, ' +
+  "download the issuer's root certificate, or copy the system's bundle, such as /etc/ssl/certs/ca-certificates.crt";
+
 /**
- * Reads the directory of `--tls`. A certificate with a flaw never replaces one without. It is no reason not to start,
- * though: the clock may be wrong for a while, and others may know this server under another name.
+ * Reads the directory of `--tls`. New files replace those in use unless they do worse in a handshake. A failed handshake
+ * is no reason not to start, though: the clock may be wrong for a while, and others may know this server under another
+ * name.
  *
  * @param host the name of this server in the cluster file
  * @throws ConfigError
  */
 export function watchTlsFiles(directory: string, host: string): WatchedFiles<TlsFiles> {
   const paths = tlsPathsIn(directory);
-  let inUse: TlsFiles | undefined;
-  return new WatchedFiles([paths.certificate, paths.key, paths.ca], (contents) => {
-    const [certificate = '', key = '', ca = ''] = contents.map(decodeText);
-    const files = parse(paths, { certificate, key, ca }, host);
-    const isSound = inUse !== undefined && inUse.flaw === undefined && inUse.endsAt > Date.now();
-    if (isSound && files.flaw !== undefined) throw new ConfigError(files.flaw);
-    return (inUse = files);
-  });
+  return new WatchedFiles(
+    [paths.certificate, paths.key, paths.ca],
+    (contents) => {
+      const [certificate = '', key = '', ca = ''] = contents.map(decodeText);
+      return parse(paths, { certificate, key, ca });
+    },
+    {
+      adviceIfMissing: { [paths.ca]: WHAT_CA_HOLDS },
+      verify: async (files, inUse) => {
+        const flaw = await flawOf(files, host);
+        if (flaw === undefined) return;
+        const present = await flawOf(inUse, host);
+        if (present === undefined || (present.isNameOnly && !flaw.isNameOnly))
+          throw new ConfigError(`${directory}: ${flaw.reason}`);
+      },
+    },
+  );
+}
+
+/** Why peers with the same files would refuse the certificate now. */
+interface TlsFlaw {
+  readonly reason: string;
+  /** Whether the chain is valid, and only the host name does not match. */
+  readonly isNameOnly: boolean;
+}
+
+/** Tries the files in a handshake between this server and the client that its peers use. */
+export async function flawOf({ context, ca }: TlsFiles, host: string): Promise<TlsFlaw | undefined> {
+  const error = await tryHandshake(context, domainToASCII(host) || host, ca);
+  if (error === undefined) return undefined;
+  const advice = /ISSUER|VERIFY_LEAF|SELF_SIGNED/.test(error.code ?? '')
+    ? `; check ca.crt: ${WHAT_CA_HOLDS}`
+    : '';
+  return {
+    reason: `a handshake with these files fails: ${certificateErrorText(error)}${advice}`,
+    isNameOnly: error.code === WRONG_NAME,
+  };
 }
 
 type Three = ReturnType<typeof tlsPathsIn>;
 
-function parse(paths: Three, texts: Three, host: string): TlsFiles {
+function parse(paths: Three, texts: Three): TlsFiles {
   const chain = certificatesOf(paths.certificate, texts.certificate);
   const authorities = certificatesOf(paths.ca, texts.ca);
   const [own] = chain;
@@ -63,18 +96,7 @@ function parse(paths: Three, texts: Three, host: string): TlsFiles {
   // Of an authority that was extended, the file may hold both certificates.
   const vouchedUntil = vouching.length === 0 ? Infinity : Math.max(...vouching.map(endOf));
   const endsAt = Math.min(...chain.map(endOf), vouchedUntil);
-  let flaw: string | undefined;
-  if (vouching.length === 0) flaw = `is not signed by an authority in ${paths.ca}`;
-  else if (endsAt <= Date.now()) flaw = `ended on ${new Date(endsAt).toISOString()}`;
-  else if (checkServerIdentity(domainToASCII(host) || host, own.toLegacyObject()) !== undefined)
-    flaw = `is not for ${host}, but for ${own.subjectAltName ?? 'no name'}`;
-  return {
-    context: contextOf(paths, texts),
-    ca: texts.ca,
-    serial: own.serialNumber,
-    endsAt,
-    flaw: flaw && `${paths.certificate} ${flaw}; see surfstore certs --help`,
-  };
+  return { context: contextOf(paths, texts), ca: texts.ca, serial: own.serialNumber, endsAt };
 }
 
 /** Whether the certificate is signed by the authority, or is trusted by itself. */

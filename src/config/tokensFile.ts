@@ -29,6 +29,8 @@ export interface Tokens {
   readonly everybody: Holder;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
+  /** The numbers of the lines whose token can be guessed. */
+  readonly guessableLines: readonly number[];
   /** For the operator; they hold no token. */
   readonly warnings: readonly string[];
   /** Undefined for a token that is not in the file. A holder may do all that everybody may. */
@@ -43,6 +45,7 @@ interface Line extends Holder {
 const FORM = 'a line is "LEVEL TOKEN NAME"';
 /** A server answers thousands of guesses a second. */
 const TOKEN_CHARS_MIN = 16;
+const DISTINCT_CHARS_MIN = 5;
 /** It must fit into the head of a request, in Base64. */
 const TOKEN_CHARS_MAX = 1024;
 const NAME_CHARS_MAX = 64;
@@ -50,7 +53,7 @@ const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
 /** @throws ConfigError with the line and the reason */
 export function watchedTokens(path: string): WatchedFiles<Tokens> {
-  return new WatchedFiles([path], ([bytes = Buffer.alloc(0)]) => {
+  return new WatchedFiles<Tokens>([path], ([bytes = Buffer.alloc(0)]) => {
     const tokens = parseTokens(decodeText(bytes), path);
     return { ...tokens, warnings: [...modeWarnings(path), ...tokens.warnings] };
   });
@@ -79,12 +82,13 @@ export function parseTokens(text: string, source: string): Tokens {
       `${source} has no token of level peer, which the servers need: add "peer TOKEN servers"`,
     );
   const everybody = lines.find(({ token }) => token === EVERYBODY)?.level ?? 'open';
-  const warnings = secret
-    .filter(({ token }) => token.length < TOKEN_CHARS_MIN)
-    .map(
-      ({ number }) =>
-        `${source}:${number}: a token under ${TOKEN_CHARS_MIN} characters can be guessed; ${MAKE_ONE}`,
-    );
+  const weaknesses = secret.flatMap(({ number, token }) => {
+    const kind = weaknessOf(token);
+    return kind === undefined ? [] : { number, kind };
+  });
+  const warnings = weaknesses.map(
+    ({ number, kind }) => `${source}:${number}: ${kind} can be guessed; ${MAKE_ONE}`,
+  );
   if (everybody === 'peer')
     warnings.push(
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
@@ -99,9 +103,19 @@ export function parseTokens(text: string, source: string): Tokens {
   return {
     everybody: { level: everybody, name: EVERYBODY },
     peerToken: secret.find(({ level }) => level === 'peer')?.token,
+    guessableLines: weaknesses.map(({ number }) => number),
     warnings,
     holderOf: (token) => holders.get(digestOf(token)),
   };
+}
+
+/** An empty shell variable leaves the name in the token's place, and a quoted one is not expanded. */
+function weaknessOf(token: string): string | undefined {
+  if (token.length < TOKEN_CHARS_MIN) return `a token under ${TOKEN_CHARS_MIN} characters`;
+  if (/^\$(?:[A-Z_]+|\{\w+\})$/.test(token)) return 'the name of a shell variable';
+  if (/^[a-z]+(?:[-_.@][a-z]+)+$/.test(token) || new Set(token).size < DISTINCT_CHARS_MIN)
+    return 'a token of plain words or repeated characters';
+  return undefined;
 }
 
 function digestOf(token: string): string {

@@ -15,6 +15,13 @@ interface FileListener<T> {
   unusable(reason: string): void;
 }
 
+interface WatchOptions<T> {
+  /** Tries a new value before it replaces the one in use, and rejects with an error for the operator. */
+  readonly verify?: (value: T, inUse: T) => Promise<void>;
+  /** By path: what belongs in a file that does not exist. */
+  readonly adviceIfMissing?: Readonly<Record<string, string>>;
+}
+
 /** The contents of all files, or the reason why one cannot be read. */
 type Reading = readonly Buffer[] | string;
 
@@ -23,6 +30,8 @@ type Reading = readonly Buffer[] | string;
  * Kubernetes replaces a secret by swapping links, which changes no time of modification.
  */
 export class WatchedFiles<T> {
+  /** Why the files on disk are not the ones in use; undefined when they are. */
+  problem: string | undefined;
   private value: T;
   private last: Reading;
   private readonly listeners = new Set<FileListener<T>>();
@@ -36,8 +45,9 @@ export class WatchedFiles<T> {
   constructor(
     private readonly paths: readonly string[],
     private readonly parse: (contents: readonly Buffer[]) => T,
+    private readonly options: WatchOptions<T> = {},
   ) {
-    this.last = paths.map(readNow);
+    this.last = paths.map((path) => readNow(path, options.adviceIfMissing?.[path]));
     this.value = parse(this.last);
   }
 
@@ -63,19 +73,32 @@ export class WatchedFiles<T> {
     return (this.checking ??= this.compare().finally(() => (this.checking = undefined)));
   }
 
+  /** As {@link check}, but never settles for a reading that began before this call. */
+  async refresh(): Promise<void> {
+    await this.checking;
+    await this.check();
+  }
+
+  /** Files that were refused are tried again each time: a certificate becomes valid without changing. */
   private async compare(): Promise<void> {
     const reading = await this.read();
-    if (isSame(reading, this.last)) return;
-    await sleep(SETTLE_MS);
-    if (!isSame(reading, await this.read())) return;
+    const isNew = !isSame(reading, this.last);
+    if (isNew) {
+      await sleep(SETTLE_MS);
+      if (!isSame(reading, await this.read())) return;
+    } else if (this.problem === undefined) return;
     this.last = reading;
     try {
       if (typeof reading === 'string') throw new ConfigError(reading);
-      this.value = this.parse(reading);
+      const value = this.parse(reading);
+      await this.options.verify?.(value, this.value);
+      this.value = value;
     } catch (error) {
-      for (const listener of this.listeners) listener.unusable((error as Error).message);
+      this.problem = (error as Error).message;
+      if (isNew) for (const listener of this.listeners) listener.unusable(this.problem);
       return;
     }
+    this.problem = undefined;
     for (const listener of this.listeners) listener.changed(this.value);
   }
 
@@ -86,19 +109,19 @@ export class WatchedFiles<T> {
         requireSmallFile(await stat(path));
         contents.push(await readFile(path));
       } catch (error) {
-        return unreadable(path, error);
+        return unreadable(path, error, this.options.adviceIfMissing?.[path]);
       }
     }
     return contents;
   }
 }
 
-function readNow(path: string): Buffer {
+function readNow(path: string, adviceIfMissing?: string): Buffer {
   try {
     requireSmallFile(statSync(path));
     return readFileSync(path);
   } catch (error) {
-    throw new ConfigError(unreadable(path, error));
+    throw new ConfigError(unreadable(path, error, adviceIfMissing));
   }
 }
 
@@ -114,9 +137,10 @@ const reasons: Readonly<Record<string, string>> = {
   EACCES: 'no permission; check its owner and its mode',
 };
 
-function unreadable(path: string, error: unknown): string {
+function unreadable(path: string, error: unknown, adviceIfMissing?: string): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
-  return `cannot read ${path}: ${reasons[code] ?? message}`;
+  const advice = code === 'ENOENT' && adviceIfMissing !== undefined ? `; ${adviceIfMissing}` : '';
+  return `cannot read ${path}: ${reasons[code] ?? message}${advice}`;
 }
 
 function isSame(one: Reading, other: Reading): boolean {

@@ -66,12 +66,13 @@ const reasons: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused',
   ECONNRESET: 'the connection broke',
   ENOTFOUND: 'its name is not known',
-  ETIMEDOUT: `no answer within ${ANSWER_MS} ms`,
 };
 
 /** The address appears beside the reason wherever it is shown. */
-export function reasonOf(error: unknown): string {
+export function reasonOf(error: unknown, timeoutMs = ANSWER_MS): string {
   if (error instanceof XmlRpcFault) return error.faultString;
+  if (error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT')
+    return `no answer within ${timeoutMs} ms`;
   const known = error instanceof XmlRpcTransportError ? reasons[error.code] : undefined;
   if (known !== undefined) return known;
   return error instanceof Error ? error.message.replace(/^\S+:\d+: /, '') : String(error);
@@ -97,8 +98,11 @@ function readLog(value: ParsedValue, server: number): ShownLog {
   return log as unknown as ShownLog;
 }
 
-/** @throws Error when it is not a sample of this server: another program or another version listens there */
-export function readSample(value: ParsedValue, server: number): ServerSample {
+/**
+ * @param server undefined accepts the sample of any server
+ * @throws Error when it is not a sample of this server: another program or another version listens there
+ */
+export function readSample(value: ParsedValue, server: number | undefined): ServerSample {
   const sample: Partial<Record<keyof ServerSample, unknown>> =
     typeof value === 'string' ? (JSON.parse(value) as ServerSample) : {};
   const isSample =
@@ -107,7 +111,7 @@ export function readSample(value: ParsedValue, server: number): ServerSample {
     objects.every((name) => typeof sample[name] === 'object' && sample[name] !== null) &&
     typeof sample.role === 'string' &&
     typeof sample.lifecycle === 'string' &&
-    sample.id === server;
+    (server === undefined || sample.id === server);
   if (!isSample) throw new Error('its answer is no sample: is it another version?');
   return sample as unknown as ServerSample;
 }

@@ -7,6 +7,10 @@ const REMINDER_MS = 600_000;
 /** The meaning of a call to a peer that fails with these words. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [
+    /certificate is not trusted: .*clock/,
+    "a peer's certificate is not valid at this time: check the clock of this machine, and the dates of the certificate",
+  ],
+  [
     /certificate is not trusted/,
     "a peer's certificate is not trusted: give all servers the same files of --tls",
   ],
@@ -24,17 +28,19 @@ export class DenialLog {
 
   constructor(private readonly log: Pick<Logger, 'warn'>) {}
 
-  /** A message to a peer has had no answer, for this reason. */
-  readonly failed = (peer: NodeId, reason: string): void => {
+  /** A message to a peer has had no answer, for this reason. @returns whether that is a denial */
+  failed(peer: NodeId, reason: string): boolean {
     const [, meaning] = MEANINGS.find(([words]) => words.test(reason)) ?? [];
     if (meaning !== undefined) this.warn(String(peer), { peer, reason }, meaning);
-  };
+    return meaning !== undefined;
+  }
 
-  readonly calledPlainly = (address: string): void => {
+  calledPlainly(address: string, hasToken: boolean): void {
     const text =
       'a peer has no TLS, and is called in plain text: start it with --tls, then all with --tls-only';
-    this.warn(address, { address }, text);
-  };
+    const exposure = '; the peer token is exposed: rotate it once all servers have --tls-only';
+    this.warn(address, { address }, hasToken ? `${text}${exposure}` : text);
+  }
 
   private warn(subject: string, fields: object, text: string): void {
     const [key, now] = [`${subject} ${text}`, performance.now()];

@@ -17,6 +17,7 @@ import type {
   Sender,
   Standing,
 } from '../raft/types.js';
+import type { RecentElection, ResultChecksum } from '../server/dashboard/sample.js';
 import { levelIn } from '../server/stateMachine/command.js';
 import { parseJson } from '../wire/slices/parseJson.js';
 import type { Sliced } from '../wire/slices/sliced.js';
@@ -148,6 +149,7 @@ interface Address {
   readonly met?: Life;
   readonly founder?: string;
   readonly admitted?: Admission & { readonly isCommitted: boolean };
+  readonly report?: PeerReport;
 }
 
 function address(fields: Fields): Address {
@@ -157,7 +159,41 @@ function address(fields: Fields): Address {
   const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
   const met = fields['met'] === undefined ? {} : { met: lifeOf(fieldsOf(fields['met'], 'met')) };
   const founder = isId(fields['founder']) ? { founder: fields['founder'] } : {};
-  return { from, to, term, ...sender, ...acknowledged, ...met, ...founder, ...admitted(fields) };
+  return {
+    from,
+    to,
+    term,
+    ...sender,
+    ...acknowledged,
+    ...met,
+    ...founder,
+    ...admitted(fields),
+    ...report(fields),
+  };
+}
+
+/** What a server tells its peers for monitoring: see `peerReports.ts`. */
+export interface PeerReport {
+  /** The newest checksum of its results. */
+  readonly checksum?: ResultChecksum | undefined;
+  readonly elections: readonly RecentElection[];
+}
+
+/** Invalid parts are dropped: monitoring must never stop replication. */
+function report(fields: Fields): Pick<Address, 'report'> {
+  if (fields['report'] === undefined) return {};
+  const membersOf = (value: unknown): Fields => Object(value) as Fields;
+  const { checksum, elections } = membersOf(fields['report']);
+  const { index, crc } = membersOf(checksum);
+  return {
+    report: {
+      checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
+      elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
+        const { term, agoMs, isHandedOver } = membersOf(election);
+        return isCount(term) && isCount(agoMs) ? { term, agoMs, isHandedOver: isHandedOver === true } : [];
+      }),
+    },
+  };
 }
 
 const standings: readonly Standing[] = ['founder', 'learner', 'voter'];

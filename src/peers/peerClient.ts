@@ -11,7 +11,7 @@ import type { CutLinks } from './cutLinks.js';
 
 /** By this header a server that has too many connections knows that one comes from a peer. It opens nothing else. */
 export const PEER_HEADER = 'surfstore-peer';
-const peerHeaders = { [PEER_HEADER]: '1' };
+export const peerHeaders = { [PEER_HEADER]: '1' };
 
 /** One for the page, one for a button, one for the comparison of disks. */
 const DASHBOARD_CONNECTIONS_MAX = 3;
@@ -33,6 +33,8 @@ interface PeerClientOptions {
   readonly lookup?: LookupFunction;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
+  /** Receives the error of each failed {@link PeerClient.call}. */
+  readonly failed?: (peer: NodeId, error: Error) => void;
 }
 
 /** The link to the peer is cut, so its answer counts as lost. */
@@ -58,15 +60,17 @@ export class PeerClient {
   private readonly pools: Readonly<Record<'passedOn' | 'probe', XmlRpcClient>>;
   private readonly blocks: HttpClient;
   private readonly cutLinks: CutLinks;
+  private readonly failed: PeerClientOptions['failed'];
 
   constructor(
     readonly address: PeerAddress,
-    { cutLinks, passedOnMax, lookup, credentials }: PeerClientOptions,
+    { cutLinks, passedOnMax, lookup, credentials, failed }: PeerClientOptions,
   ) {
     const connecting = { credentials, ...(lookup === undefined ? {} : { lookup }) };
     const to = { host: address.host, port: address.port, ...connecting };
     this.id = address.id;
     this.cutLinks = cutLinks;
+    this.failed = failed;
     this.raft = new XmlRpcClient({ ...to, headers: peerHeaders });
     this.dashboard = new XmlRpcClient({
       ...to,
@@ -89,9 +93,10 @@ export class PeerClient {
   ): PendingCall<ParsedValue> {
     let cancel = (): void => undefined;
     const promise = new Promise<ParsedValue>((resolve, reject) => {
-      const request = this.pools[pool].request(method, params, { timeoutMs }, (error, value = null) =>
-        this.deliver(() => (error === null ? resolve(value) : reject(error)), reject),
-      );
+      const request = this.pools[pool].request(method, params, { timeoutMs }, (error, value = null) => {
+        if (error !== null) this.failed?.(this.id, error);
+        this.deliver(() => (error === null ? resolve(value) : reject(error)), reject);
+      });
       cancel = () => request.abort();
     });
     return { promise, cancel };

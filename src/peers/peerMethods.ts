@@ -9,7 +9,7 @@ import type { ReachedServers } from './reachedServers.js';
 
 /** This server as the dashboards of other servers see it, in JSON. */
 interface OwnDashboard {
-  sampleText(): Promise<string>;
+  sampleText(checksRestart: boolean): Promise<string>;
   logTailText(): string;
 }
 
@@ -30,10 +30,11 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<ReachedServers, 't
     method(
       'surfstore.sample',
       'read',
-      [],
+      [{ ...flag('checkRestart'), isOptional: true }],
       'string',
-      'The status of this server and its counters as JSON, for the dashboards of other servers. Answers when crashed too.',
-      () => dashboard.sampleText(),
+      'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
+        'first reads its files, and calls its peers and its block store. Answers when crashed too.',
+      ([checksRestart = false]: readonly [boolean?]) => dashboard.sampleText(checksRestart),
     ),
     method(
       'surfstore.logTail',

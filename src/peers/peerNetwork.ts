@@ -9,6 +9,7 @@ import { DashboardCalls } from './dashboardCalls.js';
 import { DenialLog } from './denialLog.js';
 import { RpcLeaderCalls } from './leaderCalls.js';
 import { PeerClient, type PeerClients } from './peerClient.js';
+import { PeerProbes } from './peerProbes.js';
 import { nameOfServer, ReachedServers } from './reachedServers.js';
 import { RpcTransport } from './rpcTransport.js';
 
@@ -22,6 +23,7 @@ export class PeerNetwork {
   readonly blockStores: readonly BlockPeer[];
   readonly dashboardCalls: DashboardCalls;
   readonly reached: ReachedServers;
+  readonly probes: PeerProbes;
   private readonly clients: PeerClients;
 
   /** @param passedOnMax the number of connections to each peer for calls that are passed on */
@@ -32,14 +34,19 @@ export class PeerNetwork {
   ) {
     const { cutLinks, lookup } = this;
     const peers = cluster.servers.filter(({ id }) => id !== server.id);
+    this.probes = new PeerProbes(peers, credentials, new DenialLog(log));
+    const { failed } = this.probes;
     this.clients = new Map(
-      peers.map((peer) => [peer.id, new PeerClient(peer, { cutLinks, passedOnMax, lookup, credentials })]),
+      peers.map((peer) => [
+        peer.id,
+        new PeerClient(peer, { cutLinks, passedOnMax, lookup, credentials, failed }),
+      ]),
     );
     this.transport = new RpcTransport(
       this.clients,
       options.rpcTimeoutMs,
       (response) => this.reached.judged(response),
-      new DenialLog(log).failed,
+      failed,
     );
     this.leaderCalls = new RpcLeaderCalls(server.id, this.clients);
     this.blockStores = [...this.clients.values()].map((client) => new HttpBlockPeer(server.id, client));
@@ -57,6 +64,7 @@ export class PeerNetwork {
   }
 
   close(): void {
+    this.probes.close();
     this.transport.close();
     for (const client of this.clients.values()) client.close();
   }

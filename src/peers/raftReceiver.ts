@@ -15,7 +15,10 @@ export class RaftReceiver {
   private readonly watch: PeerWatch;
   private readonly state: CommandDecoder;
 
-  /** @param foundStranger called once for each server of another cluster that sends messages here */
+  /**
+   * @param foundStranger called once for each server of another cluster that sends messages here
+   * @param receive hands a request to the node
+   */
   constructor(
     {
       node,
@@ -24,9 +27,13 @@ export class RaftReceiver {
     }: { readonly node: RaftNode<unknown>; readonly state: CommandDecoder; readonly raft: RaftConfig },
     { reached, leaderCalls }: Pick<PeerNetwork, 'reached' | 'leaderCalls'>,
     foundStranger: (stranger: NodeId) => void,
+    receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
   ) {
     this.state = state;
-    this.strangerCheck = new StrangerCheck(node, raft, foundStranger, (request) => reached.judged(request));
+    const handler = { receive, requireRunning: () => node.requireRunning() };
+    this.strangerCheck = new StrangerCheck(handler, raft, foundStranger, (request) =>
+      reached.judged(request),
+    );
     this.watch = new PeerWatch(
       (peer) => peer !== raft.id && node.knownLeader === peer,
       (peer) => leaderCalls.stateOf(peer),

@@ -1,5 +1,6 @@
 import type { Tokens } from '../config/tokensFile.js';
 import { Access } from './api/access.js';
+import { isOpenToWrites } from './concerns.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
 import type { ServerSetup } from './setup.js';
 
@@ -10,10 +11,13 @@ interface AccessControl {
 }
 
 /** Undefined for a server without tokens. */
-export function openAccessControl(
-  { tokens, tls, log }: ServerSetup,
-  metrics: ServerMetrics,
-): AccessControl | undefined {
+export function openAccessControl(setup: ServerSetup, metrics: ServerMetrics): AccessControl | undefined {
+  const { tokens, tls, log } = setup;
+  const warnIfOpen = (): void => {
+    if (isOpenToWrites(setup))
+      log.warn('anybody on the network can write: use --tokens, without a * above level read');
+  };
+  warnIfOpen();
   if (tokens === undefined) return undefined;
   const access = new Access(tokens, metrics.requestsByToken());
   const warn = ({ warnings }: Tokens): void => warnings.forEach((warning) => log.warn(warning));
@@ -24,6 +28,7 @@ export function openAccessControl(
       access.reconsider();
       log.info('the file of tokens has changed: the new tokens are in use');
       warn(current);
+      warnIfOpen();
     },
     unusable: (reason) =>
       log.error({ reason }, 'the file of tokens is not usable: the old tokens stay in use'),

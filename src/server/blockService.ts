@@ -1,7 +1,8 @@
+import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { whyNotReady } from '../node/readiness.js';
-import { messageOf } from '../wire/errors.js';
+import { codeOf } from '../wire/errors.js';
 import { BlocksHttp } from './api/blocksHttp.js';
 import { Changes } from './api/changes.js';
 import { Collections, referencedBlocks } from './api/collections.js';
@@ -13,6 +14,7 @@ import { CollectedStore } from './blocks/collectedStore.js';
 import { DirectoryBlockStore } from './blocks/directoryBlockStore.js';
 import { S3BlockStore } from './blocks/s3BlockStore.js';
 import type { Concerns } from './dashboard/sample.js';
+import { RetriedCheck } from './health/retriedCheck.js';
 import type { BlockMetrics } from './metrics/serverMetrics.js';
 import type { Replica } from './replica.js';
 import type { ServerSetup } from './setup.js';
@@ -28,7 +30,9 @@ const BLOCKS = 'blocks';
 export interface BlockService {
   readonly blocks: ClusterBlocks;
   readonly routes: readonly Route[];
-  concerns(): Pick<Concerns, 'isFetchingBlocks' | 'blocksMissing'>;
+  concerns(): Pick<Concerns, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
+  /** Tries the store, and updates `blockStoreProblem`. Never rejects. */
+  checkStore(): Promise<void>;
   close(): void;
 }
 
@@ -41,7 +45,12 @@ export async function openBlockService(
 ): Promise<BlockService> {
   const { server, log } = setup;
   const { node, router, state } = replica;
-  const own = new CollectedStore(await openStore(setup));
+  const check: RetriedCheck = new RetriedCheck(() => probe(), log, {
+    failed: 'blocks can be neither stored nor read',
+    recovered: 'the block store works again',
+  });
+  const { store, probe } = await openStore(setup, check.suspect);
+  const own = new CollectedStore(store);
   const blocks = new ClusterBlocks(server.id, own, peers, {
     stored: metrics.stored,
     read: metrics.read,
@@ -89,43 +98,60 @@ export async function openBlockService(
     concerns: () => ({
       isFetchingBlocks: !own.isShared && !backfill.isFilled && state.files.size > 0,
       blocksMissing: backfill.missing ?? 0,
+      blockStoreProblem: check.problem ?? null,
     }),
+    checkStore: () => check.run(),
     close: () => {
+      check.close();
       backfill.close();
       own.close();
     },
   };
 }
 
+interface OpenStore {
+  readonly store: BlockStore;
+  /** Rejects when the store cannot be used. */
+  readonly probe: () => Promise<void>;
+}
+
 /**
  * In an object store if one is named, otherwise beside the log where there is a data directory, or in memory.
+ * @param onFailure called when a request to the object store has failed
  * @throws StorageError when the directory cannot be made
  */
-async function openStore({ options, log }: ServerSetup): Promise<BlockStore> {
+async function openStore({ options, log }: ServerSetup, onFailure: () => void): Promise<OpenStore> {
   const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;
   if (blocks !== undefined) {
     const store = new S3BlockStore(blockLocationOf(blocks, process.env), {
       onDamaged: (hash, name) => log.error({ hash, name }, 'a block in the object store is damaged'),
+      onFailure,
     });
     // Runs in the background: the server serves everything except blocks without it.
-    store
-      .check()
-      .catch((error: unknown) =>
-        log.error({ reason: messageOf(error) }, 'blocks can be neither stored nor read'),
-      );
-    return store;
+    store.check().catch(onFailure);
+    return { store, probe: () => store.probe() };
   }
   const limits = bytesMax === undefined ? {} : { bytesMax };
-  if (dataDir === undefined) return new MemoryBlockStore(limits);
+  if (dataDir === undefined) return { store: new MemoryBlockStore(limits), probe: () => Promise.resolve() };
   const directory = join(dataDir, BLOCKS);
   try {
-    return await DirectoryBlockStore.open(directory, {
+    const store = await DirectoryBlockStore.open(directory, {
       limits,
       onDamaged: (hash, path) => log.error({ hash, path }, 'a block is damaged, and was set aside'),
       onProblem: (reason) =>
         log.error({ reason }, 'the directory of blocks has a problem: check its owner and its disk'),
     });
+    return { store, probe: () => probeDirectory(directory) };
   } catch (error) {
     throw storageErrorOf(directory, 'open', error);
+  }
+}
+
+/** A directory that is missing is created again. The trailing `/.` fails on anything but a directory. */
+async function probeDirectory(directory: string): Promise<void> {
+  try {
+    await access(`${directory}/.`, constants.R_OK | constants.W_OK);
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error;
   }
 }

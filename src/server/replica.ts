@@ -8,6 +8,7 @@ import type { RaftNodeOptions } from '../node/nodeOptions.js';
 import type { RaftNode } from '../node/raftNode.js';
 import { TraceRing } from '../node/traceRing.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
+import { PeerReports } from '../peers/peerReports.js';
 import { RaftReceiver } from '../peers/raftReceiver.js';
 import { defaultRaftConfig, type RaftConfig } from '../raft/config.js';
 import { areOneCluster } from '../raft/founding.js';
@@ -16,6 +17,7 @@ import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
 import { ElectionLog } from './dashboard/electionLog.js';
 import { drawId } from './dataDirectory.js';
+import { ChecksumComparison } from './health/checksumComparison.js';
 import { LevelledNode } from './levels/levelledNode.js';
 import { Levels } from './levels/levels.js';
 import { programVersion, type ServerSetup } from './setup.js';
@@ -27,7 +29,7 @@ import type { StateAndStorage } from './storedState.js';
 /** This server's copy of the replicated state, and the node that keeps it in step: all that a surface works with. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
-  readonly levels: Pick<Levels, 'keepsWayBack' | 'heldBackBy' | 'risesInMs'>;
+  readonly levels: Pick<Levels, 'keepsWayBack' | 'heldBackBy' | 'risesInMs' | 'fencedPeers'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Takes a call to the leader, whichever server that is. */
@@ -41,6 +43,7 @@ export interface Replica {
   readonly status: StatusSource;
   readonly trace: TraceRing;
   readonly elections: ElectionLog;
+  readonly checksums: Pick<ChecksumComparison, 'differing'>;
   /** Undefined: the state is kept in memory. */
   readonly disk: DiskWatch | undefined;
   /** Adds a function that is called whenever the role, the known leader or the lifecycle has changed. */
@@ -105,10 +108,12 @@ export function buildReplica(
   );
   const raft = raftConfig(setup, stored);
   const levels = levelsOf(setup, raft, state);
+  const checksums = new ChecksumComparison(state.results, log);
+  const reports = peerReportsOf(state, checksums, elections);
   const nodeOptions: RaftNodeOptions<CommandResult> = {
     raft,
     storage: stored.storage,
-    transport: peers.transport,
+    transport: reports.sending(peers.transport),
     cutLinks: peers.cutLinks,
     stateMachine: state,
     stateLimit: stored.stateLimit,
@@ -138,18 +143,38 @@ export function buildReplica(
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
   });
-  const receiver = new RaftReceiver({ node, state, raft }, peers, (stranger) =>
-    log.warn({ stranger }, strangerText(stranger)),
+  const receiver = new RaftReceiver(
+    { node, state, raft },
+    peers,
+    (stranger) => log.warn({ stranger }, strangerText(stranger)),
+    reports.receiving(node),
   );
   return {
-    ...{ node, levels, router, state, receiver, trace, elections, disk },
+    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
     raiseIfDue: () => node.raiseIfDue(),
     proposals: new Proposals(state, options.bodyBytesMax),
     salt: drawDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
-    status: statusSource(setup, stored, { node, levels }, receiver),
+    status: statusSource(setup, stored, { node, levels }, receiver, peers),
     onChange: (follow) => void followers.push(follow),
   };
+}
+
+function peerReportsOf(
+  { results }: ServiceState,
+  checksums: ChecksumComparison,
+  elections: ElectionLog,
+): PeerReports {
+  return new PeerReports({
+    own: () => {
+      const report = { checksum: results.sums.at(-1), elections: elections.recent() };
+      return report.checksum === undefined && report.elections.length === 0 ? undefined : report;
+    },
+    heard: (peer, report) => {
+      if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
+      elections.merge(report.elections);
+    },
+  });
 }
 
 function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: ServiceState): Levels {
@@ -168,12 +193,14 @@ function statusSource(
   { state, openedAt }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
   { strangers }: RaftReceiver,
+  { probes }: PeerNetwork,
 ): StatusSource {
   return {
     id: server.id,
     servers: cluster.servers,
     node,
     strangers,
+    deniedCalls: probes.denied,
     tickMs: options.tickMs,
     version: programVersion,
     counts: () => ({

@@ -22,10 +22,12 @@ import type { ClusterBlocks } from './blocks/clusterBlocks.js';
 import { openBlockService } from './blockService.js';
 import { concernsOf } from './concerns.js';
 import { Dashboard } from './dashboard/dashboard.js';
-import type { Concerns } from './dashboard/sample.js';
+import type { Concerns, FailedCall } from './dashboard/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
 import { drawDigits, type Replica } from './replica.js';
+import { RestartCheck } from './restartCheck.js';
 import type { ServerSetup } from './setup.js';
+import type { Storage } from './storage/storage.js';
 
 /** All that a server offers on its port: files, keys, blocks, pages, and the methods for its peers. */
 export interface Services {
@@ -39,6 +41,7 @@ export async function buildServices(
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
+  storage?: Storage,
 ): Promise<Services> {
   const { options, log } = setup;
   const { router, status } = replica;
@@ -46,9 +49,16 @@ export async function buildServices(
   const blockService = await openBlockService(setup, replica, peers.blockStores, metrics.blocks);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
-  const concerns = (): Concerns => concernsOf(setup, replica, blockService);
+  const restart = new RestartCheck(setup, storage, peers.probes);
+  const concerns = (): Concerns => concernsOf(setup, replica, blockService, restart);
+  const checkRestart = async (): Promise<FailedCall[]> =>
+    (await Promise.all([restart.run(), blockService.checkStore()]))[0];
   metrics.watchConcerns(concerns, replica.elections);
-  const dashboard = buildDashboard(setup, replica, peers, metrics, { blocks: blockService.blocks, concerns });
+  const dashboard = buildDashboard(setup, replica, peers, metrics, {
+    blocks: blockService.blocks,
+    concerns,
+    checkRestart,
+  });
   const keys = buildKeyValueService(replica);
   const messages = new JsonMessages({ service: keys, router, servers: status.servers, bodyBytesMax, access });
   const methods = surfstoreMethods(
@@ -87,6 +97,7 @@ export async function buildServices(
   };
   const close = (): void => {
     control?.close();
+    restart.close();
     blockService.close();
     dashboard.close();
   };
@@ -112,11 +123,19 @@ function buildDashboard(
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
-  { blocks, concerns }: { readonly blocks: ClusterBlocks; readonly concerns: () => Concerns },
+  {
+    blocks,
+    concerns,
+    checkRestart,
+  }: {
+    readonly blocks: ClusterBlocks;
+    readonly concerns: () => Concerns;
+    readonly checkRestart: () => Promise<FailedCall[]>;
+  },
 ): Dashboard {
   const { node, router, state, status, elections, hooks, disk } = replica;
   const dashboard = new Dashboard({
-    ...{ node, state, blocks, metrics, elections, hooks, concerns },
+    ...{ node, state, blocks, metrics, elections, hooks, concerns, checkRestart },
     source: status,
     leaderlessCalls: () => router.leaderlessCalls,
     disk:

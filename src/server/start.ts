@@ -43,7 +43,7 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);
-  const services = await buildServices(setup, replica, peers, metrics);
+  const services = await buildServices(setup, replica, peers, metrics, stored.storage);
   return serve(setup, { stored, shares, peers, metrics, replica, services });
 }
 

@@ -17,6 +17,10 @@ describe('surfstore health', function () {
     expect(whole.text).to.match(/^healthy: server \d leads in term \d+, 3 of 3 answer, one more may fail\n/);
     expect(whole.status).to.equal(0);
 
+    const balanced = await health(writeClusterFile([cluster.port(1)]));
+    expect(balanced.text).to.match(/^not judged: .* a cluster of 3 servers.*\nnext: .* load balancer/);
+    expect(balanced.status).to.equal(2);
+
     await cluster.kill(0);
     const other = await health(configFile, ['--server', '1', '--wait', '60s']);
     expect(other.text).to.match(/^healthy: server 1 (leads|follows server 2) in term/);

@@ -118,6 +118,8 @@ describe('a cluster that gets tokens while it runs', function () {
 
     it('whose buttons say what they need', async () => {
       const page = await dashboardFor(LAPTOP, 'in the address');
+      const links = await page.evaluate<string>('[document.URL, ...document.links].join(" ")');
+      expect(links).to.include('/metrics').and.not.include('@');
       await page.getByRole('button', { name: 'crash server 1' }).click();
       await page.getByText('needs a token of level operate; laptop has write').waitFor();
       await page.context().close();

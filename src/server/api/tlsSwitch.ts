@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket, type SecureContext } from 'node:tls';
 import { ignore } from '../../wire/net/connections.js';
+import { TOKEN_EXPOSED } from '../../wire/net/credentials.js';
 import { closeLingering } from '../../wire/http/pace.js';
 import { responseTextOf } from '../../wire/http/unusualRequest.js';
 import type { ConnectionLimit, ProtocolSwitch } from './admission.js';
@@ -32,11 +33,17 @@ const HELLO_BYTES_MAX = 64 * 1024;
  */
 const HANDSHAKES_PER_TURN = 4;
 
-const TLS_REQUIRED = responseTextOf({
-  status: 403,
-  reason:
-    'notAllowed: this server speaks only TLS; use https://, or set SURFSTORE_CA to the ca.crt of the cluster',
-});
+const TLS_REQUIRED =
+  'notAllowed: this server speaks only TLS; use https://, or set SURFSTORE_CA to the ca.crt of the cluster';
+
+/** The response to a plain request that begins with these bytes. */
+function refusalOf(first: Buffer): string {
+  if (!/^authorization:/im.test(first.toString('latin1')))
+    return responseTextOf({ status: 403, reason: TLS_REQUIRED });
+  const reason = `${TLS_REQUIRED}; ${TOKEN_EXPOSED}`;
+  // Clients such as Python's `xmlrpc.client` show only the status line.
+  return responseTextOf({ status: 403, reason }).replace('Forbidden', reason);
+}
 
 /** Lets TLS and plain connections share a port: hands each on as a socket that carries plain text. */
 export class TlsSwitch {
@@ -72,7 +79,7 @@ export class TlsSwitch {
       }
       socket.off('end', drop);
       if (this.offer.isRequired) {
-        socket.write(TLS_REQUIRED);
+        socket.write(refusalOf(first));
         closeLingering(socket, this.timeouts.discardMs);
         return;
       }

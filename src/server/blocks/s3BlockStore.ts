@@ -59,6 +59,11 @@ export class S3BlockStore implements BlockStore {
     this.isChecked = true;
   }
 
+  /** As {@link check}, but also tries a write, and within a few seconds. */
+  probe(): Promise<void> {
+    return this.objects.probe();
+  }
+
   close(): void {
     this.objects.close();
   }

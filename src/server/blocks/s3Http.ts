@@ -3,6 +3,7 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import type { LookupFunction } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connectionFailureText } from '../../wire/net/connections.js';
+import { redactUrls } from '../../wire/net/credentials.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import { SilenceWatch, sharedPing, travelMsOf } from '../../wire/net/silence.js';
 import { BlockStoreFullError } from './blockStore.js';
@@ -32,8 +33,10 @@ const ADVICE: Readonly<Record<string, string>> = {
   RequestTimeTooSkewed: 'set the clock of this server, or that of the store',
 };
 
-/** The settings of connections to an object store, for tests. */
+/** The settings of connections to an object store; all but `onFailure` are for tests. */
 export interface S3HttpOptions {
+  /** Called when a request has failed for good. */
+  readonly onFailure?: () => void;
   readonly silenceMs?: number;
   readonly pause?: (ms: number) => Promise<void>;
   readonly lookup?: LookupFunction;
@@ -127,7 +130,7 @@ export class S3Http {
 
   /** @param predicate what the store does, such as `does not answer` */
   unavailable(predicate: string): BlocksUnavailableError {
-    return new BlocksUnavailableError(`the object store at ${this.endpoint} ${predicate}`);
+    return new BlocksUnavailableError(`the object store at ${redactUrls(this.endpoint)} ${predicate}`);
   }
 
   /** Aborts the requests in flight, and refuses new ones. */

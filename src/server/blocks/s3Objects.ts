@@ -8,6 +8,9 @@ import { S3Http, type S3HttpOptions } from './s3Http.js';
 export const PAGE = 1_000;
 /** A name that no object has. */
 const NO_OBJECT = 'no-such-object';
+/** The empty object that a probe writes and removes. */
+const PROBE_OBJECT = 'health-check';
+const PROBE_MS = 5_000;
 
 /** The location of the blocks in an object store. */
 export interface S3Location {
@@ -44,7 +47,7 @@ export class S3Objects {
   constructor(
     private readonly location: S3Location,
     onUnsettledDelete: (path: string) => void,
-    options: S3HttpOptions,
+    private readonly options: S3HttpOptions,
   ) {
     const { endpoint, bucket, region, style, accessKeyId, secretAccessKey } = location;
     this.http = new S3Http(endpoint, { ping: () => this.has(NO_OBJECT), onUnsettledDelete }, options);
@@ -65,6 +68,19 @@ export class S3Objects {
       throw this.http.unavailable(
         'answers 200 for an object that does not exist; check the endpoint in --blocks',
       );
+  }
+
+  /** Checks that objects can be read and written. Only garbage collection needs to delete, so that may fail. */
+  probe(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const late = this.http.unavailable(`does not complete a read and a write within ${PROBE_MS} ms`);
+      const timer = setTimeout(() => reject(late), PROBE_MS).unref();
+      this.check()
+        .then(() => this.put(PROBE_OBJECT, new Uint8Array()))
+        .then(() => this.remove(PROBE_OBJECT).catch(() => undefined))
+        .then(resolve, reject)
+        .finally(() => clearTimeout(timer));
+    });
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {
@@ -131,6 +147,7 @@ export class S3Objects {
     try {
       return await request();
     } catch (error) {
+      this.options.onFailure?.();
       if (error instanceof BlockStoreFullError || error instanceof BlocksUnavailableError) throw error;
       throw this.http.unavailable(`does not do it: ${messageOf(error)}`);
     }

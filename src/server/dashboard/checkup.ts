@@ -6,7 +6,8 @@ import { verdictOf, verdictOnServer, type Evidence } from './verdict.js';
 
 /** A server's sample, or why there is none. */
 export type SampleAnswer = { readonly id: number; readonly address: string } & (
-  { readonly sample: ServerSample } | { readonly failure: string; readonly isDenied?: boolean }
+  | { readonly sample: ServerSample }
+  | { readonly failure: string; readonly isDenied?: boolean; readonly isOfOtherCluster?: boolean }
 );
 
 /**
@@ -31,6 +32,8 @@ export class Checkup {
    * @returns undefined when it takes another round
    */
   judge(answers: readonly SampleAnswer[], nowMs: number): HealthVerdict | undefined {
+    const misdirected = verdictOnOtherCluster(answers);
+    if (misdirected !== undefined) return misdirected;
     const { only } = this;
     const views = answers.map(viewOf);
     const { leader, up } = censusOf(views);
@@ -67,8 +70,23 @@ export class Checkup {
   private leaderlessMs(leader: Sample | undefined, nowMs: number): number | null {
     const since = this.leaderlessSince;
     this.leaderlessSince = leader === undefined ? (since ?? nowMs) : undefined;
-    return leader === undefined && since !== undefined ? nowMs - since : null;
+    return leader === undefined && since !== undefined && since < nowMs ? nowMs - since : null;
   }
+}
+
+/** The verdict when the only servers that answer belong to a cluster of another size; otherwise undefined. */
+function verdictOnOtherCluster(answers: readonly SampleAnswer[]): HealthVerdict | undefined {
+  const [other] = answers.flatMap((answer) =>
+    'failure' in answer && answer.isOfOtherCluster === true ? answer : [],
+  );
+  if (other === undefined || answers.some((answer) => 'sample' in answer)) return undefined;
+  return {
+    level: 'unknown',
+    headline: `not judged: ${other.address} answers: ${other.failure}`,
+    next: "use the cluster file with the servers' own addresses, not the address of a load balancer",
+    notes: [],
+    warnings: [],
+  };
 }
 
 /** The last entry that a follower has both applied and, as the leader knows, stored. */

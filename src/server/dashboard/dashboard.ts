@@ -22,7 +22,7 @@ import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
-import { faultActions, type Concerns, type DiskSample, type FaultAction } from './sample.js';
+import { faultActions, type Concerns, type DiskSample, type FailedCall, type FaultAction } from './sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';
@@ -51,6 +51,8 @@ interface DashboardOptions {
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
   readonly concerns?: () => Concerns;
+  /** Brings `concerns` up to date, and probes the peers. */
+  readonly checkRestart?: () => Promise<readonly FailedCall[]>;
   /** @default those of the node */
   readonly hooks?: ChaosHooks;
   /** The program of the chaos monkey. */
@@ -133,9 +135,10 @@ export class Dashboard implements Route {
     });
   }
 
-  /** This server's own sample, as JSON, for the dashboards of other servers. */
-  async sampleText(): Promise<string> {
-    return JSON.stringify(await this.own.take());
+  /** This server's own sample, as JSON, for the dashboards of other servers and for `surfstore health`. */
+  async sampleText(checksRestart = false): Promise<string> {
+    const failedCalls = checksRestart ? await this.options.checkRestart?.() : undefined;
+    return JSON.stringify({ ...(await this.own.take()), failedCalls });
   }
 
   /** The end of this server's own log, as JSON, for the dashboards of other servers. */

@@ -1,8 +1,13 @@
 import type { RoleChange, CampaignCause, TraceRecord } from '../../raft/output.js';
-import type { ClusterElection, Election } from './sample.js';
+import type { ClusterElection, Election, RecentElection } from './sample.js';
 
 /** Elections that a server remembers, and those that the page lists. */
 export const ELECTIONS_MAX = 50;
+
+/** Lost leaders are counted over this time. */
+export const RECENT_MINUTES = 10;
+/** The recent elections travel in every heartbeat, so their number is limited. */
+const RECENT_MAX = 20;
 
 /** A server that learns of a leader this much later than the first one was away, and has not seen the election. */
 const LATE_MS = 2_000;
@@ -41,6 +46,8 @@ export class ElectionLog {
   /** The elections since the start that replaced a leader which had not handed over. */
   leadersLost = 0;
   private readonly elections: Election[] = [];
+  /** By term: the changes of leader that this server has seen or heard of, with their time by `clockMs`. */
+  private readonly changes = new Map<number, { readonly atMs: number; readonly isHandedOver: boolean }>();
   private known: number | null = null;
   private previous: LeaderChange['previous'] = null;
   private lostAt: number | null = null;
@@ -89,6 +96,27 @@ export class ElectionLog {
     return [...this.elections];
   }
 
+  /** The changes of leader within {@link RECENT_MINUTES}, including those from before this server started. */
+  recent(): RecentElection[] {
+    const now = this.clockMs();
+    return [...this.changes]
+      .map(([term, { atMs, isHandedOver }]) => ({ term, agoMs: Math.ceil(now - atMs), isHandedOver }))
+      .filter(({ agoMs }) => agoMs <= RECENT_MINUTES * 60_000);
+  }
+
+  /** Merges the recent elections of a peer. An election is a handover if any server knows that it was. */
+  merge(elections: readonly RecentElection[]): void {
+    const { changes } = this;
+    for (const { term, agoMs, isHandedOver } of elections) {
+      const known = changes.get(term);
+      changes.set(term, {
+        atMs: Math.min(this.clockMs() - agoMs, known?.atMs ?? Infinity),
+        isHandedOver: isHandedOver || known?.isHandedOver === true,
+      });
+      if (changes.size > RECENT_MAX) changes.delete(Math.min(...changes.keys()));
+    }
+  }
+
   /** Known to the winner alone. */
   private causeOf(term: number): string {
     return term === this.wonTerm && this.cause !== null
@@ -100,6 +128,7 @@ export class ElectionLog {
     const { previous, lostAt } = this;
     const isHandedOver = term === this.handedOverTerm || (term === this.wonTerm && this.cause === 'handOver');
     if (previous !== null && !isHandedOver) this.leadersLost += 1;
+    if (previous !== null) this.merge([{ term, agoMs: 0, isHandedOver }]);
     this.elections.push({
       term,
       leader,

@@ -8,6 +8,7 @@ import {
   type Census,
   type Sample,
 } from './census.js';
+import { RECENT_MINUTES } from './electionLog.js';
 import type { ClusterElection, ServerView } from './sample.js';
 
 /** A server counts as behind from here on. */
@@ -19,9 +20,8 @@ const STALL_MS = 250;
 const NEARLY_FULL = 0.9;
 const CERTIFICATE_DAYS = 14;
 const DAY_MS = 24 * 60 * 60 * 1000;
-/** More unplanned elections than this within `ELECTIONS_MINUTES` have a cause worth finding. */
+/** More unplanned elections than this within `RECENT_MINUTES` have a cause worth finding. */
 const ELECTIONS_MAX = 3;
-const ELECTIONS_MINUTES = 10;
 
 /** A trouble, and the servers that have it. */
 interface Note {
@@ -40,6 +40,7 @@ export function notesOf(census: Census): Note[] {
     ...up.flatMap((sample) => on(sample.id, notesOfMembership(sample, isolated))),
     ...(leader === undefined ? [] : all.flatMap((view) => on(view.id, notesOfFollower(view, leader)))),
     ...up.flatMap((sample) => on(sample.id, notesOfResources(sample))),
+    ...up.flatMap((sample) => on(sample.id, notesOfRestart(sample, up))),
     ...notesOfResults(up),
   ];
 }
@@ -72,6 +73,11 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
   if (failure !== null || sample?.lifecycle !== 'running' || id === leader.id) return [];
   if (sample.role === 'leader' && sample.term < leader.term)
     return [`server ${id} still takes itself for the leader of term ${sample.term}; it reaches no majority`];
+  const { fencedPeers, clusterLevel = 0 } = leader.concerns ?? {};
+  if (fencedPeers?.includes(id) === true)
+    return [
+      `server ${id} runs an older version, and is shut out at level ${clusterLevel}: start the newer version there`,
+    ];
   // A link that was cut on purpose has a note of its own.
   if (hearEachOther(leader, sample)) {
     if (hasLost(leader, id)) return [`server ${id} runs, but the leader does not hear from it`];
@@ -96,6 +102,22 @@ function notesOfResources(sample: Sample): string[] {
   if (certificateDays(sample) <= 0)
     notes.push(`the certificate of server ${id} has expired: renew it before any server is restarted`);
   return notes;
+}
+
+/** What would fail at the next start or election. A server that is not up has a note of its own. */
+function notesOfRestart(
+  { id, concerns, failedCalls = [], checkFailure }: Sample,
+  up: readonly Sample[],
+): string[] {
+  const { restartProblems = [], blockStoreProblem = null } = concerns ?? {};
+  return [
+    ...restartProblems.map((problem) => `server ${id} cannot be restarted safely: ${problem}`),
+    ...(blockStoreProblem === null ? [] : [`server ${id} cannot use its block store: ${blockStoreProblem}`]),
+    ...failedCalls
+      .filter((call) => up.some((peer) => peer.id === call.id))
+      .map((call) => `server ${id} cannot call server ${call.id} over a new connection: ${call.reason}`),
+    ...(checkFailure === undefined ? [] : [`server ${id} did not finish its restart check: ${checkFailure}`]),
+  ];
 }
 
 /** All servers compute the same results from the same entries, unless a program or a machine is faulty. */
@@ -136,13 +158,30 @@ export function warningsOf({ up }: Census, elections: readonly ClusterElection[]
     (names) => `anybody on the network can crash ${names}: use --no-chaos-hooks or --tokens`,
   );
   warn(
+    ({ concerns }) => concerns?.isOpenToWrites === true,
+    (names) => `anybody on the network can write to ${names}: use --tokens, without a * above level read`,
+  );
+  warn(
+    ({ concerns }) => concerns?.acceptsPlainTokens === true,
+    (names) => `tokens may cross the network in plain text to ${names}: use --tls-only, then rotate them`,
+  );
+  warn(
+    (sample) => guessableLines(sample).length > 0,
+    (names, all) =>
+      `a token of ${names} can be guessed: replace it in line ${[...new Set(all.flatMap(guessableLines))].join(', ')} of the tokens file`,
+  );
+  warn(
     ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
-  const unplanned = recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs)));
+  // A server's own list of elections begins with its start.
+  const unplanned = Math.max(
+    recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs))),
+    ...up.map(({ concerns }) => concerns?.recentLeadersLost ?? 0),
+  );
   if (up.length > 0 && unplanned > ELECTIONS_MAX)
     warnings.push(
-      `${unplanned} leaders were lost within ${ELECTIONS_MINUTES} minutes: surfstore status --trace ID says why`,
+      `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ID says why`,
     );
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
@@ -153,8 +192,12 @@ export function warningsOf({ up }: Census, elections: readonly ClusterElection[]
 function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): number {
   return elections.filter(
     ({ previous, isHandedOver, atMs }) =>
-      previous !== null && isHandedOver !== true && nowMs - atMs <= ELECTIONS_MINUTES * 60_000,
+      previous !== null && isHandedOver !== true && nowMs - atMs <= RECENT_MINUTES * 60_000,
   ).length;
+}
+
+function guessableLines({ concerns }: Sample): readonly number[] {
+  return concerns?.guessableTokenLines ?? [];
 }
 
 function certificateDays({ concerns, atMs }: Sample): number {

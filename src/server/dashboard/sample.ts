@@ -40,6 +40,25 @@ export interface Election {
   readonly isHandedOver?: true;
 }
 
+/** A recent change of leader, as servers tell each other of it. */
+export interface RecentElection {
+  readonly term: number;
+  readonly agoMs: number;
+  readonly isHandedOver: boolean;
+}
+
+/** A checksum of the results of all entries up to `index`. */
+export interface ResultChecksum {
+  readonly index: number;
+  readonly crc: string;
+}
+
+/** A server that could not be called over a new connection. */
+export interface FailedCall {
+  readonly id: number;
+  readonly reason: string;
+}
+
 interface PeerSample {
   readonly id: number;
   readonly matchIndex: number;
@@ -75,12 +94,32 @@ export interface Concerns {
   /** In milliseconds since 1970; null without TLS. */
   readonly certificateEndsAtMs: number | null;
   /** Checksums of the results of all entries up to `index`, the newest last. */
-  readonly checksums: readonly { readonly index: number; readonly crc: string }[];
+  readonly checksums: readonly ResultChecksum[];
+  // The rest is absent in servers of earlier versions.
+  /** The peers that have reported other checksums. */
+  readonly differingPeers?: readonly number[];
+  /** Why a start with the files on disk would fail, or would not use the files that are in use. */
+  readonly restartProblems?: readonly string[];
+  /** Why blocks cannot be stored or read; null when they can. */
+  readonly blockStoreProblem?: string | null;
+  /** Whether other machines may write without a token. */
+  readonly isOpenToWrites?: boolean;
+  /** Whether other machines may send tokens without TLS. */
+  readonly acceptsPlainTokens?: boolean;
+  /** The lines of its tokens file whose token can be guessed. */
+  readonly guessableTokenLines?: readonly number[];
+  /** Leaders that the cluster has recently lost without a handover. */
+  readonly recentLeadersLost?: number;
+  readonly clusterLevel?: number;
+  /** On the leader: the peers whose program is below the cluster's feature level. */
+  readonly fencedPeers?: readonly number[];
 }
 
 /** One server at one moment, as it tells it itself. */
 export interface ServerSample {
   readonly id: number;
+  /** The number of servers in its cluster file; absent in servers of earlier versions. */
+  readonly clusterSize?: number;
   readonly version: string;
   /** In milliseconds since 1970, by the clock of this server. */
   readonly atMs: number;
@@ -121,6 +160,10 @@ export interface ServerSample {
   readonly eventLoopMs: number | null;
   /** Absent in servers of earlier versions. */
   readonly concerns?: Concerns | undefined;
+  /** Only after a restart check: the servers that it could not call. */
+  readonly failedCalls?: readonly FailedCall[] | undefined;
+  /** Set by the caller of a restart check that gave no result. */
+  readonly checkFailure?: string;
   readonly readings: Readings;
   /** The newest last. */
   readonly elections: readonly Election[];

@@ -187,6 +187,18 @@ function repairs(census: Census): string[] {
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))
     steps.push(`make room in ${disk?.directory ?? ''} for server ${id}`);
+  const namesOf = (applies: (sample: Sample) => boolean): string[] => {
+    const ids = up.filter(applies).map(({ id }) => id);
+    return ids.length === 0 ? [] : [serverNames(ids)];
+  };
+  for (const names of namesOf(({ concerns }) => (concerns?.restartProblems ?? []).length > 0))
+    steps.push(`correct the files of ${names}`);
+  for (const names of namesOf(({ concerns }) => (concerns?.blockStoreProblem ?? null) !== null))
+    steps.push(`repair the block store of ${names}`);
+  for (const names of namesOf(({ failedCalls = [] }) =>
+    failedCalls.some((call) => up.some(({ id }) => id === call.id)),
+  ))
+    steps.push(`check the network, clock, certificates and tokens of ${names}`);
   return steps;
 }
 

@@ -40,6 +40,11 @@ export class Levels {
     return this.options.level.current === 0 && (this.options.raft.hasDirectory || this.isUpgrading);
   }
 
+  /** On a leader: the peers whose answers it ignores, because their program is below the cluster's level. */
+  get fencedPeers(): readonly NodeId[] {
+    return [...this.excluded];
+  }
+
   get hasOlderPeer(): boolean {
     return this.peers.hasOlder;
   }

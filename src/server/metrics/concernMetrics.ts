@@ -8,6 +8,31 @@ const gauges: readonly (readonly [name: string, help: string, read: (concerns: C
     ({ hasOpenHooks }) => Number(hasOpenHooks),
   ],
   [
+    'server_writes_open',
+    'Whether other machines may write without a token',
+    ({ isOpenToWrites }) => Number(isOpenToWrites),
+  ],
+  [
+    'server_restart_problems',
+    'How many of the cluster file, the tokens file, the TLS files and the data directory would fail the next start',
+    ({ restartProblems = [] }) => restartProblems.length,
+  ],
+  [
+    'block_store_failing',
+    'Whether the last check of the block store of this server failed',
+    ({ blockStoreProblem = null }) => Number(blockStoreProblem !== null),
+  ],
+  [
+    'server_recent_leaders_lost',
+    'Leaders that the cluster lost without a handover in the last 10 minutes, also before this server started',
+    ({ recentLeadersLost = 0 }) => recentLeadersLost,
+  ],
+  [
+    'server_results_differing_peers',
+    'Peers that have reported another checksum than this server for the same entries',
+    ({ differingPeers = [] }) => differingPeers.length,
+  ],
+  [
     'tls_certificate_expiry_timestamp_seconds',
     'When the certificate of this server expires, in seconds since 1970',
     ({ certificateEndsAtMs }) => (certificateEndsAtMs ?? NaN) / 1000,

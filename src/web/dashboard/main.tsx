@@ -76,9 +76,15 @@ function Costs(): JSX.Element | null {
 
 const place = document.getElementById('app');
 if (place === null) throw new Error('the page has no place for the dashboard');
-follow();
-followNames();
-render(<App />, place);
+const { username, password } = new URL(document.baseURI);
+if (username === '' && password === '') {
+  follow();
+  followNames();
+  render(<App />, place);
+} else {
+  // Every relative link would repeat the token in this page's address. The browser remembers it, and sends it by itself.
+  location.replace(location.origin + location.pathname + location.search + location.hash);
+}
 
 /** Those that are shown without being asked for. */
 const SHOWN = 8;

@@ -11,6 +11,9 @@ export interface Credentials {
   readonly onPlain?: ((address: string) => void) | undefined;
 }
 
+/** For a caller that has sent its token without TLS to a server that requires TLS. */
+export const TOKEN_EXPOSED = 'the token was exposed in plain text: rotate it';
+
 /** Whether the text fits into the header Authorization. */
 export function canBeToken(text: string): boolean {
   return /^[\x21-\x7e]+$/.test(text);

@@ -1,5 +1,7 @@
+import { X509Certificate } from 'node:crypto';
 import { isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { connect, createSecureContext, TLSSocket, type SecureContext } from 'node:tls';
+import { Duplex, PassThrough } from 'node:stream';
+import { connect, createSecureContext, TLSSocket, type PeerCertificate, type SecureContext } from 'node:tls';
 
 /** A context takes most of a millisecond to make, and a process rarely trusts more than one set of authorities. */
 let latest: { readonly ca: string; readonly context: SecureContext } | undefined;
@@ -10,12 +12,17 @@ let latest: { readonly ca: string; readonly context: SecureContext } | undefined
  *
  * @param ca the only authorities that are trusted, in PEM
  */
-export function connectSecurely(options: TcpNetConnectOpts & { host: string }, ca: string): Socket {
+export function connectSecurely(
+  options: TcpNetConnectOpts & { host: string; socket?: Duplex },
+  ca: string,
+): Socket {
   if (latest?.ca !== ca) latest = { ca, context: createSecureContext({ ca }) };
   const socket = connect({
     ...options,
     // The name may not be an address (RFC 6066, section 3).
-    ...(isIP(options.host) === 0 ? { servername: options.host.replace(/\.$/, '') } : {}),
+    ...(isIP(options.host) === 0
+      ? { servername: options.host.replace(/\.$/, '') }
+      : { checkServerIdentity: checkAddress }),
     secureContext: latest.context,
     // Whatever NODE_TLS_REJECT_UNAUTHORIZED says.
     rejectUnauthorized: true,
@@ -24,6 +31,49 @@ export function connectSecurely(options: TcpNetConnectOpts & { host: string }, c
   socket.setNoDelay(options.noDelay).setKeepAlive(options.keepAlive, options.keepAliveInitialDelay);
   socket.cork();
   return socket.once('secureConnect', () => socket.uncork());
+}
+
+/** The error code of a valid certificate for another host. */
+export const WRONG_NAME = 'ERR_TLS_CERT_ALTNAME_INVALID';
+
+/** Replaces Node's own check, which in some releases matches no IPv6 address. */
+function checkAddress(address: string, { raw }: PeerCertificate): Error | undefined {
+  const certificate = new X509Certificate(raw);
+  if (certificate.checkIP(address.replace(/%.*/, '')) !== undefined) return undefined;
+  const error = new Error(`it is not for ${address}, but for ${certificate.subjectAltName ?? 'no name'}`);
+  return Object.assign(error, { code: WRONG_NAME });
+}
+
+/** Connects, in memory, to a server that has this context. Resolves to the error of a handshake that fails. */
+export function tryHandshake(
+  secureContext: SecureContext,
+  host: string,
+  ca: string,
+): Promise<NodeJS.ErrnoException | undefined> {
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const server = new TLSSocket(Duplex.from({ readable: up, writable: down }), {
+    isServer: true,
+    secureContext,
+  });
+  const client = connectSecurely(
+    { host, port: 0, socket: Duplex.from({ readable: down, writable: up }) },
+    ca,
+  );
+  return new Promise<Error | undefined>((resolve) => {
+    server.on('error', resolve);
+    client.on('error', resolve).once('secureConnect', () => resolve(undefined));
+  }).finally(() => {
+    client.destroy();
+    server.destroy();
+  });
+}
+
+/** Why a certificate was refused. Its dates are compared with the local clock, so either may be wrong. */
+export function certificateErrorText({ code, message }: NodeJS.ErrnoException): string {
+  const clock = `the caller's clock, which says ${new Date().toISOString()}`;
+  if (code === 'CERT_HAS_EXPIRED')
+    return `${message}; renew it (surfstore certs --renew), or correct ${clock}`;
+  return code === 'CERT_NOT_YET_VALID' ? `${message}; check ${clock}` : message.trim();
 }
 
 /** OpenSSL's errors for an answer in plain text, before and since its version 3.2. */
@@ -48,5 +98,5 @@ export function handshakeRefusalOf(
     return { code: 'ENOTLS', reason: 'it does not speak TLS: it was started without --tls' };
   // Null until a certificate is refused, whatever its type says.
   if ((socket.authorizationError as Error | null) === null) return undefined;
-  return { code: 'ECERT', reason: `its certificate is not trusted: ${error.message.trim()}` };
+  return { code: 'ECERT', reason: `its certificate is not trusted: ${certificateErrorText(error)}` };
 }

@@ -21,13 +21,7 @@ export const accessMutations: readonly Mutation[] = [
     "this.invoke({ ...this.find(name), needs: 'open' }, params, call);",
   ),
   mutation('ac02', 'an unknown path is open', gate, "found?.needs ?? 'read'", "found?.needs ?? 'open'"),
-  mutation(
-    'ac03',
-    'a token that was removed from the file works on',
-    watched,
-    'this.value = this.parse(reading);',
-    'this.parse(reading);',
-  ),
+  mutation('ac03', 'a token that was removed from the file works on', watched, 'this.value = value;', ''),
   mutation(
     'ac04',
     'a wrong token counts as none',
@@ -96,7 +90,7 @@ export const accessMutations: readonly Mutation[] = [
     'ac14',
     'a file that is not usable is reported every five seconds',
     watched,
-    '      for (const listener of this.listeners) listener.unusable(',
-    "      this.last = '';\n      for (const listener of this.listeners) listener.unusable(",
+    'if (isNew) for (const listener',
+    'for (const listener',
   ),
 ];

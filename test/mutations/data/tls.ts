@@ -52,7 +52,7 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
   [
     'a flawed certificate replaces a sound one',
     'src/config/tlsFiles.ts',
-    'isSound && files.flaw !== undefined',
+    'present === undefined || (present.isNameOnly && !flaw.isNameOnly)',
     'false',
   ],
   [

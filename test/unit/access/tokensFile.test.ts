@@ -101,6 +101,18 @@ describe('files of secrets', () => {
         .and.include('remove "peer *"')
         .and.not.include('s3cret');
     });
+
+    it('names the lines whose token is a name, an unexpanded variable or a repetition', () => {
+      const tokens = [
+        '0f3a9c51e7d24b68a1c5',
+        'admin',
+        'backup-administrator',
+        '$SURFSTORE_TOKEN',
+        'a'.repeat(32),
+      ];
+      const text = tokens.map((token) => `peer ${token}`).join('\n');
+      expect(parseTokens(text, 'tokens').guessableLines).to.deep.equal([2, 3, 4, 5]);
+    });
   });
 
   describe('watched files', () => {

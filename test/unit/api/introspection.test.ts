@@ -33,7 +33,7 @@ describe('api: introspection', () => {
       'surfstore.tester_getversion': [['int', 'string']],
       'surfstore.logTail': [['string']],
       'surfstore.reached': [['string', 'boolean']],
-      'surfstore.sample': [['string']],
+      'surfstore.sample': [['string'], ['string', 'boolean']],
       'surfstore.status': [['struct']],
       'surfstore.trace': [['array']],
       'surfstore.isLeader': [['boolean']],

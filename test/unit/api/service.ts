@@ -119,7 +119,8 @@ export function replicaOf(
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     onChange: () => undefined,
-    levels: { keepsWayBack: false, heldBackBy: [], risesInMs: 90_000 },
+    levels: { keepsWayBack: false, heldBackBy: [], risesInMs: 90_000, fencedPeers: [] },
+    checksums: { differing: [] },
     raiseIfDue: () => undefined,
     status: {
       id: 0,

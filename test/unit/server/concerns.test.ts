@@ -1,15 +1,24 @@
 import { expect } from 'chai';
 import { defaultOptions, type ServerOptions } from '../../../src/config/options.js';
-import { hasOpenHooks } from '../../../src/server/concerns.js';
+import { hasOpenHooks, isOpenToWrites } from '../../../src/server/concerns.js';
 import type { ServerSetup } from '../../../src/server/setup.js';
 
+function setupOf(host: string, options: Partial<ServerOptions> = {}, everybody?: string): ServerSetup {
+  const tokens = everybody === undefined ? {} : { tokens: { current: { everybody: { level: everybody } } } };
+  return { server: { host }, options: { ...defaultOptions, ...options }, ...tokens } as ServerSetup;
+}
+
+describe('writes to a server', () => {
+  it('are open when another machine needs no token for them, with or without the hooks', () => {
+    const levels = [undefined, 'peer', 'write', 'read', 'open'];
+    const open = levels.filter((level) => isOpenToWrites(setupOf('store0', { chaosHooks: false }, level)));
+    expect(open).to.deep.equal([undefined, 'peer', 'write']);
+    expect(isOpenToWrites(setupOf('localhost'))).to.equal(false);
+  });
+});
+
 describe('the hooks of a server', () => {
-  function areOpen(host: string, options: Partial<ServerOptions> = {}, everybody?: string): boolean {
-    const tokens =
-      everybody === undefined ? {} : { tokens: { current: { everybody: { level: everybody } } } };
-    const setup = { server: { host }, options: { ...defaultOptions, ...options }, ...tokens } as ServerSetup;
-    return hasOpenHooks(setup);
-  }
+  const areOpen = (...setup: Parameters<typeof setupOf>): boolean => hasOpenHooks(setupOf(...setup));
 
   it('are open to other machines unless it listens on loopback alone', () => {
     for (const host of ['localhost', '127.0.0.2', '::1']) expect(areOpen(host), host).to.equal(false);

@@ -2,8 +2,9 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import { createServer, Socket, type AddressInfo } from 'node:net';
+import { mock } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { connect, TLSSocket } from 'node:tls';
+import tls, { connect, TLSSocket } from 'node:tls';
 import { pino } from 'pino';
 import { KeyServer } from '../../../chaos/calls/keyServer.js';
 import { RpcClient } from '../../../chaos/calls/rpcClient.js';
@@ -20,6 +21,7 @@ import { tlsOfferOf, trustOf } from '../../../src/server/tls.js';
 import { HttpClient, HttpError } from '../../../src/wire/http/client.js';
 import { questionTo, requestPatiently } from '../../../src/wire/http/patientRequest.js';
 import type { Credentials } from '../../../src/wire/net/credentials.js';
+import { tryHandshake } from '../../../src/wire/net/tlsClient.js';
 import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../e2e/support/waiting.js';
 import { closeFronts, closeOf, linesOf, listen, socketTo } from '../api/fronts.js';
@@ -200,6 +202,53 @@ describe('connections with TLS', function () {
       );
     });
 
+    it("check an address without Node's own check, which in some releases matches no IPv6 address", async () => {
+      const { context } = watchTlsFiles(folder.path, 'localhost').current;
+      const port = await serve(setupOf(folder));
+      const broken = mock.method(tls, 'checkServerIdentity', () => new Error('no match'));
+      closing.push({ close: () => broken.mock.restore() });
+      expect(await ask(clientOf(trusting), port, '127.0.0.1')).to.equal('TLS');
+      expect(await tryHandshake(context, '0:0:0:0:0:0:0:1', folder.text('ca'))).to.equal(undefined);
+      expect((await tryHandshake(context, '::2', folder.text('ca')))?.message).to.include('is not for ::2');
+    });
+
+    it('are told what to do, which is never to turn TLS off', async () => {
+      const messageOf = async (server: TestFolder | undefined, options: object): Promise<string> => {
+        const port = await serve(setupOf(server, true));
+        const client = new KeyValueClient({ servers: [{ id: 0, host: 'localhost', port }], ...options });
+        closing.push(client);
+        return (await errorOf(() => client.get('key'))).message;
+      };
+      const ended = await TestFolder.filled([], Date.now() - 31 * DAY_MS);
+      const early = await TestFolder.filled([], Date.now() + 400 * DAY_MS);
+      expect(await messageOf(ended, { ca: ended.paths.ca }))
+        .to.include('renew it')
+        .and.not.include('SURFSTORE_CA');
+      expect(await messageOf(early, { ca: early.paths.ca })).to.include("check the caller's clock");
+      expect(await messageOf(undefined, { ca: folder.paths.ca }))
+        .to.include('with --tls')
+        .and.not.include('unset');
+      expect(await messageOf(folder, { ca: '', token: 'one' })).to.include(
+        'exposed in plain text: rotate it',
+      );
+      expect(await messageOf(folder, { ca: '', token: '' }))
+        .to.include('only TLS')
+        .and.not.include('exposed');
+    });
+
+    it('learn that their token is exposed when a proxy refuses plain text', async () => {
+      const page =
+        '<html><head><title>400 The plain HTTP request was sent to HTTPS port</title></head></html>';
+      const proxy = createServer((socket) =>
+        socket.once('data', () => socket.end(`HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n${page}`)),
+      ).listen(0, '127.0.0.1');
+      await once(proxy, 'listening');
+      const servers = [{ id: 0, host: '127.0.0.1', port: (proxy.address() as AddressInfo).port }];
+      const client = new SurfStoreClient({ servers, token: 'one', ca: '' });
+      closing.push(proxy, client);
+      expect((await errorOf(() => client.getFileInfoMap())).message).to.include('exposed in plain text');
+    });
+
     it('leave a handshake that took too long to the next request, which alone is sent', async () => {
       const received: unknown[] = [];
       const port = await serve(setupOf(folder), {}, (method) => received.push(method));
@@ -243,6 +292,13 @@ describe('connections with TLS', function () {
       expect([await ask(peer, port), await ask(peer, port)]).to.deep.equal(['plain', 'plain']);
       expect(warnings).to.have.length(1);
       expect(await ask(clientOf(trustOf(setupOf(folder, true))), port)).to.equal('ENOTLS');
+    });
+
+    it('warn that the peer token must be rotated when they send it in plain text', async () => {
+      const tokens = { current: { peerToken: 'one' } };
+      const peer = clientOf(trustOf({ ...setupOf(folder), tokens } as ServerSetup));
+      await ask(peer, await serve(setupOf(undefined)));
+      expect(warnings.join()).to.include('the peer token is exposed: rotate it');
     });
 
     it('do not fall back for a certificate that is not trusted', async () => {

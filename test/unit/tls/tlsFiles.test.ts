@@ -1,11 +1,13 @@
 import { expect } from 'chai';
-import { createPrivateKey } from 'node:crypto';
-import { copyFileSync, cpSync, rmSync, writeFileSync } from 'node:fs';
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { copyFileSync, cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { serverCertificate } from '../../../src/certs/issuing.js';
 import { credentialsOf } from '../../../src/client/credentials.js';
 import { ConfigError } from '../../../src/config/clusterFile.js';
 import { defaultOptions, validateOptions } from '../../../src/config/options.js';
-import { endOf, watchTlsFiles } from '../../../src/config/tlsFiles.js';
-import { DAY_MS, removeFolders, TestFolder } from './folders.js';
+import { endOf, flawOf, watchTlsFiles } from '../../../src/config/tlsFiles.js';
+import { until } from '../../e2e/support/waiting.js';
+import { DAY_MS, issueThroughIntermediate, removeFolders, TestFolder } from './folders.js';
 
 const asOnWindows = (text: string): Buffer =>
   Buffer.from(`\uFEFF${text.replaceAll('\n', '\r\n')}`, 'utf16le');
@@ -24,7 +26,7 @@ describe('the files of --tls', () => {
     const endsAt = endOf(folder.certificate);
     for (const name of ['certificate', 'key', 'ca'] as const)
       writeFileSync(folder.paths[name], asOnWindows(`a comment\n${folder.text(name)}`));
-    expect(watchTlsFiles(folder.path, 'localhost').current).to.include({ endsAt, flaw: undefined });
+    expect(watchTlsFiles(folder.path, 'localhost').current).to.include({ endsAt });
   });
 
   it('are refused with the file and the reason', async () => {
@@ -38,7 +40,7 @@ describe('the files of --tls', () => {
         good.text('ca') + other.text('ca').slice(0, 200),
         'ca.crt is damaged or incomplete in its certificate number 2',
       ],
-      ['ca', undefined, 'ca.crt: there is no such file'],
+      ['ca', undefined, 'ca.crt: there is no such file; it must hold the root certificate'],
       ['key', good.text('certificate'), 'tls.key holds no private key'],
       ['key', createPrivateKey(good.text('key')).export(locked), 'tls.key is protected by a passphrase'],
       ['key', other.text('key'), 'tls.key is not the key of the first certificate'],
@@ -56,12 +58,46 @@ describe('the files of --tls', () => {
       await TestFolder.filled(),
       await TestFolder.filled([], Date.now() - 31 * DAY_MS),
     ];
-    expect(watchTlsFiles(folder.path, 'db.example').current.flaw).to.include(
-      'is not for db.example, but for DNS:localhost',
-    );
-    expect(watchTlsFiles(ended.path, 'localhost').current.flaw).to.include('ended on');
+    const flawIn = async ({ path }: TestFolder, host = 'localhost'): Promise<string | undefined> =>
+      (await flawOf(watchTlsFiles(path, host).current, host))?.reason;
+    expect(await flawIn(folder)).to.equal(undefined);
+    expect(await flawIn(folder, 'db.example')).to.match(/db.example.* DNS:localhost/);
+    expect(await flawIn(ended)).to.include('has expired; renew it');
     copyFileSync(ended.paths.ca, folder.paths.ca);
-    expect(watchTlsFiles(folder.path, 'localhost').current.flaw).to.include('is not signed by an authority');
+    expect(await flawIn(folder)).to.include('check ca.crt');
+  });
+
+  for (const host of ['localhost', 'known.by.another.name'])
+    it(`of ${host} stay in use when ca.crt is replaced by the intermediate alone`, async () => {
+      const folder = await TestFolder.filled();
+      const intermediate = await issueThroughIntermediate(folder);
+      const [root, files] = [folder.text('ca'), watchTlsFiles(folder.path, host)];
+      writeFileSync(folder.paths.ca, intermediate);
+      await files.check();
+      expect(files.current.ca).to.equal(root);
+      expect(files.problem).to.include('it must hold the root certificate');
+      writeFileSync(folder.paths.ca, intermediate + root);
+      await files.check();
+      expect([files.current.ca, files.problem]).to.deep.equal([intermediate + root, undefined]);
+    });
+
+  it('are tried again until a certificate that is not valid yet has become valid', async () => {
+    const [folder, early] = [await TestFolder.filled(), await TestFolder.filled()];
+    const files = watchTlsFiles(folder.path, 'localhost');
+    const authority = {
+      certificate: new X509Certificate(early.text('ca')),
+      key: createPrivateKey(readFileSync(early.caKey)),
+    };
+    const validity = { notBefore: new Date(Date.now() + 2_000), notAfter: new Date(Date.now() + DAY_MS) };
+    const key = createPrivateKey(early.text('key'));
+    writeFileSync(early.paths.certificate, await serverCertificate(authority, key, ['localhost'], validity));
+    cpSync(early.path, folder.path, { recursive: true });
+    const isInUse = async (): Promise<boolean> => {
+      await files.check();
+      return files.current.serial === early.certificate.serialNumber;
+    };
+    await until('the new certificate is in use', isInUse, 30_000);
+    expect(Date.now()).to.be.at.least(Date.parse(early.certificate.validFrom));
   });
 
   it('stay in use while the new ones have a flaw', async () => {

@@ -66,6 +66,19 @@ describe('dashboard: elections', () => {
     expect(log.leadersLost).to.equal(1);
   });
 
+  it('are recent for 10 minutes, also when a peer tells of them, and a peer may know of a handover', () => {
+    change(1, 0);
+    change(3, 1);
+    log.merge([
+      { term: 2, agoMs: 599_000, isHandedOver: false },
+      { term: 3, agoMs: 0, isHandedOver: true },
+    ]);
+    log.merge([{ term: 3, agoMs: 0, isHandedOver: false }]);
+    expect(log.recent().map(({ term }) => term)).to.have.members([2, 3]);
+    now = 1_001;
+    expect(log.recent()).to.deep.equal([{ term: 3, agoMs: 1_001, isHandedOver: true }]);
+  });
+
   it('are handovers for all servers when one of them knows it', () => {
     const seen = { term: 2, leader: 1, atMs: 0, leaderlessMs: 1, previous: 0, reason: '' };
     const [merged] = mergedElections([

@@ -261,6 +261,30 @@ describe('dashboard: the verdict', () => {
         expect(told.headline).to.include(`${spare} more may fail`);
       });
 
+    it('gives the reason why the leader ignores a server of an older version', () => {
+      const { sample } = leaderThatHeard(null);
+      const concerns = concerned(2, { fencedPeers: [0], clusterLevel: 1 }).sample?.concerns;
+      expect(verdict(fiveServers({ 2: viewOf(2, { ...sample, concerns }) })).notes).to.deep.equal([
+        'server 0 runs an older version, and is shut out at level 1: start the newer version there',
+      ]);
+    });
+
+    it('warns of open writes, of tokens at risk, and of lost leaders that no server has seen itself', () => {
+      const told = verdict(
+        fiveServers({
+          0: concerned(0, { isOpenToWrites: true, recentLeadersLost: 4 }),
+          1: concerned(1, { acceptsPlainTokens: true, guessableTokenLines: [2] }),
+        }),
+      );
+      expect(told.level).to.equal('healthy');
+      expect(told.warnings.map((warning) => warning.split(':')[0])).to.deep.equal([
+        'anybody on the network can write to server 0',
+        'tokens may cross the network in plain text to server 1',
+        'a token of server 1 can be guessed',
+        '4 leaders were lost within 10 minutes',
+      ]);
+    });
+
     it('allows for slow timers', () => {
       expect(verdict(fiveServers({ 2: leaderThatHeard(4_000, 10_000) })).level).to.equal('healthy');
     });
