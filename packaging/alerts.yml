@@ -3,11 +3,16 @@
 groups:
   - name: surfstore
     rules:
+      # Servers are scraped at different times, so after a leadership transfer the newest samples may show no leader. A
+      # ready follower therefore counts too, unless the only leader has lacked a majority for two minutes.
       # Not has_leader: unlike in etcd, that stays 1 on a leader without a majority.
       - alert: SurfStoreDown
         expr: >-
-          count by (job) (up{job=~"surfstore.*"})
-          unless count by (job) (surfstore_server_is_leader * surfstore_server_ready == 1)
+          (count by (job) (up{job=~"surfstore.*"}) unless count by (job) (surfstore_server_ready == 1))
+          or (
+            count by (job) (surfstore_server_is_leader == 1 and max_over_time(surfstore_server_ready[2m]) == 0)
+            unless count by (job) (surfstore_server_is_leader * surfstore_server_ready == 1)
+          )
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -27,10 +32,12 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot serve clients. Its /readyz says why.'
 
-      # A checksum covers all earlier results, so a difference shows whenever two servers are scraped at the same index.
+      # The servers compare their checksums themselves. The second half is for older versions, whose differences show
+      # only when two servers are scraped at the same index.
       - alert: SurfStoreResultsDiffer
         expr: >-
-          max_over_time((
+          max by (job) (max_over_time(surfstore_server_results_differing_peers[10m])) > 0
+          or on (job) max_over_time((
             count by (job, index) (count_values by (job, index) ("crc",
               surfstore_server_results_crc * on (job, instance) group_left (index)
               count_values by (job, instance) ("index", surfstore_server_results_index > 0)
@@ -40,11 +47,30 @@ groups:
         annotations:
           summary: Servers of {{ $labels.job }} computed different results. surfstore health names them.
 
+      # The counter, which is all that older versions have, misses what happens while its server is down.
       - alert: SurfStoreLeadersLost
-        expr: max by (job) (round(increase(surfstore_server_leaders_lost_total[10m]))) > 3
+        expr: >-
+          (
+            max by (job) (surfstore_server_recent_leaders_lost)
+            or max by (job) (round(increase(surfstore_server_leaders_lost_total[10m])))
+          ) > 3
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.job }} lost more than 3 leaders in 10 minutes. surfstore status --trace says why.'
+
+      - alert: SurfStoreRestartUnsafe
+        expr: surfstore_server_restart_problems > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use the files on its disk. surfstore health names them.'
+
+      - alert: SurfStoreBlockStoreFailing
+        expr: surfstore_block_store_failing == 1
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use its block store. surfstore health says why.'
 
       - alert: SurfStoreCertificateExpires
         expr: surfstore_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -57,6 +83,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Anybody on the network can crash {{ $labels.instance }}. Use --no-chaos-hooks or --tokens.
+
+      - alert: SurfStoreWritesOpen
+        expr: surfstore_server_writes_open == 1
+        labels: { severity: warning }
+        annotations:
+          summary: Anybody on the network can write to {{ $labels.instance }}. Use --tokens.
 
       - alert: SurfStoreDiskNearlyFull
         expr: >-

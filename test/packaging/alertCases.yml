@@ -1,6 +1,7 @@
 # Cases for `promtool test rules`. Each lists all alerts that fire, and how often.
 
 rule_files: [../../packaging/alerts.yml]
+evaluation_interval: 15s
 
 tests:
   - name: a healthy cluster with three lost leaders, whose servers are scraped at different entries
@@ -141,3 +142,140 @@ tests:
           - { labels: '{alertname="SurfStoreDiskNearlyFull"}', value: 2 }
           - { labels: '{alertname="SurfStoreMemoryNearlyFull"}', value: 1 }
           - { labels: '{alertname="SurfStoreBlocksMissing"}', value: 1 }
+
+  # In the remaining cases each server is scraped once a minute: a at second 0, b at second 20, c at second 40.
+  - name: the leadership moves from a to c at 0:50, and from c to b at 2:30
+    interval: 20s
+    input_series:
+      - series: 'up{job="surfstore", instance="a"}'
+        values: 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="a"}'
+        values: 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_is_leader{job="surfstore", instance="a"}'
+        values: 1 _ _ 0 _ _ 0 _ _ 0 _ _ 0
+      - series: 'surfstore_server_is_leader{job="surfstore", instance="b"}'
+        values: _ 0 _ _ 0 _ _ 0 _ _ 1 _ _ 1
+      - series: 'surfstore_server_is_leader{job="surfstore", instance="c"}'
+        values: _ _ 0 _ _ 1 _ _ 0 _ _ 0 _ _ 0
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[10m]))
+        eval_time: 5m
+        exp_samples: []
+
+  - name: the leader a is cut off at 0:50, and c takes over
+    interval: 20s
+    input_series:
+      - series: 'up{job="surfstore", instance="a"}'
+        values: 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="a"}'
+        values: 1 _ _ 0 _ _ 0 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_is_leader{job="surfstore", instance="a"}'
+        values: 1 _ _ 1 _ _ 1 _ _ 0 _ _ 0
+      - series: 'surfstore_server_is_leader{job="surfstore", instance="c"}'
+        values: _ _ 0 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+    promql_expr_test:
+      - expr: count by (alertname) (max_over_time(ALERTS{alertstate="firing"}[10m]))
+        eval_time: 5m
+        exp_samples: []
+
+  - name: all servers lose their leader at 0:50
+    interval: 20s
+    input_series:
+      - series: 'up{job="surfstore", instance="a"}'
+        values: 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'up{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_server_ready{job="surfstore", instance="a"}'
+        values: 1 _ _ 0 _ _ 0 _ _ 0 _ _ 0
+      - series: 'surfstore_server_ready{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 0 _ _ 0 _ _ 0 _ _ 0
+      - series: 'surfstore_server_ready{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 0 _ _ 0 _ _ 0 _ _ 0
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m15s
+        exp_samples:
+          - { labels: '{alertname="SurfStoreDown"}', value: 1 }
+
+  - name: results differ under load, so that no two scrapes have the same index
+    interval: 20s
+    input_series:
+      - series: 'surfstore_server_results_index{job="surfstore", instance="a"}'
+        values: 1000 _ _ 4000 _ _ 7000
+      - series: 'surfstore_server_results_crc{job="surfstore", instance="a"}'
+        values: 1 _ _ 4 _ _ 7
+      - series: 'surfstore_server_results_index{job="surfstore", instance="b"}'
+        values: _ 2000 _ _ 5000 _ _ 8000
+      - series: 'surfstore_server_results_crc{job="surfstore", instance="b"}'
+        values: _ 2 _ _ 5 _ _ 8
+      - series: 'surfstore_server_results_differing_peers{job="surfstore", instance="a"}'
+        values: 0 _ _ 1 _ _ 1
+      - series: 'surfstore_server_results_differing_peers{job="surfstore", instance="b"}'
+        values: _ 0 _ _ 0 _ _ 0
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 45s
+        exp_samples: []
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - { labels: '{alertname="SurfStoreResultsDiffer"}', value: 1 }
+
+  - name: four leaders are killed in turn, and each restart resets a counter
+    interval: 20s
+    input_series:
+      - series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="a"}'
+        values: 0 _ _ 0 _ _ 1 _ _ 2 _ _ 0
+      - series: 'surfstore_server_leaders_lost_total{job="surfstore", instance="b"}'
+        values: _ 0 _ _ 1 _ _ 0 _ _ 1 _ _ 2
+      - series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="a"}'
+        values: 0 _ _ 1 _ _ 2 _ _ 3 _ _ 4
+      - series: 'surfstore_server_recent_leaders_lost{job="surfstore", instance="b"}'
+        values: _ 0 _ _ 1 _ _ 2 _ _ 3 _ _ 4
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m45s
+        exp_samples: []
+      - expr: *firing
+        eval_time: 4m30s
+        exp_samples:
+          - { labels: '{alertname="SurfStoreLeadersLost"}', value: 1 }
+
+  - name: unusable files, a failing block store and open writes, and a short failure of the first two
+    interval: 20s
+    input_series:
+      - series: 'surfstore_server_restart_problems{job="surfstore", instance="a"}'
+        values: 2 _ _ 2 _ _ 2 _ _ 2
+      - series: 'surfstore_server_restart_problems{job="surfstore", instance="b"}'
+        values: _ 0 _ _ 0 _ _ 1 _ _ 0
+      - series: 'surfstore_block_store_failing{job="surfstore", instance="b"}'
+        values: _ 1 _ _ 1 _ _ 1 _ _ 1
+      - series: 'surfstore_block_store_failing{job="surfstore", instance="c"}'
+        values: _ _ 0 _ _ 0 _ _ 1 _ _ 0
+      - series: 'surfstore_server_writes_open{job="surfstore", instance="c"}'
+        values: _ _ 1 _ _ 1 _ _ 1 _ _ 1
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - { labels: '{alertname="SurfStoreRestartUnsafe"}', value: 1 }
+          - { labels: '{alertname="SurfStoreBlockStoreFailing"}', value: 1 }
+          - { labels: '{alertname="SurfStoreWritesOpen"}', value: 1 }
