@@ -16,7 +16,10 @@ info:
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low with 403,
     each with a line of text that begins with `notAllowed` (docs/reference.md has the levels).
 
-    HEAD works like GET. Other methods are answered with 405 and the methods that exist, other paths with 404, requests
+    A POST or DELETE with `If-Match`, `If-None-Match` or `If-Unmodified-Since` is refused with 400, and a `Host` outside
+    `--allowed-hosts` with 421.
+
+    HEAD works like GET, and so does OPTIONS at `/livez`, `/readyz` and `/leader`. Other methods are answered with 405 and the methods that exist, other paths with 404, requests
     with the `Origin` of another site with 403 unless the server allows it (`--allow-origins`), a body without
     `Content-Length` or chunks with 411, a request that pauses or trickles with 408, and unforeseen errors with 500, each with a line of text.
   license:
@@ -575,7 +578,7 @@ paths:
             default: 30000
       responses:
         '200':
-          description: A file has changed after `since`, the log is another one, or the time is up. The index may be lower than `since`.
+          description: A file has changed after `since`, the log is another one, or the time is up and a majority has confirmed that nothing has changed. The index may be lower than `since`.
           content:
             application/json:
               schema:
@@ -646,6 +649,24 @@ paths:
       tags: [administration]
       operationId: getReadiness
       summary: Whether this server takes part in the cluster and knows a leader
+      responses:
+        '200':
+          description: It does.
+          content:
+            text/plain:
+              schema:
+                type: string
+        '503':
+          description: It does not; the text says why.
+          content:
+            text/plain:
+              schema:
+                type: string
+  /leader:
+    get:
+      tags: [administration]
+      operationId: getLeadership
+      summary: Whether this server is ready and leads; a health check for load balancers
       responses:
         '200':
           description: It does.

@@ -40,9 +40,9 @@ const folders: Readonly<
     values: ['raft', 'wire/net', 'wire/slices', 'peers/cutLinks'],
     types: ['server/storage', 'peers', 'server/stateMachine'],
   },
-  'wire/http': { values: ['wire/net', 'wire/slices'], types: [] },
+  'wire/http': { values: ['wire/errors', 'wire/net', 'wire/slices'], types: [] },
   'wire/xmlrpc': { values: ['wire/net', 'wire/http', 'wire/slices'], types: [] },
-  'server/blocks': { values: ['wire/errors', 'wire/net'], types: [] },
+  'server/blocks': { values: ['wire/errors', 'wire/net', 'server/storage/fileSystem'], types: [] },
   sync: {
     values: ['wire/errors', 'client', 'wire/net', 'wire/http', 'server/blocks', 'config/savedText'],
     types: ['wire/xmlrpc'],
@@ -51,6 +51,7 @@ const folders: Readonly<
   certs: { values: ['config'], types: [] },
   client: {
     values: [
+      'wire/errors',
       'wire/xmlrpc',
       'wire/net',
       'wire/http',

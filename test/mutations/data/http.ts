@@ -65,7 +65,7 @@ export const httpMutations: readonly Mutation[] = [
     id: 'h07',
     title: 'a client that does not read keeps its connection for ever',
     source: ours,
-    edits: [{ file: path, find: 'if (isIdle || socket.writableLength > 0)', replace: 'if (isIdle)' }],
+    edits: [{ file: path, find: 'if (socket.writableLength > 0 || (isIdle', replace: 'if ((isIdle' }],
   },
   {
     id: 'h08',

@@ -150,6 +150,7 @@ describe('every way into a server with tokens', () => {
       expect([...requests.keys()]).to.have.members([
         ...listed,
         ...[...pages.keys()].map((path) => `GET ${path}`),
+        ...['/livez', '/readyz', '/leader'].map((path) => `OPTIONS ${path}`),
       ]);
     });
 

@@ -151,7 +151,7 @@ describe('api: probes', () => {
       target,
       text,
     ]);
-    const paths = ['/livez', '/readyz', '/version', '/metrics', '/admin/status'];
+    const paths = ['/livez', '/readyz', '/leader', '/version', '/metrics', '/admin/status'];
     expect(links).to.deep.equal([['/ui/', 'The dashboard'], ...paths.map((path) => [path, path])]);
     for (const text of ['/keys/KEY', '/messages', 'JSON lines on the same port', 'nc localhost 9000'])
       expect(body).to.include(text);
