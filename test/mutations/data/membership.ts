@@ -531,7 +531,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'return this.isMember && this.admitted.names(this.state.id, identity.directory);',
+        find: "return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');",
         replace: 'return this.isMember;',
       },
     ],
