@@ -183,13 +183,13 @@ else
 fi
 command -v nc >/dev/null || nc() { node nc.mjs "$@"; }
 python_block() {
-  if [ ! -p asked ]; then
-    mkfifo asked told
-    python3 -B blocks.py <asked >told &
+  if [ ! -p "$MACHINE/asked" ]; then
+    mkfifo "$MACHINE/asked" "$MACHINE/told"
+    python3 -B "$MACHINE/blocks.py" <"$MACHINE/asked" >"$MACHINE/told" &
     disown
-    exec 7>asked 8<told
+    exec 7>"$MACHINE/asked" 8<"$MACHINE/told"
   fi
-  echo "$1" >&7
+  echo "$MACHINE/$1" >&7
   read -r answer <&8
   [ "$answer" = done ]
 }
