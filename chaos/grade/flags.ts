@@ -102,7 +102,10 @@ export function addGradeFlags(command: Command): Command {
       'run servers as a user of their own, in a copy, without a network, within limits, as far as the system allows ' +
         '(default with --submissions, unless --no-confine)',
     )
-    .addOption(new Option('--no-confine').hideHelp())
+    .option(
+      '--no-confine',
+      "run servers as the grader's user, with its environment and network: for trusted code only",
+    )
     .option(
       '--memory-mb <n>',
       'a server that uses more memory than this is ended (default: no limit, or 2048 if confined)',

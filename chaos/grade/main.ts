@@ -15,10 +15,11 @@ import { gradeOne } from './gradeOne.js';
 import { readInputFile } from './inputFile.js';
 import { Terminal } from './output/terminal.js';
 import { assignments } from './assertions/assignments.js';
-import { defaultRubric, readRubric, rubricText } from './rubric.js';
+import { defaultRubric, omittedCapsText, readRubric, rubricText } from './rubric.js';
 import { offlineAgain } from './offline.js';
 import type { ExamOptions } from './examRun.js';
 import { confinementHere, confinementText, unconfined } from './subject/confinement.js';
+import { unreachableText } from './subject/confinementCheck.js';
 import { checkTemplate } from './subject/template.js';
 
 /** Full score; less than that; wrong usage; nothing could be judged. */
@@ -101,20 +102,24 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   const out = resolve(flags.out ?? join('grade-results', dateText(new Date())));
   const write = (text: string): void => void process.stdout.write(text);
   if (isConfined) write(`${confinementText(confinement)}\n`);
+  write(omittedCapsText(rubric));
   if (folder !== undefined) {
     const { submissions, archives } = courseIn(folder, out);
     const startLines = startLinesOf(
       flags,
       submissions.map(({ name }) => name),
     );
+    const setupWarning = unreachableText([start, ...startLines.values()], confinement);
+    write(setupWarning);
     const course = {
-      ...{ submissions, archives, start, startLines, ports, confinement, out, bestOf },
+      ...{ submissions, archives, start, startLines, ports, confinement, out, bestOf, setupWarning },
       ...{ again: flags.again === true, rulesCommand: commandOf(words.filter(isOfRules)) },
     };
     process.exitCode = (await gradeCourse(course, options, write)) ? EXIT.full : EXIT.less;
     return;
   }
   if (gradescope !== undefined) createFolder(dirname(gradescope));
+  write(unreachableText([start], confinement));
   const terminal = new Terminal(write);
   write(`surfstore grade: ${start}\n`);
   const submission = { start, cwd, confinement, ports };

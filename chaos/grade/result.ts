@@ -1,7 +1,7 @@
 import type { ExamResult } from './exam.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { NO_TIME_LEFT, NOT_ASKED, STOOD_STILL, type Judgement, type Row, type Score } from './scorecard.js';
-import { isErrorLine } from './subject/serverLog.js';
+import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
 /** Everything that is kept of a graded submission: every output is made from this alone. */
 export interface GradeResult {
@@ -93,7 +93,11 @@ export function doubtOf({ endedEarly, rows }: GradeResult): string | undefined {
 /** Everything worth knowing about the points as a whole, a sentence or two each. */
 export function notesOf(result: GradeResult): string[] {
   const caps = result.caps.map((cap) => capText(cap, result));
-  return [...caps, runsText(result), doubtOf(result)].filter((note) => note !== undefined);
+  const hasFailed =
+    result.rows.some(({ status }) => status === 'fail') && startFailureOf(result) === undefined;
+  const silence =
+    hasFailed && result.logs?.length === 0 ? `The servers printed nothing. ${FLUSH_HINT}` : undefined;
+  return [...caps, runsText(result), doubtOf(result), silence].filter((note) => note !== undefined);
 }
 
 /** Why no server started, and the most telling line of its log; undefined: one did, or none was tried. */

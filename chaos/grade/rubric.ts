@@ -61,11 +61,24 @@ export function parseRubric(text: string, file: string, assignment: Assignment):
   };
 }
 
+/** A warning for each default cap that the rubric's own list of caps leaves out. */
+export function omittedCapsText({ assignment, caps }: Rubric): string {
+  return assignment.caps
+    .filter((usual) => !caps.some(({ unless, part }) => unless === usual.unless && part === usual.part))
+    .map(
+      ({ unless, part, atMost }) =>
+        `Warning: the rubric's caps replace the default caps, so ${part} is not capped when ${unless} fails. ` +
+        `To keep that cap, add to caps: { unless: ${unless}, part: ${part}, atMost: ${atMost} }\n`,
+    )
+    .join('');
+}
+
 /** The rubric as a file that an instructor can start from. */
 export function rubricText({ points, weights, caps }: Rubric): string {
   const head =
     '# What each assertion is worth: its share of the points of its part, beside the others.\n' +
-    '# A weight of 0 makes it a remark. Leave out whatever is to stay as it is. docs/grading.md says what each means.\n';
+    '# A weight of 0 makes it a remark. Leave out whatever is to stay as it is. docs/grading.md says what each means.\n' +
+    '# A list of caps replaces all default caps.\n';
   return head + stringify({ points, weights, caps });
 }
 

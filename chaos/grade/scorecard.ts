@@ -1,5 +1,6 @@
 import { withSingleStops } from '../checks/words.js';
 import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
+import { apportion, hundredthsOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';
 
 /** The summary of an assertion that `--only` leaves out. */
@@ -106,46 +107,54 @@ export class Scorecard {
     if (judgement.status !== 'notMeasured') this.onJudged(assertion, entered);
   }
 
-  /** The points as they stand. An assertion that was not judged earns nothing. */
+  /**
+   * The points as they stand, all in whole hundredths: the rows add up to their part, and the parts to the total. An
+   * assertion that was not judged earns nothing.
+   */
   score(): Score {
-    const { points, weights, assignment } = this.rubric;
-    const { assertions } = assignment;
-    const judgementOf = ({ id }: Assertion): Judgement => this.judgements.get(id) ?? NOT_YET;
-    const counts = (assertion: Assertion): boolean => judgementOf(assertion).status !== 'notMeasured';
-    const rows = assertions.map((assertion): Row => {
-      const { id, part } = assertion;
-      const sum = assertions
-        .filter((other) => other.part === part && counts(other))
-        .reduce((total, other) => total + (weights[other.id] ?? 0), 0);
-      const judgement = judgementOf(assertion);
-      const pointsMax = counts(assertion) && sum > 0 ? ((points[part] ?? 0) * (weights[id] ?? 0)) / sum : 0;
-      return { ...judgement, assertion, pointsMax, points: judgement.status === 'pass' ? pointsMax : 0 };
-    });
-    const caps: Cap[] = [];
-    const ofPart = ({ id: part, title }: RubricPart): ScoredPart => {
-      let earned = rows
-        .filter((row) => row.assertion.part === part)
-        .reduce((sum, row) => sum + row.points, 0);
-      for (const cap of this.rubric.caps.filter((each) => each.part === part)) {
-        const { status } = this.judgements.get(cap.unless) ?? NOT_YET;
-        if (status === 'pass' || status === 'notMeasured' || earned <= cap.atMost) continue;
-        caps.push(cap);
-        earned = cap.atMost;
-      }
-      const isMeasured = rows.some((row) => row.assertion.part === part && row.pointsMax > 0);
-      return { id: part, title, points: rounded(earned), pointsMax: isMeasured ? (points[part] ?? 0) : 0 };
-    };
-    const parts = assignment.parts.map(ofPart);
+    const { assertions, parts } = this.rubric.assignment;
+    const scored = parts.map((part) => this.scoreOf(part));
+    const rows = scored.flatMap((each) => each.rows);
+    const total = (pick: (part: ScoredPart) => number): number =>
+      scored.reduce((sum, { part }) => sum + hundredthsOf(pick(part)), 0) / 100;
     return {
-      rows,
-      parts,
-      caps,
-      points: rounded(parts.reduce((sum, part) => sum + part.points, 0)),
-      pointsMax: parts.reduce((sum, part) => sum + part.pointsMax, 0),
+      rows: assertions.flatMap((assertion) => rows.filter((row) => row.assertion === assertion)),
+      parts: scored.map(({ part }) => part),
+      caps: scored.flatMap(({ caps }) => caps),
+      points: total(({ points }) => points),
+      pointsMax: total(({ pointsMax }) => pointsMax),
     };
   }
-}
 
-function rounded(points: number): number {
-  return Math.round(points * 100) / 100;
+  private scoreOf({ id, title }: RubricPart): Pick<Score, 'rows' | 'caps'> & { readonly part: ScoredPart } {
+    const { points, weights, assignment } = this.rubric;
+    const judged = assignment.assertions
+      .filter(({ part }) => part === id)
+      .map((assertion) => ({ ...(this.judgements.get(assertion.id) ?? NOT_YET), assertion }));
+    const weightsOf = (...statuses: readonly Status[]): number[] =>
+      judged.map(({ assertion, status }) => (statuses.includes(status) ? (weights[assertion.id] ?? 0) : 0));
+    const [passed, missed] = [weightsOf('pass'), weightsOf('fail', 'notReached')];
+    const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
+    const most = sum(passed) + sum(missed) > 0 ? hundredthsOf(points[id] ?? 0) : 0;
+    const share =
+      most === 0 ? 0 : hundredthsOf(((points[id] ?? 0) * sum(passed)) / (sum(passed) + sum(missed)));
+    // Rounding must not turn a failure into a full score.
+    const uncapped = sum(missed) === 0 ? most : Math.max(0, Math.min(share, most - 1));
+    const caps: Cap[] = [];
+    let earned = uncapped;
+    for (const cap of this.rubric.caps.filter(({ part }) => part === id)) {
+      const { status } = this.judgements.get(cap.unless) ?? NOT_YET;
+      if (status === 'pass' || status === 'notMeasured' || earned <= hundredthsOf(cap.atMost)) continue;
+      caps.push(cap);
+      earned = hundredthsOf(cap.atMost);
+    }
+    const [ofPassed, ofMissed] = [apportion(uncapped, passed), apportion(most - uncapped, missed)];
+    const earnings = apportion(earned, ofPassed);
+    const rows = judged.map((row, place) => ({
+      ...row,
+      pointsMax: ((ofPassed[place] ?? 0) + (ofMissed[place] ?? 0)) / 100,
+      points: (earnings[place] ?? 0) / 100,
+    }));
+    return { rows, caps, part: { id, title, points: earned / 100, pointsMax: most / 100 } };
+  }
 }

@@ -1,6 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { overviewCsv } from '../../chaos/grade/course/overviewCsv.js';
 import { surfstore } from '../e2e/support/program.js';
+import { sampleGrade } from '../grade/support/sample.js';
 import type { Place } from './place.js';
 
 /** The output of commands that programs read, and the files that a synced folder gets. */
@@ -59,9 +61,24 @@ export async function outputLines({
     'surfstore VERSION$1:PORT',
   );
   return {
-    outputs: [`surfstore server CONFIG 0 prints ${ready}`, ...groups.flat()],
+    outputs: [`surfstore server CONFIG 0 prints ${ready}`, ...groups.flat(), ...overviewLines()],
     files: folderLines(notes),
   };
+}
+
+/** The columns of the grader's overview. Those of assertions are pinned by name, so that assertions can be added. */
+function overviewLines(): string[] {
+  const grades = ['007', '=1+1'].map((name) => sampleGrade(name));
+  const [head = [], ...rows] = overviewCsv(grades)
+    .trimEnd()
+    .split('\n')
+    .map((line) => line.split(','));
+  const fixed = head.indexOf('seconds') + 1;
+  return [
+    `overview.csv of grade begins with the bytes ${encodeURI(head.slice(0, fixed).join())}`,
+    ...head.slice(fixed).map((column) => `overview.csv of grade has the column ${column}`),
+    ...rows.map((cells) => `overview.csv of grade has rows such as ${cells.slice(0, fixed + 1).join()}`),
+  ];
 }
 
 function folderLines(folder: string): string[] {

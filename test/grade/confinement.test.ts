@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { readFileSync } from 'node:fs';
+import { chmodSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   confinedCommand,
@@ -10,9 +10,11 @@ import {
   unconfined,
   type Confinement,
 } from '../../chaos/grade/subject/confinement.js';
+import { unreachableText } from '../../chaos/grade/subject/confinementCheck.js';
 import { MemoryWatch, SubjectProcess } from '../../chaos/grade/subject/subjectProcess.js';
 import { temporaryFolder } from '../e2e/support/cluster.js';
 import { until } from '../e2e/support/waiting.js';
+import { folderWith } from './support/folders.js';
 
 const all: Confinement = { user: 61_234, memoryMb: 512, cpuSeconds: 60, isOffline: true };
 
@@ -64,6 +66,28 @@ describe('grade: foreign code', () => {
     expect(started.deathCause).to.equal(undefined);
     // Its children are gone, even the one that left the group.
     await until('the group is gone', () => started.memoryMb() === 0 || started.memoryMb() === undefined);
+  });
+
+  it('is checked for programs, scripts and libraries that only the grader can reach', () => {
+    const confinement = confinementHere(512, 30_000);
+    const home = folderWith({ 'bin/launch': '#!/bin/sh\n', 'start.sh': '', 'lib/helper.py': '' });
+    chmodSync(join(home, 'bin/launch'), 0o755);
+    chmodSync(home, 0o700);
+    const { env } = process;
+    const { PATH = '' } = env;
+    process.env = { ...env, PATH: `${home}/bin:${PATH}`, PYTHONPATH: `${home}/lib` };
+    try {
+      const text = unreachableText([`launch /bin/sh '${home}/start.sh' {config} {id}`], confinement);
+      const expected = [`${home}/bin/launch`, `${home}/start.sh`, `${home}/lib`, 'the variable PYTHONPATH'];
+      const listed = text.split('\n').map((line) => line.trim());
+      // Only root can run servers as another user.
+      expect(expected.filter((each) => listed.includes(each))).to.deep.equal(
+        confinement.user === undefined ? [] : expected,
+      );
+      expect(listed).not.to.include('/bin/sh');
+    } finally {
+      process.env = env;
+    }
   });
 
   it('that uses more memory than it may is ended, and told so', async () => {

@@ -85,6 +85,22 @@ describe('grade: a course as it is handed in', function () {
       'index.html',
       'late',
       'overview.csv',
+      'overview-excel.csv',
     ]);
+  });
+
+  it('tries a submission that never started again, and one that has started only when it changes', async () => {
+    const home = folderWith({ 'subs/one/server.py': server, 'shared.sh': 'exec pyhton3 server.py "$1"\n' });
+    const flags = ['--no-confine', '--start', `sh '${home}/shared.sh' {port}`];
+    expect((await gradeCourse(home, ...flags)).grades).to.deep.equal({ one: '0' });
+    writeFileSync(join(home, 'shared.sh'), script);
+    const { status, stdout } = await gradeCourse(home, ...flags);
+    expect(status, stdout).to.equal(0);
+    expect(stdout).not.to.contain('pyhton3');
+    expect((await gradeCourse(home, ...flags)).stdout).to.contain('(graded before)');
+    writeFileSync(join(home, 'subs/one/server.py'), `${server}# changed\n`);
+    expect((await gradeCourse(home, ...flags)).stdout)
+      .to.contain('1 of 1')
+      .and.not.contain('(graded before)');
   });
 });

@@ -226,9 +226,7 @@ describe('grade: the grader', function () {
       expect(later.stdout).to.contain('1 of 2').and.contain('2 of 2');
       return 2 - (later.stdout.match(/\(graded before\)/g) ?? []).length;
     };
-    expect(await graded(), 'nothing has changed').to.equal(0);
-    writeFileSync(join(folder, 'beta', 'server.py'), 'raise SystemExit("better")\n');
-    expect(await graded(), 'a submission has changed').to.equal(1);
+    expect(await graded(), 'neither has started').to.equal(2);
     const other = grader('--submissions', folder, '--start', start, '--out', out, '--only', 'third-elects');
     expect(await other.closed, 'the command has changed').to.equal(2);
     expect(other.stderr).to.match(/^grade: the results in .* are of another command or rubric: .*\n$/);

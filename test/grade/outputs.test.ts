@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import stringWidth from 'string-width';
 import { nameText, scoreText, warningsText } from '../../chaos/grade/course/courseText.js';
-import { overviewCsv, overviewPage } from '../../chaos/grade/course/overview.js';
+import { overviewPage } from '../../chaos/grade/course/overview.js';
+import { overviewCsv, spreadsheetCsv } from '../../chaos/grade/course/overviewCsv.js';
 import { comparedLists } from '../../chaos/grade/output/comparedLists.js';
 import { gradescopeResults } from '../../chaos/grade/output/gradescope.js';
 import { gradeJunit } from '../../chaos/grade/output/junit.js';
@@ -34,7 +35,7 @@ describe('grade: what is written', () => {
     expect(results.execution_time).to.equal(81);
     expect(results.tests).to.have.length(assertions.length);
     const sum = results.tests.reduce((total, { score }) => total + score, 0);
-    expect(sum).to.be.closeTo(broken.points, 0.1);
+    expect(sum).to.be.closeTo(broken.points, 1e-9);
     const failed = results.tests.filter(({ status }) => status === 'failed');
     expect(failed.map(({ tags }) => tags[1])).to.have.members(['update-waits', 'linearizable']);
     const waits = failed.find(({ tags }) => tags.includes('update-waits'));
@@ -136,6 +137,12 @@ describe('grade: what is written', () => {
       expect(text.match(/may follow from the first failure, next-leader/g)).to.have.length(1);
   });
 
+  it('tells the author of a failing server that printed nothing to flush its output', () => {
+    expect(gradeMarkdown({ ...broken, logs: [] })).to.contain('fflush');
+    expect(gradeMarkdown({ ...broken, logs: ['logs/server0.log'] })).not.to.contain('fflush');
+    expect(gradeMarkdown({ ...sampleGrade('a'), logs: [] })).not.to.contain('fflush');
+  });
+
   it('has one full stop after a quotation that brings its own', () => {
     const summary = 'It gave a fault: Not leader.. It gave ["a", "b.... See ../x.';
     const [row] = sampleGrade('a', { starts: { summary } }).rows;
@@ -172,8 +179,19 @@ describe('grade: what is written', () => {
       expect(page).to.contain('2 of 3');
     });
 
+    it('is a CSV for programs: no byte order mark, names as they are, and no formulas', () => {
+      const lines = overviewCsv(['007', '3.10', '=1+1'].map((name) => sampleGrade(name))).split('\n');
+      expect(lines.map((line) => line.split(',')[0])).to.deep.equal([
+        'submission',
+        '007',
+        '3.10',
+        "'=1+1",
+        '',
+      ]);
+    });
+
     it('is a CSV that spreadsheets read as texts', () => {
-      const lines = overviewCsv(course).trimEnd().split('\n');
+      const lines = spreadsheetCsv(course).trimEnd().split('\n');
       expect(lines).to.have.length(4);
       const [head = '', first = '', , last = ''] = lines;
       expect(head.split(',').slice(0, 3)).to.deep.equal(['\uFEFFsubmission', 'points', 'max']);
@@ -184,7 +202,7 @@ describe('grade: what is written', () => {
 
     it('is a CSV in which no name becomes a number, a date or a formula', () => {
       const cellOf = (name: string): string | undefined =>
-        /\n([^]*?),15,15,/.exec(overviewCsv([sampleGrade(name)]))?.[1];
+        /\n([^]*?),15,15,/.exec(spreadsheetCsv([sampleGrade(name)]))?.[1];
       for (const name of [
         '007',
         '3.10',

@@ -2,7 +2,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { assignments } from '../../chaos/grade/assertions/assignments.js';
-import { defaultRubric, parseRubric, rubricText, type Rubric } from '../../chaos/grade/rubric.js';
+import {
+  defaultRubric,
+  omittedCapsText,
+  parseRubric,
+  rubricText,
+  type Rubric,
+} from '../../chaos/grade/rubric.js';
 import { Scorecard, type Judgement, type Status } from '../../chaos/grade/scorecard.js';
 import { UsageError } from '../../chaos/flags.js';
 import { root } from '../e2e/support/program.js';
@@ -25,6 +31,22 @@ describe('grade: the rubric', () => {
     expect(rubric.caps).to.deep.equal(usual.caps);
     expect(parsed('')).to.deep.equal(usual);
     expect(parsed('caps: []').caps).to.deep.equal([]);
+  });
+
+  it('warns of each default cap that its list of caps leaves out', () => {
+    const rubric = parsed('caps: [{unless: first-update, part: replication, atMost: 1}]');
+    expect(omittedCapsText(rubric)).to.match(
+      /^Warning: .*\{ unless: third-elects, part: election, atMost: 1.5 \}\n$/,
+    );
+    expect(omittedCapsText(usual)).to.equal('');
+  });
+
+  it('of the manual keeps all default caps', () => {
+    const example = /## The rubric[^]*?```yaml\n([^]*?)```/.exec(
+      readFileSync(join(root, 'docs/grading.md'), 'utf8'),
+    );
+    const rubric = parsed(example?.[1] ?? '');
+    expect([rubric.points['election'], omittedCapsText(rubric)]).to.deep.equal([40, '']);
   });
 
   for (const [text, complaint] of [
@@ -64,8 +86,12 @@ describe('grade: the rubric', () => {
 describe('grade: the score', () => {
   const judgement = (status: Status): Judgement => ({ status, summary: status, details: [], remarks: [] });
 
-  function cardWith(statuses: Readonly<Record<string, Status>>, rest: Status = 'pass'): Scorecard {
-    const card = new Scorecard(usual, () => undefined);
+  function cardWith(
+    statuses: Readonly<Record<string, Status>>,
+    rest: Status = 'pass',
+    rubric = usual,
+  ): Scorecard {
+    const card = new Scorecard(rubric, () => undefined);
     for (const { id } of assertions) card.judge(id, judgement(statuses[id] ?? rest));
     return card;
   }
@@ -93,6 +119,28 @@ describe('grade: the score', () => {
     expect(score.parts[1]?.points).to.equal(0);
     expect(score.caps.map(({ unless }) => unless)).to.deep.equal(['first-update']);
     expect(score.points).to.equal(7.5);
+  });
+
+  for (const failed of ['', 'stable', 'third-elects'])
+    it(`is the sum of its rows in hundredths, when ${failed || 'nothing'} fails`, () => {
+      const rubric = parsed('points: {election: 40, replication: 60}');
+      const { rows, points, pointsMax } = cardWith({ [failed]: 'fail' }, 'pass', rubric).score();
+      const sum = (key: 'points' | 'pointsMax'): number =>
+        rows.reduce((all, row) => all + Math.round(row[key] * 100), 0) / 100;
+      expect([sum('points'), sum('pointsMax'), pointsMax]).to.deep.equal([points, 100, 100]);
+      const short = rows.filter((row) => row.status === 'pass' && row.points !== row.pointsMax);
+      if (failed === 'third-elects') expect(points).to.equal(61.5);
+      else expect(short).to.deep.equal([]);
+    });
+
+  it('is full exactly when everything holds, however the points round', () => {
+    for (const text of ['points: {election: 0.1, replication: 0.2}', 'points: {election: 33.333}']) {
+      const { points, pointsMax } = cardWith({}, 'pass', parsed(text)).score();
+      expect(points, text).to.equal(pointsMax);
+    }
+    expect(cardWith({ stable: 'fail' }, 'pass', parsed('weights: {stable: 0.001}')).score().points).to.equal(
+      14.99,
+    );
   });
 
   it('is nothing when nothing was judged', () => {

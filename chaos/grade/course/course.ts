@@ -5,11 +5,12 @@ import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
 import type { ExamListener, ExamOptions } from '../examRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
-import { doubtOf, wasGraded, type GradeResult } from '../result.js';
+import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
 import type { Submission } from '../subject/template.js';
 import { nameText, neverStartedText, scoreText, warningsText } from './courseText.js';
-import { overviewCsv, overviewPage } from './overview.js';
+import { overviewPage } from './overview.js';
+import { overviewCsv, spreadsheetCsv } from './overviewCsv.js';
 import type { Course, CourseFolder } from './submissions.js';
 
 interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
@@ -21,6 +22,8 @@ interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
   readonly again: boolean;
   /** The command without the flags that may be added to resume a course. */
   readonly rulesCommand: string;
+  /** What confined servers cannot reach; it is repeated below the submissions that never started. */
+  readonly setupWarning: string;
 }
 
 type SharedOptions = Omit<ExamOptions, 'submission' | 'out'>;
@@ -37,7 +40,7 @@ const quiet: ExamListener = {
 
 /**
  * Grades one folder after another, and keeps an overview of all of them. A folder that has a result is skipped, so that
- * an interrupted run resumes where it stopped, unless its contents or its start line have changed since. Results that
+ * an interrupted run resumes where it stopped, unless its contents or its start line have changed since, or it never started. Results that
  * cannot be trusted get a second try at the end.
  *
  * @returns whether all have a full score
@@ -73,7 +76,8 @@ export async function gradeCourse(
     results[place] = second ?? first;
     writeOverview(out, results);
   }
-  write(neverStartedText(results));
+  const neverStarted = neverStartedText(results);
+  if (neverStarted !== '') write(neverStarted + course.setupWarning);
   write(`\n${[join(out, 'index.html'), join(out, 'overview.csv')].join('\n')}\n`);
   write(warningsText(results, submissions.length, archives));
   return (
@@ -92,7 +96,9 @@ async function firstTry(
   try {
     mkdirSync(out, { recursive: true });
     const known = course.again ? undefined : resultIn(out, options);
-    if (known?.start === start && isOfSameContents(known, entry)) return { result: known, isKept: true };
+    // The cause of a failed start may lie outside the submission, in a shared script or a missing library.
+    if (known?.start === start && startFailureOf(known) === undefined && isOfSameContents(known, entry))
+      return { result: known, isKept: true };
     return { result: await gradeFolder(course, options, entry, out), isKept: false };
   } catch (error) {
     // A mistake in the command would affect all submissions.
@@ -196,4 +202,5 @@ function resultIn(folder: string, { rubric }: SharedOptions): GradeResult | unde
 function writeOverview(out: string, results: readonly GradeResult[]): void {
   writeFileSync(join(out, 'index.html'), overviewPage(results));
   writeFileSync(join(out, 'overview.csv'), overviewCsv(results));
+  writeFileSync(join(out, 'overview-excel.csv'), spreadsheetCsv(results));
 }

@@ -125,60 +125,12 @@ function mistakes(
 ${columns.map(({ assertion, failed }) => markup`<tr><td><code>${assertion.id}</code></td><td>${assertion.title}</td><td class="number">${failed} of ${submissions}</td></tr>`)}</tbody></table></section>`;
 }
 
-function statusOf({ rows }: GradeResult, { id }: Assertion): Status {
+export function statusOf({ rows }: GradeResult, { id }: Assertion): Status {
   return rows.find((row) => row.assertion.id === id)?.status ?? 'notReached';
 }
 
-function assertionsIn([first]: readonly GradeResult[]): readonly Assertion[] {
+export function assertionsIn([first]: readonly GradeResult[]): readonly Assertion[] {
   return first?.rows.map(({ assertion }) => assertion) ?? [];
-}
-
-/**
- * The overview for spreadsheets: one line per submission, one column per assertion. Excel recognizes UTF-8 only by the
- * byte order mark.
- */
-export function overviewCsv(results: readonly GradeResult[]): string {
-  const assertions = assertionsIn(results);
-  const parts = results[0]?.parts ?? [];
-  const head = [
-    ...['submission', 'points', 'max', ...parts.map(({ id }) => id), 'seconds'],
-    ...assertions.map(({ id }) => id),
-    'doubt',
-  ];
-  const lines = results.map((result) => [
-    textCell(result.name),
-    pointsText(result.points),
-    pointsText(result.pointsMax),
-    ...result.parts.map(({ points }) => pointsText(points)),
-    String(Math.round(result.durationMs / 1_000)),
-    ...assertions.map((assertion) => statusWords[statusOf(result, assertion)]),
-    textCell(doubtOf(result) ?? ''),
-  ]);
-  return `\uFEFF${[head, ...lines].map((cells) => `${cells.join(',')}\n`).join('')}`;
-}
-
-const MONTH =
-  '(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)(?:uary|ruary|ch|il|e|y|ust|t|tember|ober|ember)?';
-/**
- * Spreadsheets turn these into numbers, dates, times or booleans: 007, 3.10, 1e5, 1-2, (1), $5, 5%, march1, 3 pm, true.
- */
-const CONVERTED = new RegExp(
-  `^(?:(?=.*\\d)(?:[\\d\\s.,:/()%+\\p{Sc}-]|(?<=\\d)e(?=[-+]?\\d)|(?<=\\d )[ap]m?$|[ap]m$|${MONTH})+|true|false)$`,
-  'iu',
-);
-/** A student number survives unchanged, unless it is long enough to be shown with an exponent. */
-const UNCHANGED = /^[1-9]\d{0,10}$/;
-
-/**
- * An apostrophe keeps a text from being converted. Where the separator is a semicolon, a new cell begins after each
- * one.
- */
-function textCell(text: string): string {
-  const guarded =
-    CONVERTED.test(text) && !UNCHANGED.test(text)
-      ? `'${text}`
-      : text.replace(/(?<=^|[;\t\r\n])(?=[\s"]*[=+\-@＝＋－＠])/g, "'");
-  return /[",;\t\n\r]/.test(guarded) ? `"${guarded.replaceAll('"', '""')}"` : guarded;
 }
 
 const overviewStyles = `

@@ -43,16 +43,12 @@ function testOf(row: Row, place: number): GradescopeTest {
   return {
     name: assertion.title,
     number: String(place + 1),
-    score: hundredths(points),
-    max_score: hundredths(pointsMax),
+    score: points,
+    max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
     output: [`${statusWords[status]}: ${summary}`, ...remarksOf(row), ...told].join('\n'),
     output_format: 'text',
     visibility: 'visible',
     tags: [assertion.part, assertion.id],
   };
-}
-
-function hundredths(points: number): number {
-  return Math.round(points * 100) / 100;
 }

@@ -8,7 +8,7 @@ import { ClusterError, type Cluster, type MessageCounts, type Processes } from '
 import type { ServerId } from '../../runRecord.js';
 import { UsageError } from '../../flags.js';
 import { scriptAdvice } from './scripts.js';
-import { isErrorLine, ServerLog } from './serverLog.js';
+import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';
 import { SubjectProcess, MemoryWatch } from './subjectProcess.js';
 import { handOver, letRead } from './confinement.js';
 import { shellLine, type Submission } from './template.js';
@@ -99,13 +99,15 @@ export class SubjectCluster implements Cluster, Processes {
     this.running.set(server, started);
     const problem = await started.listens(this.ports[server] ?? 0, this.options.startMs);
     if (problem === undefined) return;
+    // A process that exits by itself flushes its output.
+    const hints = started.deathCause?.startsWith('exit') === true ? [] : [FLUSH_HINT];
     await started.kill();
     this.running.delete(server);
     const written = this.log(server)
       .tail(12)
       .map((line) => writtenText(server, line));
     throw new ClusterError(
-      [`server ${server} ${problem}`, ...written, ...scriptAdvice(start, cwd)].join('\n'),
+      [`server ${server} ${problem}`, ...hints, ...written, ...scriptAdvice(start, cwd)].join('\n'),
     );
   }
 

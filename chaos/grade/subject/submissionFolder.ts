@@ -15,6 +15,7 @@ import {
   statfsSync,
   symlinkSync,
   type Stats,
+  type StatsFs,
 } from 'node:fs';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
@@ -105,8 +106,11 @@ export class SubmissionFolder {
 
   /** One file of a terabyte must not fill the disk on which the others are graded. */
   private requireRoomIn(folder: string): void {
-    const { bavail, bsize } = statfsSync(folder);
-    if (this.entries.reduce((sum, { stats }) => sum + stats.size, 0) <= bavail * bsize) return;
+    const disk: StatsFs & { readonly frsize?: number } = statfsSync(folder);
+    const { blocks, bavail, bsize, frsize = 0 } = disk;
+    // Some file systems, such as ramfs, report no size. Only recent versions of Node.js report the unit `frsize`.
+    const freeBytes = blocks === 0 ? Infinity : bavail * (frsize > 0 ? frsize : bsize);
+    if (this.entries.reduce((sum, { stats }) => sum + stats.size, 0) <= freeBytes) return;
     const { path, stats } = this.entries.reduce((one, other) =>
       other.stats.size > one.stats.size ? other : one,
     );

@@ -106,6 +106,29 @@ describe('a store of our servers', () => {
   });
 });
 
+describe('a store whose map is too large for the client', () => {
+  afterEach(closeServers);
+
+  it('fails after one attempt, with that reason', async () => {
+    const course = new CourseServer();
+    let attempts = 0;
+    const server = createServer((request, response) => {
+      const dispatch: Dispatch = (method, params) => {
+        if (method !== 'surfstore.getfileinfomap') return course.dispatch(method, params);
+        attempts += 1;
+        response.writeHead(200, { 'Content-Length': 300 * 1024 * 1024 }).write(' ');
+        return new Promise<never>(() => undefined);
+      };
+      handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+    });
+    const store = new ClusterStore(optionsFor(await listen(server)));
+    const error = await store.readMap().catch((thrown: unknown) => thrown);
+    store.close();
+    expect(String(error)).to.include('which is the limit of this client');
+    expect(attempts).to.equal(1);
+  });
+});
+
 describe('a store of servers of the course', () => {
   let course: CourseServer;
   let store: ClusterStore;
