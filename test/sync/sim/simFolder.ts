@@ -182,6 +182,8 @@ export class SimFolder extends MemoryFileSystem {
     file.durableBytes = file.bytes.length;
     file.mtimeMs = mtimeMs;
     file.ctimeMs = this.nowMs();
+    // Like all that the user does, the edit is durable, also under a name that a killed client has not synced.
+    for (const each of names) this.makeDurable(parentOf(each));
     for (const each of names) this.author(each, text);
   }
 
