@@ -36,22 +36,22 @@ describe('http: compressed request bodies', () => {
   });
 
   it('are served a few at a time when each inflates to megabytes, and all get their answer', async () => {
-    let [open, openMax] = [0, 0];
-    const dispatch = async (): Promise<boolean> => {
-      open += 1;
-      openMax = Math.max(openMax, open);
-      await new Promise((resolve) => setTimeout(resolve, 300));
-      open -= 1;
-      return true;
-    };
-    const port = await listen(frontOf({ xmlrpc: { dispatch } }));
-    const body = gzipSync(`<methodCall><methodName>ping</methodName></methodCall>${' '.repeat(8_000_000)}`);
-    const call = async (): Promise<string> => {
-      const headers = { 'Content-Encoding': 'gzip' };
-      return (await fetch(`http://127.0.0.1:${port}/RPC2`, { method: 'POST', headers, body })).text();
-    };
-    for (const answer of await Promise.all(Array.from({ length: 12 }, call)))
-      expect(answer).to.include('<boolean>1</boolean>');
-    expect(openMax).to.be.at.most(5);
+    const held: (() => void)[] = [];
+    let isHolding = true;
+    const dispatch = (name: string): boolean | Promise<boolean> =>
+      name !== 'hold' || !isHolding || new Promise((resolve) => held.push(() => resolve(true)));
+    const url = `http://127.0.0.1:${await listen(frontOf({ xmlrpc: { dispatch } }))}/RPC2`;
+    const xml = (name: string): string =>
+      `<methodCall><methodName>${name}</methodName></methodCall>`.padEnd(8 * MIB);
+    const post = { method: 'POST', headers: { 'Content-Encoding': 'gzip' }, body: gzipSync(xml('hold')) };
+    const answers = Array.from({ length: 6 }, async () => (await fetch(url, post)).text());
+    await until('four are being served', () => held.length >= 4, 60_000);
+    // An uncompressed call of the same size is answered later than any body that was inflated before it.
+    await fetch(url, { method: 'POST', body: xml('ping') });
+    const heldCount = held.length;
+    isHolding = false;
+    for (const release of held) release();
+    for (const answer of await Promise.all(answers)) expect(answer).to.include('<boolean>1</boolean>');
+    expect(heldCount).to.equal(4);
   });
 });
