@@ -34,7 +34,12 @@ export class PeerNetwork {
   ) {
     const { cutLinks, lookup } = this;
     const peers = cluster.servers.filter(({ id }) => id !== server.id);
-    this.probes = new PeerProbes(peers, credentials, new DenialLog(log));
+    // Each server begins with its successor, so that not all probe the same peer at once.
+    this.probes = new PeerProbes(
+      [...peers.slice(server.id), ...peers.slice(0, server.id)],
+      credentials,
+      new DenialLog(log),
+    );
     const { failed } = this.probes;
     this.clients = new Map(
       peers.map((peer) => [

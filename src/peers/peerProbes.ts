@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorTable } from '../node/errors.js';
 import type { NodeId } from '../raft/types.js';
 import type { FailedCall } from '../server/dashboard/sample.js';
@@ -10,6 +11,8 @@ import { peerHeaders, type PeerAddress } from './peerClient.js';
 
 /** For a name lookup, a handshake and a call, while all servers probe each other. */
 const PROBE_MS = 3_000;
+/** Probes run one after another, so that handshakes do not delay heartbeats; a slow one holds up the next for this long. */
+const TURN_MS = 200;
 /** How often a peer that has denied a call is tried again. */
 const RETRY_MS = 2_000;
 
@@ -48,16 +51,19 @@ export class PeerProbes {
    * @param moved the addresses in the cluster file on disk that differ from those in use
    */
   async probeAll(moved: readonly PeerAddress[]): Promise<FailedCall[]> {
-    const inUse = this.peers.map(async (peer) => {
-      const reason = await this.probePeer(peer);
-      return reason === undefined ? [] : { id: peer.id, reason };
-    });
-    const onDisk = moved.map(async (server) => {
-      const reason = await this.probe(server);
-      if (reason === undefined) return [];
-      return { id: server.id, reason: `the cluster file on disk names ${addressOf(server)}: ${reason}` };
-    });
-    return (await Promise.all([...inUse, ...onDisk])).flat();
+    const failures: FailedCall[] = [];
+    const probes: Promise<void>[] = [];
+    for (const server of [...this.peers, ...moved]) {
+      const isMoved = moved.includes(server);
+      const where = isMoved ? `the cluster file on disk names ${addressOf(server)}: ` : '';
+      const probe = (isMoved ? this.probe(server) : this.probePeer(server)).then((reason) => {
+        if (reason !== undefined) failures.push({ id: server.id, reason: `${where}${reason}` });
+      });
+      probes.push(probe);
+      await Promise.race([probe, sleep(TURN_MS, undefined, { ref: false })]);
+    }
+    await Promise.all(probes);
+    return failures;
   }
 
   close(): void {

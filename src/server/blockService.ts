@@ -45,7 +45,13 @@ export async function openBlockService(
 ): Promise<BlockService> {
   const { server, log } = setup;
   const { node, router, state } = replica;
-  const check: RetriedCheck = new RetriedCheck(() => probe(), log, {
+  const tryStore = (): Promise<void> =>
+    probe().catch((error: unknown) => {
+      // A store that has failed may have lost or missed blocks.
+      backfill.isFilled = false;
+      throw error;
+    });
+  const check: RetriedCheck = new RetriedCheck(tryStore, log, {
     failed: 'blocks can be neither stored nor read',
     recovered: 'the block store works again',
   });
@@ -147,11 +153,17 @@ async function openStore({ options, log }: ServerSetup, onFailure: () => void): 
   }
 }
 
-/** A directory that is missing is created again. The trailing `/.` fails on anything but a directory. */
 async function probeDirectory(directory: string): Promise<void> {
   try {
+    // The trailing `/.` fails on anything but a directory.
     await access(`${directory}/.`, constants.R_OK | constants.W_OK);
   } catch (error) {
-    if (codeOf(error) !== 'ENOENT') throw error;
+    const advice =
+      codeOf(error) === 'ENOENT'
+        ? 'create it, and the server fetches its blocks again'
+        : 'check its owner and its disk';
+    throw new Error(`cannot use the directory ${directory} (${codeOf(error) ?? 'no reason'}): ${advice}`, {
+      cause: error,
+    });
   }
 }

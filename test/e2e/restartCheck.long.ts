@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
 import { questionTo, requestPatiently } from '../../src/wire/http/patientRequest.js';
@@ -116,11 +116,15 @@ describe('the restart check of surfstore health', function () {
         );
       };
       flipByte();
+      const blocks = join(cluster.dataDir(2), 'blocks');
+      rmSync(blocks, { recursive: true });
       expect(await operator.expectDegraded())
         .to.match(/server 0 cannot be restarted safely: .* are no longer in/)
         .and.match(/server 1 cannot be restarted safely: .* are no longer in/)
-        .and.match(/server 2 cannot be restarted safely: .* is damaged/);
+        .and.match(/server 2 cannot be restarted safely: .* is damaged/)
+        .and.match(/server 2 cannot use its block store: .*ENOENT/);
       flipByte();
+      mkdirSync(blocks);
       rmSync(cluster.dataDir(1), { recursive: true });
       for (const id of [0, 1]) renameSync(moved(id), cluster.dataDir(id));
       expect(

@@ -78,4 +78,11 @@ export const healthMutations: readonly Mutation[] = [
     'term === this.handedOverTerm || ',
     '',
   ),
+  ours(
+    'v15',
+    'checksums of refused requests are compared',
+    'src/peers/peerReports.ts',
+    'if (isAccepted) this.read',
+    'this.read',
+  ),
 ];
