@@ -221,7 +221,9 @@ export class Ledger {
 
 /** The original of a conflict copy, or of a copy of a copy. */
 function originalOf(name: string): string {
-  return name.replaceAll(/ \(conflict, [^)]*\)/g, '');
+  // In a name without an extension, the second mark goes before the dot of the first one's time.
+  const shorter = name.replace(/ \(conflict, [^()]*\)/, '');
+  return shorter === name ? name : originalOf(shorter);
 }
 
 function keyOf(name: string, text: string): string {
