@@ -105,12 +105,19 @@ interface JudgedView extends View {
   readonly trees: Trees;
 }
 
+/** The trees without the files that are left alone; `wanted` also has names that only wait for a twin's deletion. */
+interface Selection {
+  readonly trees: Trees;
+  readonly left: LeftFile[];
+  readonly wanted: Trees;
+}
+
 /** A sync that has passed the brakes. */
 interface Session {
   readonly state: SyncState;
   readonly trash: Trash;
   /** Undefined when it is out of date. */
-  readonly view: View | undefined;
+  readonly view: (View & { readonly selection?: Selection }) | undefined;
 }
 
 class Sync {
@@ -144,12 +151,13 @@ class Sync {
     /** The last view, unless something has changed since. */
     let last: JudgedView | undefined;
     for (let rounds = 0; rounds < ROUNDS_MAX; rounds += 1) {
-      const { scan, map } = view ?? (await this.look(state));
+      view ??= await this.look(state);
+      const { scan, map, selection } = view;
       view = undefined;
       this.renewStamps(scan.files);
       noteForgetting(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
-      const judged = this.judge(scan, map, state);
+      const judged = selection ?? this.judge(scan, map, state);
       ({ left } = judged);
       const operations = plan(judged.trees, { host });
       const renames = renamesIn(operations, judged.wanted);
@@ -191,7 +199,8 @@ class Sync {
     this.index.know(view.map.files.keys());
     const { header } = state;
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
-    const { trees } = this.judge(view.scan, view.map, state);
+    const selection = this.judge(view.scan, view.map, state);
+    const { trees } = selection;
     const brakes = brakesBefore(trees, {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
@@ -212,7 +221,9 @@ class Sync {
     this.state = state;
     if (profile === 'tree') this.attributes = new AttributeSync({ ...this.options, state });
     const trash = new Trash(files, this.temporaries, nowMs, (await state.stat())?.mtimeMs);
-    const session = { state, trash, view: unmounted.length === 0 ? view : undefined };
+    const isBaseKept = brakes.length === 0 && !isCopied;
+    const first = isBaseKept ? { ...view, selection } : view;
+    const session = { state, trash, view: unmounted.length === 0 ? first : undefined };
     if (isDryRun) return session;
     const isMissing = (name: string, content: Content | null): boolean =>
       content !== null && !isSame(content, trees.local.get(name)?.content ?? null);
@@ -332,12 +343,7 @@ class Sync {
     return brakes.some(({ kind }) => !this.options.allowed.has(kind));
   }
 
-  /** The trees without the files that are left alone; `wanted` also has names that only wait for a twin's deletion. */
-  private judge(
-    scan: Scan,
-    map: RemoteMap,
-    { base }: SyncState,
-  ): { trees: Trees; left: LeftFile[]; wanted: Trees } {
+  private judge(scan: Scan, map: RemoteMap, { base }: SyncState): Selection {
     const { profile } = this.options;
     const { isIgnored } = this.rules.current;
     const left = [...scan.skipped, ...this.reportDoubts(map, scan), ...this.rules.heldBack(scan, map)];
