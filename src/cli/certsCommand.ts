@@ -1,6 +1,8 @@
 import { isAbsolute, relative, resolve, sep } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../certs/certificateFolder.js';
+import { withFolderLock } from '../certs/folderLock.js';
+import { codeOf } from '../wire/errors.js';
 import { CommandError, EXIT, print, readCluster } from './command.js';
 
 interface CertsFlags {
@@ -37,7 +39,11 @@ export function certsCommand(program: Command): void {
       ]),
     )
     .action((config: string, folder: string, flags: CertsFlags) =>
-      run(config, folder, flags).catch((error: unknown) => {
+      withFolderLock(folder, () => run(config, folder, flags)).catch((error: unknown) => {
+        if (codeOf(error) === 'ELOCKED')
+          throw new CommandError(
+            `another surfstore certs is changing ${folder}; try again when it has ended`,
+          );
         throw error instanceof Error && 'syscall' in error ? new CommandError(error.message) : error;
       }),
     );
