@@ -120,7 +120,9 @@ describe('an older program', () => {
     for (const outcome of [watch.ask(1, older), watch.ask(1, older)])
       expect(outcome).to.have.property('failure');
     expect(watch.warnings).to.have.lengthOf(1);
+    expect(watch.levels.fencedPeers).to.deep.equal([1]);
     expect(watch.ask(1, newer)).to.have.property('response');
+    expect(watch.levels.fencedPeers).to.deep.equal([]);
   });
 
   it('is remembered by servers in memory that never met it', () => {
