@@ -146,7 +146,7 @@ function notUnderstood(lines: readonly Line[]): string {
 }
 
 /**
- * Reads and parses a cluster file, saved in UTF-8, UTF-16 or Latin-1.
+ * Reads and parses a cluster file, saved in UTF-8, UTF-16 or Windows-1252.
  *
  * @throws {ConfigError} when the file cannot be read, or as {@link parseClusterFile}
  */

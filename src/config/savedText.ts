@@ -45,13 +45,15 @@ export function utf16OrderOf(bytes: Buffer): 'little' | 'big' | undefined {
 // ordinary one.
 const UNSEEN = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Cs}\p{Default_Ignorable_Code_Point}]/gu;
 const SHOWN_LENGTH_MAX = 60;
+/** Enough for a URL with the longest token. Searching all of a long text for credentials would be slow. */
+const URL_CHARS_MAX = 4_096;
 
 /**
  * Text from the outside for a message: quoted, without the credentials of URLs, cut to fit a line, and with invisible
  * characters as `\u200b`.
  */
 export function shown(text: string): string {
-  const redacted = redactUrls(text);
+  const redacted = redactUrls(text.slice(0, URL_CHARS_MAX));
   const cut = redacted.length > SHOWN_LENGTH_MAX ? `${redacted.slice(0, SHOWN_LENGTH_MAX)}...` : redacted;
   return JSON.stringify(cut).replaceAll(UNSEEN, escaped);
 }
