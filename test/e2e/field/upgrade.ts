@@ -50,6 +50,8 @@ export class Upgrade {
   private async play(): Promise<void> {
     const { cluster, files, keys } = this;
     const { older, newer, say } = this.options;
+    // A release that reports a feature level has this version's level, so it neither holds the level back nor is fenced.
+    const hasLowerLevel = !('clusterLevel' in (await cluster.status(0)));
     await this.progress();
     for (const id of cluster.ids) await this.change(id, newer);
     say('all servers run the newer version');
@@ -58,14 +60,15 @@ export class Upgrade {
     const [last = 0, ...others] = cluster.ids;
     const impatient = ['--level-after', '0'];
     for (const id of others) await this.change(id, newer, impatient);
-    await this.statusSays(`server ${last}: runs an older version, and holds the cluster at level 0`);
+    if (hasLowerLevel)
+      await this.statusSays(`server ${last}: runs an older version, and holds the cluster at level 0`);
     await this.change(last, newer, impatient);
     for (const id of cluster.ids) {
       const hasRisen = async (): Promise<boolean> => (await cluster.status(id))['clusterLevel'] === 1;
       await until(`server ${id} is at level 1`, hasRisen, PATIENCE_MS);
     }
     say('the level has risen');
-    await this.shutOut(last);
+    await (hasLowerLevel ? this.shutOut(last) : this.change(last, older));
     await this.change(last, newer);
     await keys.end();
     await files.judge();
