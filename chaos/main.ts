@@ -17,7 +17,7 @@ import { createFolder, writeRun } from './output/files.js';
 import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
 import { runChaos, type RunSettings } from './run.js';
-import type { RunRecord } from './runRecord.js';
+import type { RunRecord } from '../lab/runRecord.js';
 import { storyFrom, type Story } from './story.js';
 
 /** The exit codes: verdicts without a FAIL, with one, wrong usage, or no run at all. */

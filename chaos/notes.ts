@@ -1,5 +1,5 @@
 import type { SeenStatus } from './calls/answers.js';
-import type { RunMs, ServerId } from './runRecord.js';
+import type { RunMs, ServerId } from '../lab/runRecord.js';
 
 /** An observation that the story recorded for the evaluation. */
 export type Note =

@@ -1,4 +1,4 @@
-import type { RunMs, ServerId } from './runRecord.js';
+import type { RunMs, ServerId } from '../lab/runRecord.js';
 
 const TTY_EVERY_MS = 250;
 const LINE_EVERY_MS = 10_000;

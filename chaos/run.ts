@@ -1,4 +1,4 @@
-import { Prng } from '../src/sim/prng.js';
+import { Prng } from '../lab/sim/prng.js';
 import { addressOf } from '../src/wire/net/connections.js';
 import { judge } from './checks/index.js';
 import type { IdleTraffic, RunFacts } from './checks/facts.js';
@@ -12,7 +12,7 @@ import { FaultControl } from './faults/faultControl.js';
 import { countIdle, lastKeyReads, lastRead, lastReplicas } from './finale.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
-import type { RunMs, RunRecord, ServerId } from './runRecord.js';
+import type { RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
 import type { Step } from './scenarios/scenario.js';
 import { Evaluator } from './stage/evaluator.js';
 import { Expectations } from './stage/expectations.js';

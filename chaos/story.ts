@@ -1,4 +1,4 @@
-import { Prng } from '../src/sim/prng.js';
+import { Prng } from '../lab/sim/prng.js';
 import { type Flags, UsageError } from './flags.js';
 import type { Dialect } from './calls/server.js';
 import {

@@ -10,6 +10,7 @@ RUN npm ci --ignore-scripts
 COPY tsconfig.json tsconfig.build.json ./
 COPY scripts scripts
 COPY chaos chaos
+COPY lab lab
 COPY src src
 RUN npm run build && npm prune --omit=dev --ignore-scripts
 

@@ -19,6 +19,7 @@ lock_folder="$build_root/.dist-lock"
 worker=''
 sources=(
   "$build_root/src"
+  "$build_root/lab"
   "$build_root/chaos"
   "$build_root/package.json"
   "$build_root/package-lock.json"
@@ -140,6 +141,12 @@ begin_build() {
   find "${sources[@]}" -newer "$fresh/.stamp" -exec touch -r "$fresh/.stamp" {} +
 }
 
+# forward OLD NEW: released versions had this module at src/OLD.js, and their manuals name that path.
+forward() {
+  mkdir -p "$fresh/src/${1%/*}"
+  printf "export * from '../../lab/%s.js';\n" "$2" >"$fresh/src/$1.js"
+}
+
 compile() {
   local tsc="$build_root/node_modules/typescript/bin/tsc" old="$build_root/.dist-old"
   [ -f "$tsc" ] || die "the compiler is not installed: run npm ci in $build_root"
@@ -149,6 +156,10 @@ compile() {
   quietly node "$tsc" -p "$build_root/tsconfig.build.json" --outDir "$fresh" || die 'the build failed, see above'
   quietly node "$build_root/scripts/bundle.mjs" "$fresh" || die 'the pages could not be bundled, see above'
   quietly node "$build_root/scripts/bundleProgram.mjs" "$fresh" || die 'the program could not be bundled, see above'
+  forward sim/main sim/main
+  forward sim/scenariosMain sim/scenariosMain
+  forward explore/main explore/main
+  forward verify/index linearizability/index
   chmod +x "$fresh/src/cli/main.js"
   if [ -e "$dist" ]; then mv "$dist" "$old"; fi
   mv "$fresh" "$dist"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command beside an object store of its own: Ceph's radosgw with one monitor and one disk in memory, on loopback.
 #
-#   scripts/radosgw.sh npx mocha test/unit/blocks/s3BlockStore.test.ts
+#   scripts/radosgw.sh npx mocha test/server/blocks/s3BlockStore.test.ts
 #
 # The command finds a bucket in SURFSTORE_TEST_BLOCKS, as for --blocks, and its credentials in AWS_*. Everything is gone
 # when it ends. Needs the packages radosgw, ceph-mon, ceph-osd and ceph-common of Debian. Without them, or when the object

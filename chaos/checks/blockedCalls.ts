@@ -1,5 +1,5 @@
 import type { Attempt } from '../clients/attempts.js';
-import type { CheckResult, RunMs } from '../runRecord.js';
+import type { CheckResult, RunMs } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
 import { counted, duration } from './words.js';

@@ -1,5 +1,5 @@
-import { isAnswered, type RecordedValue } from '../../src/verify/index.js';
-import type { CheckResult, RunOperation } from '../runRecord.js';
+import { isAnswered, type RecordedValue } from '../../lab/linearizability/index.js';
+import type { CheckResult, RunOperation } from '../../lab/runRecord.js';
 import { LAST_READER, type Replica, type RunFacts } from './facts.js';
 import { counted } from './words.js';
 

@@ -1,7 +1,7 @@
 import { asExpected } from './asExpected.js';
 import { blockedCalls } from './blockedCalls.js';
 import { callsAnswered } from './callsAnswered.js';
-import type { CheckResult } from '../runRecord.js';
+import type { CheckResult } from '../../lab/runRecord.js';
 import type { Check, RunFacts } from './facts.js';
 import { elementsOnce } from './elementsOnce.js';
 import { idleTraffic } from './idleTraffic.js';

@@ -1,4 +1,4 @@
-import type { CheckResult, RunMs, ServerId } from '../runRecord.js';
+import type { CheckResult, RunMs, ServerId } from '../../lab/runRecord.js';
 import { type Conditions, conditionsOf } from '../watch/conditions.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 import type { RunFacts } from './facts.js';

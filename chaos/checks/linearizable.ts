@@ -1,5 +1,5 @@
-import { checkHistory, isFileOperation, type Operation } from '../../src/verify/index.js';
-import type { CheckResult } from '../runRecord.js';
+import { checkHistory, isFileOperation, type Operation } from '../../lab/linearizability/index.js';
+import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { counted, sentence } from './words.js';
 

@@ -1,5 +1,5 @@
-import { isAnswered, type FileState, type Update } from '../../src/verify/index.js';
-import type { CheckResult, RunOperation } from '../runRecord.js';
+import { isAnswered, type FileState, type Update } from '../../lab/linearizability/index.js';
+import type { CheckResult, RunOperation } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { counted } from './words.js';
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { CheckResult } from '../runRecord.js';
+import type { CheckResult } from '../../lab/runRecord.js';
 import type { Replica, RunFacts } from './facts.js';
 import { counted, duration } from './words.js';
 

@@ -1,5 +1,5 @@
 import type { FrozenState, Standstill } from '../faults/standstill.js';
-import type { CheckResult } from '../runRecord.js';
+import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { counted, duration } from './words.js';
 

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { canonicalJson, type FileState, type RecordedCall, type Results } from '../../src/verify/index.js';
+import { canonicalJson, type FileState, type RecordedCall, type Results } from '../../lab/linearizability/index.js';
 import { certainlyNotDone, NotSentError, RpcFault } from '../calls/outcome.js';
 import { Server, type Dialect } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';
-import type { ServerId } from '../runRecord.js';
+import type { ServerId } from '../../lab/runRecord.js';
 import type { ClientLog } from './workload.js';
 
 /** The pause between two calls of one operation. */

@@ -1,6 +1,6 @@
 import type { ServerAddress } from '../../src/config/clusterFile.js';
-import type { Prng } from '../../src/sim/prng.js';
-import type { ServerId } from '../runRecord.js';
+import type { Prng } from '../../lab/sim/prng.js';
+import type { ServerId } from '../../lab/runRecord.js';
 import type { ClientLog, Worker } from './workload.js';
 import { KeyClient, type KeyRing } from './keyClient.js';
 

@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseClusterFile, type ServerAddress } from '../../src/config/clusterFile.js';
-import type { ServerId } from '../runRecord.js';
+import type { ServerId } from '../../lab/runRecord.js';
 import { ClusterError, type Cluster, type MessageCounts, type Processes } from './cluster.js';
 import { CountingProxy } from './countingProxy.js';
 import { drawPorts, type ClusterPorts } from './clusterPorts.js';

@@ -1,4 +1,4 @@
-import type { FaultKind, FaultSpan, RunMs, ServerId } from '../runRecord.js';
+import type { FaultKind, FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
 
 interface OpenSpan {
   readonly server: ServerId;

@@ -1,5 +1,5 @@
-import type { Prng } from '../../src/sim/prng.js';
-import type { ServerId } from '../runRecord.js';
+import type { Prng } from '../../lab/sim/prng.js';
+import type { ServerId } from '../../lab/runRecord.js';
 import type { Target } from '../scenarios/scenario.js';
 
 /** The servers to choose from when a step is due. */

@@ -1,4 +1,4 @@
-import type { RunRecord } from '../runRecord.js';
+import type { RunRecord } from '../../lab/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { ExamRun, type ExamListener, type ExamOptions } from './examRun.js';
 import { measureAllowance } from './machine.js';

@@ -1,6 +1,6 @@
 import type { SeenStatus } from '../calls/answers.js';
 import type { Note } from '../notes.js';
-import type { RunRecord } from '../runRecord.js';
+import type { RunRecord } from '../../lab/runRecord.js';
 
 type Statuses = Extract<Note, { kind: 'statuses' }>;
 

@@ -1,4 +1,4 @@
-import type { RunRecord } from '../runRecord.js';
+import type { RunRecord } from '../../lab/runRecord.js';
 
 /** One test case. `skipped`: there was nothing to judge. */
 interface JunitCase {

@@ -1,5 +1,5 @@
 import { coloured, table, wrapped } from '../../src/cli/table.js';
-import type { CheckResult, RunRecord } from '../runRecord.js';
+import type { CheckResult, RunRecord } from '../../lab/runRecord.js';
 
 const DETAILS_MAX = 12;
 const STYLES = { pass: 'green', fail: 'red', unknown: 'yellow' } as const;

@@ -1,4 +1,4 @@
-import type { CheckResult, FaultSpan, RunMs, RunOperation, RunRecord } from '../runRecord.js';
+import type { CheckResult, FaultSpan, RunMs, RunOperation, RunRecord } from '../../lab/runRecord.js';
 import {
   faultBands,
   axisPx,

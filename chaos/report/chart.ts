@@ -1,4 +1,4 @@
-import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../runRecord.js';
+import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../../lab/runRecord.js';
 import { markup, type Markup, trusted } from './markup.js';
 import { watch, duration } from './words.js';
 import type { Stretch } from './summary.js';

@@ -1,4 +1,4 @@
-import type { RunRecord } from '../runRecord.js';
+import type { RunRecord } from '../../lab/runRecord.js';
 import { badHistories } from './badHistory.js';
 import { callTables, electionTable, faultTable } from './tables.js';
 import { patterns, styles } from './styles.js';

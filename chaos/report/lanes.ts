@@ -1,4 +1,4 @@
-import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../runRecord.js';
+import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/runRecord.js';
 import {
   axisPx,
   chart,

@@ -1,4 +1,4 @@
-import type { RunOperation, RunMs } from '../runRecord.js';
+import type { RunOperation, RunMs } from '../../lab/runRecord.js';
 import { markup, type Markup } from './markup.js';
 import { counted } from './words.js';
 import { latencyMs, outcomeClass, type OutcomeClass } from './summary.js';

@@ -1,5 +1,5 @@
-import { isFileOperation } from '../../src/verify/index.js';
-import type { RunOperation, RunRecord } from '../runRecord.js';
+import { isFileOperation } from '../../lab/linearizability/index.js';
+import type { RunOperation, RunRecord } from '../../lab/runRecord.js';
 import {
   faultBands,
   axisPx,

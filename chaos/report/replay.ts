@@ -1,5 +1,5 @@
 import { deflateRawSync } from 'node:zlib';
-import type { RunMs, RunOperation, RunRecord, ServerId } from '../runRecord.js';
+import type { RunMs, RunOperation, RunRecord, ServerId } from '../../lab/runRecord.js';
 import { isWrite, outcomeClass } from './summary.js';
 import { replyInWords, shortened } from './words.js';
 

@@ -6,7 +6,7 @@ import type {
   FaultSpan,
   RunOperation,
   ServerId,
-} from '../runRecord.js';
+} from '../../lab/runRecord.js';
 
 export type OverallVerdict = 'pass' | 'fail' | 'unknown';
 

@@ -1,4 +1,4 @@
-import type { RunOperation, RunRecord, Election } from '../runRecord.js';
+import type { RunOperation, RunRecord, Election } from '../../lab/runRecord.js';
 import { type TimeAxis, share } from './chart.js';
 import { markup, type Markup } from './markup.js';
 import {

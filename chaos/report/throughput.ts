@@ -1,4 +1,4 @@
-import type { RunRecord } from '../runRecord.js';
+import type { RunRecord } from '../../lab/runRecord.js';
 import {
   faultBands,
   axisPx,

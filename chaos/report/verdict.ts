@@ -1,4 +1,4 @@
-import type { RunRecord, CheckResult } from '../runRecord.js';
+import type { RunRecord, CheckResult } from '../../lab/runRecord.js';
 import { electionLimitMs } from './tables.js';
 import {
   type Stretch,

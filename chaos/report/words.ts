@@ -1,4 +1,4 @@
-import type { FaultKind, FaultSpan, RunOperation, ServerId } from '../runRecord.js';
+import type { FaultKind, FaultSpan, RunOperation, ServerId } from '../../lab/runRecord.js';
 import { outcomeClass } from './summary.js';
 
 const SHORT_NAME_MAX = 14;

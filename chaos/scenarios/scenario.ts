@@ -1,4 +1,4 @@
-import type { FaultKind, ServerId } from '../runRecord.js';
+import type { FaultKind, ServerId } from '../../lab/runRecord.js';
 
 /**
  * The servers that a step applies to. Servers are drawn by the seed among those that are up.

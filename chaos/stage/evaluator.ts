@@ -3,7 +3,7 @@ import { Client } from '../clients/client.js';
 import type { ClientLog } from '../clients/workload.js';
 import type { FaultControl } from '../faults/faultControl.js';
 import type { Note } from '../notes.js';
-import type { RunMs, ServerId } from '../runRecord.js';
+import type { RunMs, ServerId } from '../../lab/runRecord.js';
 
 const PATIENCE = { patienceMs: 3_000, retryMs: 2_000 };
 const ONE_TRY = { patienceMs: 3_000, retryMs: 0 };

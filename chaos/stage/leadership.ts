@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FaultLedger } from '../faults/faultLedger.js';
-import type { ServerId } from '../runRecord.js';
+import type { ServerId } from '../../lab/runRecord.js';
 import type { Watcher } from '../watch/watcher.js';
 
 const LOOK_EVERY_MS = 20;

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Prng } from '../../src/sim/prng.js';
+import type { Prng } from '../../lab/sim/prng.js';
 import { bridgeGroups, groupsText, partitionCuts, type Cuts } from '../faults/links.js';
 import { NoAnswerError, NotSentError, RpcFault } from '../calls/outcome.js';
 import { ClusterError } from '../cluster/cluster.js';
 import type { FaultControl } from '../faults/faultControl.js';
 import { serversMeant } from '../faults/targets.js';
-import type { RunMs, ServerId, Step as StoryLine } from '../runRecord.js';
+import type { RunMs, ServerId, Step as StoryLine } from '../../lab/runRecord.js';
 import type { Step, Target } from '../scenarios/scenario.js';
 import type { Evaluator } from './evaluator.js';
 import type { Expectations } from './expectations.js';

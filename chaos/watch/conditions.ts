@@ -1,4 +1,4 @@
-import type { FaultSpan, RunMs, ServerId } from '../runRecord.js';
+import type { FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
 
 /** Which servers were up and could hear each other, during a period in which the monkey changed nothing. */
 export class Conditions {

@@ -5,7 +5,7 @@ import { link, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { OWNER } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
-import { BackupError } from './format.js';
+import { BackupError } from '../protocol/backupFormat.js';
 
 const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
 /** An unfinished file of this age belongs to no save that still runs. */

@@ -6,8 +6,8 @@ import {
   SnapshotError,
   type SnapshotLoader,
 } from '../server/stateMachine/stateMachine.js';
-import { codeOf, messageOf } from '../wire/errors.js';
-import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from './format.js';
+import { codeOf, messageOf } from '../util/errors.js';
+import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';
 
 /** The content of a file that is whole. */
 export interface Backup {

@@ -7,9 +7,9 @@ import { BLOCK_BYTES_MAX, keyOf } from '../server/blocks/blockStore.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/patientRequest.js';
+import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
 import { type Backup, readBackup } from './backupFile.js';
-import { BackupError } from './format.js';
+import { BackupError } from '../protocol/backupFormat.js';
 
 /** A server that sends nothing for this long is abandoned for the next one. */
 const SILENCE_MS = 30_000;

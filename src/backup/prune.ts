@@ -5,7 +5,7 @@ import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
 import { readBackup } from './backupFile.js';
-import { BackupError } from './format.js';
+import { BackupError } from '../protocol/backupFormat.js';
 import { PruneFence } from './pruneFence.js';
 import { ifMissing, SavedBlocks } from './savedBlocks.js';
 

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PRIVATE_DIRECTORY } from '../server/storage/fileSystem.js';
-import { codeOf } from '../wire/errors.js';
+import { codeOf } from '../util/errors.js';
 
 const NAME = /^pruning-[0-9a-f]{12}$/;
 

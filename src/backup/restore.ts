@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
-import { founderOf } from '../raft/founding.js';
+import { founderOf } from '../raft/identity/bootstrap.js';
 import type { Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
@@ -8,7 +8,7 @@ import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { drawId, openDirectory } from '../server/dataDirectory.js';
 import { close, persist, stage } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
-import { BackupError, CHUNK_CHARS } from './format.js';
+import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
 

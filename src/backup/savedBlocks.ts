@@ -1,10 +1,10 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { referencedBlocks } from '../server/api/collections.js';
-import { forEachOf } from '../server/blocks/batches.js';
+import { forEachOf } from '../protocol/blockBatches.js';
 import { isKey, keyOf } from '../server/blocks/blockStore.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
-import { codeOf } from '../wire/errors.js';
+import { codeOf } from '../util/errors.js';
 import type { Backup } from './backupFile.js';
 
 /** The number of blocks that are read or written at a time. */

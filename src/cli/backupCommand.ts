@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type Backup, readBackup } from '../backup/backupFile.js';
 import { BackupSource } from '../backup/backupSource.js';
-import { BackupError } from '../backup/format.js';
+import { BackupError } from '../protocol/backupFormat.js';
 import { pruneBackups } from '../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../backup/restore.js';
 import { saveBackup } from '../backup/save.js';
@@ -15,7 +15,7 @@ import { BlocksUnavailableError } from '../server/blocks/clusterBlocks.js';
 import { S3BlockStore } from '../server/blocks/s3BlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT, parseAge, parseDuration, print, readCluster, terminalText } from './command.js';
 
 interface SaveFlags {

@@ -3,7 +3,7 @@ import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { isAnswered, questionTo, reasonIn, requestPatiently } from '../wire/http/patientRequest.js';
+import { isAnswered, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
 
 /** Blocks are up to 8 MiB; other answers are shorter. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;

@@ -3,7 +3,7 @@ import { BLOCK_BYTES_MAX } from '../server/blocks/blockStore.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
 import { SurfStoreClient } from '../client/index.js';
 import { addressOf } from '../wire/net/connections.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { BlockCallError, BlockCalls, type ServerUsage } from './blockCalls.js';
 import {
   collectGarbage,

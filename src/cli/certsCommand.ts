@@ -2,7 +2,7 @@ import { isAbsolute, relative, resolve, sep } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../certs/certificateFolder.js';
 import { withFolderLock } from '../certs/folderLock.js';
-import { codeOf } from '../wire/errors.js';
+import { codeOf } from '../util/errors.js';
 import { CommandError, EXIT, print, readCluster } from './command.js';
 
 interface CertsFlags {

@@ -5,7 +5,7 @@ import { requireCarried } from '../client/values.js';
 import { serverOf } from '../config/clusterFile.js';
 import { shown } from '../config/savedText.js';
 import { XmlRpcDouble } from '../wire/xmlrpc/index.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import {
   CommandError,
   EXIT,

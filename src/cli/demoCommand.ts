@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { shellWord } from '../config/ownCommand.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { freePorts } from '../wire/net/freePorts.js';
 import { runCluster } from './clusterCommand.js';
 import { CommandError, print } from './command.js';

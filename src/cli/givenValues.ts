@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers';
 import { notJson } from '../server/api/commands.js';
 import type { JsonValue } from '../client/index.js';
 import { decodeText, shown } from '../config/savedText.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT } from './command.js';
 
 /** Where the values of a command come from, beside its arguments. */

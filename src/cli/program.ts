@@ -1,11 +1,11 @@
 import { Command, CommanderError } from 'commander';
-import { ListenError } from '../server/api/httpFront.js';
+import { ListenError } from '../server/listener/listener.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
 import { printError } from '../server/process/journal.js';
 import { NewerVersionError } from '../server/stateMachine/stateMachine.js';
 import { StorageError } from '../server/storage/storage.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { redactUrls } from '../wire/net/credentials.js';
 import { programVersion } from '../server/setup.js';
 import { backupCommand } from './backupCommand.js';

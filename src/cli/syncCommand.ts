@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { ConfigError, readClusterFile } from '../config/clusterFile.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
-import { brakeKinds, type BrakeKind } from '../sync/brakes.js';
+import { brakeKinds, type BrakeKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
 import { parseAddress } from '../client/serverList.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';

@@ -1,5 +1,5 @@
 import { Presets, SingleBar } from 'cli-progress';
-import type { Brake } from '../sync/brakes.js';
+import type { Brake } from '../sync/safetyChecks.js';
 import type { AnyOperation, SyncEvent } from '../sync/plan.js';
 import type { SyncResult } from '../sync/syncFolder.js';
 import { terminalText } from './command.js';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { graderProgram, monkeyProgram, raftPage, simulatorProgram } from '../config/builtFiles.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {
@@ -87,7 +87,7 @@ async function open([link, ...more]: readonly string[]): Promise<number> {
       EXIT.usage,
     );
   // Most commands need none of the simulator.
-  const { RUN_PREFIX } = await import('../sim/runLink.js');
+  const { RUN_PREFIX } = await import('../../lab/sim/runLink.js');
   const at = link.indexOf('#');
   const hash = link.slice(Math.max(0, at));
   return hash.startsWith(RUN_PREFIX) ? openRun(hash) : openMoment(hash);
@@ -95,9 +95,9 @@ async function open([link, ...more]: readonly string[]): Promise<number> {
 
 /** Plays a run of the simulator once more. */
 async function openRun(hash: string): Promise<number> {
-  const { judgeHistory } = await import('../sim/judge.js');
-  const { runPlan } = await import('../sim/run.js');
-  const { readRunLink } = await import('../sim/runLink.js');
+  const { judgeHistory } = await import('../../lab/sim/judge.js');
+  const { runPlan } = await import('../../lab/sim/run.js');
+  const { readRunLink } = await import('../../lab/sim/runLink.js');
   const { plan, bug } = await readRunLink(hash).catch(refuse);
   const { violation, traceHash, simulatedMs } = await runPlan(plan, { judge: judgeHistory, bug });
   const lines = [
@@ -116,9 +116,9 @@ function refuse(error: unknown): never {
 }
 
 async function openMoment(hash: string): Promise<number> {
-  const { History } = await import('../web/raft/history.js');
-  const { readLink } = await import('../web/raft/permalink.js');
-  const { properties } = await import('../web/raft/reasons.js');
+  const { History } = await import('../../lab/playground/history.js');
+  const { readLink } = await import('../../lab/playground/permalink.js');
+  const { properties } = await import('../../lab/playground/reasons.js');
   const moment = await readLink(hash).catch(refuse);
   const { actions, mode, bug } = moment;
   const history = new History(moment, actions);

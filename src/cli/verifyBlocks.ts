@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
-import { forEachOf } from '../server/blocks/batches.js';
+import { forEachOf } from '../protocol/blockBatches.js';
 import { keyOf, keysIn } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
 import { Failures } from '../server/blocks/failures.js';
 import type { FileInfo } from '../client/index.js';
 import type { ServerAddress } from '../config/clusterFile.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { BlockCallError, type BlockCalls, type ServerSweep } from './blockCalls.js';
 import { blocksIn } from './folderBlocks.js';
 

@@ -1,4 +1,4 @@
-import type { RequestId, JsonValue, KeyPage } from '../server/stateMachine/command.js';
+import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../wire/xmlrpc/index.js';
 import { ClusterCaller } from './clusterCaller.js';
 import type { ClusterClientOptions } from './options.js';

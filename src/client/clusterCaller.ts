@@ -1,9 +1,9 @@
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
-import { ClientSessions, type NumberedCall } from '../node/clientSessions.js';
-import type { FailureOutcome } from '../node/errors.js';
-import type { RequestId } from '../server/stateMachine/command.js';
+import { ClientSessions, type NumberedCall } from '../protocol/clientSessions.js';
+import type { FailureOutcome } from '../protocol/errors.js';
+import type { RequestId } from '../protocol/command.js';
 import { Denials } from './denials.js';
 import { type Attempt, type Carrier, ClientError, type Failure, serviceFailure } from './errors.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';

@@ -1,7 +1,7 @@
-import { codeOf } from '../wire/errors.js';
+import { codeOf } from '../util/errors.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { errorKindOf, errorTable, type FailureOutcome } from '../node/errors.js';
-import type { RequestId, JsonValue, KeyPage } from '../server/stateMachine/command.js';
+import { errorKindOf, errorTable, type FailureOutcome } from '../protocol/errors.js';
+import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import {
   FAULT_CODES,
   PrebuiltXml,

@@ -1,7 +1,7 @@
-import type { FailureOutcome } from '../node/errors.js';
+import type { FailureOutcome } from '../protocol/errors.js';
 import { HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { reasonIn } from '../wire/http/patientRequest.js';
+import { reasonIn } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import { TOKEN_EXPOSED } from '../wire/net/credentials.js';
 import { ClientError, type Failure } from './errors.js';

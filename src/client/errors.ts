@@ -1,4 +1,4 @@
-import { type FailureOutcome, errorTable, leaderIn, type ErrorKind } from '../node/errors.js';
+import { type FailureOutcome, errorTable, leaderIn, type ErrorKind } from '../protocol/errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /**

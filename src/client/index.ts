@@ -16,4 +16,4 @@ export type {
   ServerStatus,
   TracedStep,
 } from './values.js';
-export type { JsonValue, KeyPage } from '../server/stateMachine/command.js';
+export type { JsonValue, KeyPage } from '../protocol/command.js';

@@ -1,5 +1,5 @@
 import { setMaxListeners } from 'node:events';
-import type { FailureOutcome } from '../node/errors.js';
+import type { FailureOutcome } from '../protocol/errors.js';
 import { ClientError, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';

@@ -1,5 +1,5 @@
 import { addressOf } from '../wire/net/connections.js';
-import type { ErrorKind } from '../node/errors.js';
+import type { ErrorKind } from '../protocol/errors.js';
 import type { Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 

@@ -1,7 +1,7 @@
 import { areSameServers } from '../config/clusterFile.js';
 import { isMove } from '../config/moves.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, requestPatiently } from '../wire/http/patientRequest.js';
+import { membersOf, questionTo, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
 import type { Failure } from './errors.js';

@@ -1,6 +1,6 @@
 import { Underway } from '../wire/net/connections.js';
 import type { NodeId } from '../raft/types.js';
-import { errorOf, ServiceError, shuttingDown, type ErrorKind } from './errors.js';
+import { errorOf, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import type { PendingCall } from './pendingRequests.js';
 import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';

@@ -1,4 +1,4 @@
-import { ServiceError, shuttingDown } from './errors.js';
+import { ServiceError, shuttingDown } from '../protocol/errors.js';
 
 /**
  * A server's life: `starting` until its storage is read, then `running`; `crashed` by the hook and

@@ -1,6 +1,6 @@
 import type { RequestMessage, ResponseMessage, NodeId } from '../raft/types.js';
-import type { CutLinks } from '../peers/cutLinks.js';
-import type { Transport } from '../peers/transport.js';
+import type { CutLinks } from './cutLinks.js';
+import type { Transport } from './transport.js';
 import type { NodeListener, RequestInFlight } from './listener.js';
 
 /** Everything that the core has to know about its peers. */

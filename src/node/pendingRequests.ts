@@ -1,6 +1,6 @@
 import type { ReplyAfter, RequestNumber } from '../raft/output.js';
 import type { EntryId } from '../raft/types.js';
-import { ServiceError } from './errors.js';
+import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
 import { Underway } from '../wire/net/connections.js';
 

@@ -20,10 +20,10 @@ import {
   type ResponseMessage,
 } from '../raft/types.js';
 import type { StoredState } from '../server/storage/storage.js';
-import { CutLinks } from '../peers/cutLinks.js';
-import type { PeerRequestHandler } from '../peers/transport.js';
+import { CutLinks } from './cutLinks.js';
+import type { PeerRequestHandler } from './transport.js';
 import { GroupCommit } from './clock.js';
-import { errorOf, notTaken, ServiceError, shuttingDown, type ErrorKind } from './errors.js';
+import { errorOf, notTaken, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
 import type { NodeStatus, RaftNodeOptions } from './nodeOptions.js';

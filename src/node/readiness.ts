@@ -1,4 +1,4 @@
-import { cutOffText, estrangementText } from './errors.js';
+import { cutOffText, estrangementText } from '../protocol/errors.js';
 import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 

@@ -5,7 +5,7 @@ import type { Sliced } from '../wire/slices/sliced.js';
 import type { StateMachine, SnapshotReader, SnapshotLoader } from '../server/stateMachine/stateMachine.js';
 import type { Storage, StoredState } from '../server/storage/storage.js';
 import { type Defer, inPieces } from './clock.js';
-import { errorOf } from './errors.js';
+import { errorOf } from '../protocol/errors.js';
 import type { NodeListener } from './listener.js';
 
 /** The parts of a node that snapshots use. */

@@ -1,10 +1,10 @@
 import { TERM_JUMP_MAX, validateRaftConfig, type RaftConfig } from './config.js';
 import { Elections } from './election.js';
 import { Follower } from './follower.js';
-import { HandOver } from './handOver.js';
+import { HandOver } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail } from './log.js';
-import { Membership } from './membership.js';
+import { Membership } from './identity/identityGuard.js';
 import { NOTHING, type Input, type Output, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';

@@ -1,5 +1,5 @@
 import { isBetween } from './config.js';
-import type { Membership } from './membership.js';
+import type { Membership } from './identity/identityGuard.js';
 import type { CampaignCause, VoteRefusal } from './output.js';
 import type { Candidacy, Roles } from './roles.js';
 import type { RaftState } from './state.js';

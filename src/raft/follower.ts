@@ -1,4 +1,4 @@
-import type { Membership } from './membership.js';
+import type { Membership } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
 import type {
   AppendEntries,

@@ -1,7 +1,7 @@
-import { writeAdmission } from './admissions.js';
+import { writeAdmission } from './identity/promotions.js';
 import { majorityReached } from './config.js';
 import { entryBytes } from './log.js';
-import type { Membership } from './membership.js';
+import type { Membership } from './identity/identityGuard.js';
 import type { Proposal, ReadRequest, ReplyAfter } from './output.js';
 import { Pacing } from './pacing.js';
 import { Progress } from './progress.js';

@@ -1,6 +1,6 @@
 import type { Follower } from './follower.js';
 import { Leader } from './leader.js';
-import type { Membership } from './membership.js';
+import type { Membership } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
 import { InvariantViolation, type LeaderRequest, type NodeId, type Role } from './types.js';
 

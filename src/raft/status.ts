@@ -1,6 +1,6 @@
 import type { Follower } from './follower.js';
 import type { Leader } from './leader.js';
-import type { Membership } from './membership.js';
+import type { Membership } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
 import type { NodeId, MismatchReason, Role, Standing } from './types.js';
 

@@ -3,10 +3,10 @@ import { areSameServers, type ClusterConfig, type ServerAddress } from '../confi
 import { isMove } from '../config/moves.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { DirectoryOwner } from './storage/directory.js';
-import { LEVEL, levelIn } from './stateMachine/command.js';
+import { LEVEL, levelIn } from '../protocol/command.js';
 import { isNewerCommand } from './stateMachine/commandText.js';
 import type { SegmentSizes } from './storage/logFiles.js';
-import { LogStorage } from './storage/logStorage.js';
+import { LogStorage } from './storage/writeAheadLog.js';
 
 const ID_BYTES = 9;
 

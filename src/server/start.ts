@@ -1,16 +1,16 @@
-import { PEER_HEADER } from '../peers/peerClient.js';
-import { PeerNetwork } from '../peers/peerNetwork.js';
-import { HttpFront } from './api/httpFront.js';
+import { PEER_HEADER } from './peers/peerClient.js';
+import { PeerNetwork } from './peers/peerNetwork.js';
+import { HttpFront } from './listener/listener.js';
 import { checkRegularly } from './health/checks.js';
-import { keepUp } from './levels/upkeep.js';
-import { leave } from './leave.js';
+import { keepUp } from './upgrade/upkeep.js';
+import { leave } from './gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { buildServices, type Services } from './services.js';
 import { descriptorLimit, sharesOf, type DescriptorShares } from './process/descriptors.js';
 import { buildReplica, type Replica } from './replica.js';
 import type { ServerSetup } from './setup.js';
 import { openStorage, type StateAndStorage } from './storedState.js';
-import { followTlsFiles, tlsOfferOf, trustOf } from './tls.js';
+import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */
 export interface RunningServer {

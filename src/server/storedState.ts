@@ -1,5 +1,5 @@
 import { DiskLimit } from './api/diskLimit.js';
-import { migrate } from './migration/migrate.js';
+import { migrate } from './upgrade/leveldb/migrate.js';
 import type { NodeListener } from '../node/listener.js';
 import { StateLimit } from '../node/pendingRequests.js';
 import { ServiceState } from './stateMachine/serviceState.js';

@@ -6,7 +6,7 @@ import {
   SMALL_BLOCK_BYTES,
   WorkLimit,
   type NamedBlock,
-} from '../server/blocks/batches.js';
+} from '../protocol/blockBatches.js';
 import { BLOCK_BYTES_MAX, PING } from '../server/blocks/blockStore.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
@@ -19,7 +19,7 @@ import {
   questionTo,
   reasonIn,
   requestPatiently,
-} from '../wire/http/patientRequest.js';
+} from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import { travelMsOf } from '../wire/net/silence.js';
 import { hashOf } from './fileSystem.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Batches } from '../server/blocks/batches.js';
+import { Batches } from '../protocol/blockBatches.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import {
@@ -12,7 +12,7 @@ import {
 } from '../client/index.js';
 import { clusterIn, parseAddress } from '../client/serverList.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/patientRequest.js';
+import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import {
   type BlockTransport,

@@ -1,4 +1,4 @@
-import { isBehind } from './brakes.js';
+import { isBehind } from './safetyChecks.js';
 import type { RemoteFile } from './plan.js';
 import type { SyncState } from './state.js';
 import type { RemoteMap } from './store.js';

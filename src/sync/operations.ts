@@ -1,4 +1,4 @@
-import { forEachOf } from '../server/blocks/batches.js';
+import { forEachOf } from '../protocol/blockBatches.js';
 import { StoreRefusal } from './blockTransport.js';
 import { Downloads } from './download.js';
 import { systemCodeOf, reasonOf } from './fileSystem.js';

@@ -1,6 +1,6 @@
 import { shown } from '../config/savedText.js';
 import { AttributeSync } from './attributeSync.js';
-import { brakesBefore, brakesOn, renamesIn, usableBase, type Brake, type BrakeKind } from './brakes.js';
+import { brakesBefore, brakesOn, renamesIn, usableBase, type Brake, type BrakeKind } from './safetyChecks.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';

@@ -1,5 +1,5 @@
 import { ClientError, type ServerInfo, type ServerStatus, type SurfStoreClient } from '../client/index.js';
-import { messageOf } from '../wire/errors.js';
+import { messageOf } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 
 /** A server's own report of its state. */

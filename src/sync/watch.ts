@@ -5,8 +5,8 @@ import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerInfo } from '../client/index.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, requestPatiently } from '../wire/http/patientRequest.js';
-import { messageOf } from '../wire/errors.js';
+import { membersOf, questionTo, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { messageOf } from '../util/errors.js';
 import { INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
 
 /** When a watched folder is synced again; times in milliseconds. */

@@ -11,7 +11,7 @@ import { nothingLost } from '../../chaos/checks/nothingLost.js';
 import { replicasEqual } from '../../chaos/checks/replicasEqual.js';
 import { standStill } from '../../chaos/checks/standStill.js';
 import type { Attempt } from '../../chaos/clients/attempts.js';
-import type { FaultSpan, RunOperation } from '../../chaos/runRecord.js';
+import type { FaultSpan, RunOperation } from '../../lab/runRecord.js';
 import { facts, keyed, leads, saw, updated } from './support/facts.js';
 
 describe('chaos: verdicts', () => {

@@ -8,8 +8,8 @@ import { lastRead } from '../../chaos/finale.js';
 import { storyFrom } from '../../chaos/story.js';
 import { UsageError } from '../../chaos/flags.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
-import { atEnd, stopEverything } from '../e2e/support/cluster.js';
-import { freePorts } from '../e2e/support/ports.js';
+import { atEnd, stopEverything } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
 
 type Methods = Readonly<Record<string, () => unknown>>;
 

@@ -4,12 +4,12 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Server } from '../../chaos/calls/server.js';
 import type { ClusterPorts } from '../../chaos/cluster/clusterPorts.js';
-import type { RunRecord } from '../../chaos/runRecord.js';
-import { decodeHistory } from '../../src/verify/index.js';
-import { stopEverything, temporaryFolder } from '../e2e/support/cluster.js';
-import { freePorts } from '../e2e/support/ports.js';
-import { Program, root } from '../e2e/support/program.js';
-import { until } from '../e2e/support/waiting.js';
+import type { RunRecord } from '../../lab/runRecord.js';
+import { decodeHistory } from '../../lab/linearizability/index.js';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { Program, root } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 import { fakeCluster, type Bug } from './support/fakeCluster.js';
 
 interface Outcome {

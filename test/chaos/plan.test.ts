@@ -4,7 +4,7 @@ import { serversMeant } from '../../chaos/faults/targets.js';
 import { bridgeGroups, partitionCuts } from '../../chaos/faults/links.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import type { Step } from '../../chaos/scenarios/scenario.js';
-import { Prng } from '../../src/sim/prng.js';
+import { Prng } from '../../lab/sim/prng.js';
 
 const plan = (seed: number, changes: object = {}): Step[] =>
   drawPlan(new Prng(seed), {

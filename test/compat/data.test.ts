@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, quickElections, stopEverything } from '../e2e/support/cluster.js';
-import { until } from '../e2e/support/waiting.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
 import {
   ask,
   filesOn,

@@ -7,8 +7,8 @@ import {
   quickElections,
   stopEverything,
   temporaryFolder,
-} from '../e2e/support/cluster.js';
-import { surfstore } from '../e2e/support/program.js';
+} from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
 import { filesOn, readingOf, releasesWithData, unpackData } from './release.js';
 
 async function succeeds(...args: readonly string[]): Promise<void> {

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { Entry, EntryId, HardState } from '../../src/raft/types.js';
-import { chunkKey, entryKey } from '../../src/server/migration/levelRecords.js';
+import { chunkKey, entryKey } from '../../src/server/upgrade/leveldb/levelRecords.js';
 
 /** The content of a directory as version 26f7e91 stored it. */
 export interface LevelContent {

@@ -9,9 +9,9 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, quickElections, stopEverything, temporaryFolder } from '../e2e/support/cluster.js';
-import { root, surfstore } from '../e2e/support/program.js';
-import { until } from '../e2e/support/waiting.js';
+import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { root, surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 import { bundlePrograms } from './bundle.js';
 import {
   ask,

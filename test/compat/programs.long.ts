@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
-import { Cluster, stopEverything } from '../e2e/support/cluster.js';
-import { crashLeadersUnder } from '../e2e/support/crashingLeaders.js';
-import { surfstore } from '../e2e/support/program.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { crashLeadersUnder } from '../../lab/cluster/crashingLeaders.js';
+import { surfstore } from '../../lab/cluster/program.js';
 
 /** The parts of the client library that every release has. */
 interface Library {

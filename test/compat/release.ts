@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import type { Cluster } from '../e2e/support/cluster.js';
+import type { Cluster } from '../../lab/cluster/cluster.js';
 
 /** Any value of JSON. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };

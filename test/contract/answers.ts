@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { ask, type ApiRequest } from '../e2e/support/describedApi.js';
-import { until } from '../e2e/support/waiting.js';
+import { ask, type ApiRequest } from '../../lab/cluster/describedApi.js';
+import { until } from '../../lab/cluster/waiting.js';
 import type { Place } from './place.js';
 
 const hashOf = (block: string): string => createHash('sha256').update(block).digest('hex');

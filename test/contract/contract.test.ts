@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { readFileSync } from 'node:fs';
-import { killPrograms } from '../e2e/support/program.js';
+import { killPrograms } from '../../lab/cluster/program.js';
 import { brokenText, contractFile, formatContract, linesOnlyIn, parseContract } from './contract.js';
 import { contractOfProduct } from './product.js';
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { root } from '../e2e/support/program.js';
+import { root } from '../../lab/cluster/program.js';
 
 /** The promises to programs and data: lines of text by heading. */
 export type Contract = ReadonlyMap<string, readonly string[]>;

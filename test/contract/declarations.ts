@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
-import { root } from '../e2e/support/program.js';
+import { root } from '../../lab/cluster/program.js';
 import { TypeLines } from './typeLines.js';
 
 interface PackageJson {
@@ -12,11 +12,11 @@ interface PackageJson {
 const results = [
   {
     name: 'result.json of chaos',
-    file: 'dist/chaos/runRecord.d.ts',
+    file: 'dist/lab/runRecord.d.ts',
     type: 'RunRecord',
     except: ['operations'],
   },
-  { name: 'history.jsonl of chaos', file: 'dist/src/verify/history.d.ts', type: 'Operation', except: [] },
+  { name: 'history.jsonl of chaos', file: 'dist/lab/linearizability/history.d.ts', type: 'Operation', except: [] },
   { name: 'result.json of grade', file: 'dist/chaos/grade/result.d.ts', type: 'GradeResult', except: [] },
 ] as const;
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { root } from '../e2e/support/program.js';
+import { root } from '../../lab/cluster/program.js';
 
 /** A schema of docs/openapi.yaml, as far as it is turned into lines. */
 interface Schema {

@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { killPrograms } from '../e2e/support/program.js';
+import { killPrograms } from '../../lab/cluster/program.js';
 import { brokenText, contractFile, formatContract, linesOnlyIn, parseContract } from './contract.js';
 import { contractOfProduct } from './product.js';
 

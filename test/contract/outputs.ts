@@ -1,8 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { overviewCsv } from '../../chaos/grade/course/overviewCsv.js';
-import { surfstore } from '../e2e/support/program.js';
-import { sampleGrade } from '../grade/support/sample.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { sampleGrade } from '../chaos/grade/support/sample.js';
 import type { Place } from './place.js';
 
 /** The output of commands that programs read, and the files that a synced folder gets. */

@@ -1,4 +1,4 @@
-import type { Cluster } from '../e2e/support/cluster.js';
+import type { Cluster } from '../../lab/cluster/cluster.js';
 
 /** Two running servers to look at. */
 export interface Place {

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { root } from '../e2e/support/program.js';
+import { root } from '../../lab/cluster/program.js';
 import type { Contract } from './contract.js';
 import { declaredLines } from './declarations.js';
 import { routeLines } from './httpRoutes.js';

@@ -2,8 +2,8 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { XmlRpcClient, type ParsedValue } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, quickElections } from '../e2e/support/cluster.js';
-import { root } from '../e2e/support/program.js';
+import { Cluster, quickElections } from '../../lab/cluster/cluster.js';
+import { root } from '../../lab/cluster/program.js';
 import { answerLines } from './answers.js';
 import { membersOf, outputLines } from './outputs.js';
 import type { Place } from './place.js';

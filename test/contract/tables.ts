@@ -2,10 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { assignments } from '../../chaos/grade/assertions/assignments.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
-import { errorTable, leaderHint } from '../../src/node/errors.js';
-import { encodeHistory } from '../../src/verify/index.js';
+import { errorTable, leaderHint } from '../../src/protocol/errors.js';
+import { encodeHistory } from '../../lab/linearizability/index.js';
 import { FAULT_CODES } from '../../src/wire/xmlrpc/index.js';
-import { root } from '../e2e/support/program.js';
+import { root } from '../../lab/cluster/program.js';
 
 const read = (file: string): string => readFileSync(join(root, file), 'utf8');
 
@@ -69,10 +69,10 @@ export function environmentLines(): string[] {
 
 export function formatLines(): string[] {
   const links = [
-    constantIn('src/web/raft/permalink.ts', 'PREFIX'),
-    constantIn('src/web/raft/permalink.ts', 'MOMENT_PREFIX'),
-    constantIn('src/sim/runLink.ts', 'RUN_PREFIX'),
-    constantIn('src/explore/storyLink.ts', 'STORY_PREFIX'),
+    constantIn('lab/playground/permalink.ts', 'PREFIX'),
+    constantIn('lab/playground/permalink.ts', 'MOMENT_PREFIX'),
+    constantIn('lab/sim/runLink.ts', 'RUN_PREFIX'),
+    constantIn('lab/explore/storyLink.ts', 'STORY_PREFIX'),
   ];
   return [
     `history.jsonl of chaos begins with ${encodeHistory([]).trim()}`,

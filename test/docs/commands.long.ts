@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { expect } from 'chai';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { allScenarios } from '../../src/sim/scenarios/index.js';
-import { Program, killPrograms } from '../e2e/support/program.js';
-import { until } from '../e2e/support/waiting.js';
-import { allMutations } from '../mutations/data/index.js';
+import { allScenarios } from '../../lab/sim/scenarios/index.js';
+import { Program, killPrograms } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { allMutations } from '../../lab/mutations/data/index.js';
 import { blocksOf, readPages, root, type Block } from './markdown.js';
 import { OPERATING, Workplace } from './session.js';
 
@@ -120,13 +120,13 @@ describe('documents: the lists that they leave to commands', () => {
     execFileSync(process.execPath, words, { cwd: root, encoding: 'utf8' });
 
   it('has every scenario, with what it shows', () => {
-    expect(printedBy('dist/src/sim/scenariosMain.js', '--list')).to.equal(
+    expect(printedBy('dist/lab/sim/scenariosMain.js', '--list')).to.equal(
       allScenarios.map(({ name, shows }) => `${name}\n    ${shows}\n`).join(''),
     );
   });
 
   it('has every mutation, with its source', () => {
-    const lines = printedBy('--import', 'tsx', 'test/mutations/main.ts', '--list').trimEnd().split('\n');
+    const lines = printedBy('--import', 'tsx', 'lab/mutations/main.ts', '--list').trimEnd().split('\n');
     expect(lines.map((line) => line.replace(/ +/, ' '))).to.deep.equal(
       allMutations.map(({ id, title, source }) => `${id} ${title} (${source})`),
     );

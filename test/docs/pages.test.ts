@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { checkHistory, decodeHistory } from '../../src/verify/index.js';
+import { checkHistory, decodeHistory } from '../../lab/linearizability/index.js';
 import { blocksOf, brokenLinks, readPages, root, wideLines, type Block, type Page } from './markdown.js';
 
 /** Languages of blocks that are run (test/docs/commands.long.ts), that are parsed, and that are only shown. */
@@ -91,7 +91,7 @@ describe('documents: their form', () => {
     expect(named).not.to.be.empty;
     expect(named.filter(({ name }) => !scripts.includes(name))).to.deep.equal([]);
     const files = pages.flatMap(({ path, text }) =>
-      [...text.matchAll(/`((?:src|test|chaos|scripts|bench)\/[\w./-]+\.\w+)`/g)].map(([, file = '']) => ({
+      [...text.matchAll(/`((?:src|lab|test|chaos|scripts)\/[\w./-]+\.\w+)`/g)].map(([, file = '']) => ({
         path,
         file,
       })),
@@ -107,7 +107,7 @@ describe('documents: their form', () => {
   });
 
   it('has every page that the sources name', () => {
-    const sources = ['src', 'chaos', 'bench', 'scripts'].flatMap((folder) =>
+    const sources = ['src', 'lab', 'chaos', 'scripts'].flatMap((folder) =>
       readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
         .filter((name) => /\.(?:tsx?|mjs|sh)$/.test(name))
         .map((name) => join(folder, name)),

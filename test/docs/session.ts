@@ -2,9 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSyn
 import { randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { occupyPort } from '../e2e/support/ports.js';
-import { Program, type ExitStatus } from '../e2e/support/program.js';
-import { within } from '../e2e/support/waiting.js';
+import { occupyPort } from '../../lab/cluster/ports.js';
+import { Program, type ExitStatus } from '../../lab/cluster/program.js';
+import { within } from '../../lab/cluster/waiting.js';
 import { root, type Block } from './markdown.js';
 
 /** The ports of `myconfig.txt`, which the documents name: 9001 to 9005. */

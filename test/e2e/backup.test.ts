@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { keyOf } from '../../src/server/blocks/blockStore.js';
 import { FakeS3 } from '../support/fakeS3.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from './support/cluster.js';
-import { DescribedApi } from './support/describedApi.js';
-import { type ExitStatus, surfstore } from './support/program.js';
-import { within } from './support/waiting.js';
+import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { type ExitStatus, surfstore } from '../../lab/cluster/program.js';
+import { within } from '../../lab/cluster/waiting.js';
 
 const env = { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' };
 const block = Buffer.from('kelp');

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, stopEverything } from './support/cluster.js';
-import { OpenCall, timed, until } from './support/waiting.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { OpenCall, timed, until } from '../../lab/cluster/waiting.js';
 
 /** The contract: still blocked after ten seconds. */
 const BLOCKED_MS = 10_500;

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../src/sim/prng.js';
+import { Prng } from '../../lab/sim/prng.js';
 import type { ParsedValue } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { copyDataDir } from './support/dataCopies.js';
-import { DurableLoad } from './support/durableLoad.js';
-import { makeReadOnly, mountSmallDisk, resizeDisk, unmount, whyNoMounts } from './support/mounts.js';
-import { within, until } from './support/waiting.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { copyDataDir } from '../../lab/cluster/dataCopies.js';
+import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { makeReadOnly, mountSmallDisk, resizeDisk, unmount, whyNoMounts } from '../../lab/cluster/mounts.js';
+import { within, until } from '../../lab/cluster/waiting.js';
 
 /** A hundred of these make several segments of the log, and a snapshot. */
 const CONTENT_BYTES = 50_000;

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { DescribedApi } from './support/describedApi.js';
-import { until } from './support/waiting.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { DescribedApi } from '../../lab/cluster/describedApi.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 interface Change {
   readonly index: number;

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { existsSync, readFileSync } from 'node:fs';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { atEnd, quickElections, stopEverything, writeClusterFile } from './support/cluster.js';
-import { freePorts, occupyPort } from './support/ports.js';
-import { endProgramsWithTheirTest, surfstore, type Program } from './support/program.js';
-import { until, within } from './support/waiting.js';
-import { apartFromLeaders } from './support/logLines.js';
+import { atEnd, quickElections, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
+import { endProgramsWithTheirTest, surfstore, type Program } from '../../lab/cluster/program.js';
+import { until, within } from '../../lab/cluster/waiting.js';
+import { apartFromLeaders } from '../../lab/cluster/logLines.js';
 
 describe('surfstore cluster', function () {
   this.timeout(30_000);

@@ -1,14 +1,14 @@
 import { expect } from 'chai';
 import { join } from 'node:path';
-import { Cluster, stopEverything, writeClusterFile } from './support/cluster.js';
+import { Cluster, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
 import {
   endProgramsWithTheirTest,
   Program,
   surfstore,
   surfstoreCommand,
   type ExitStatus,
-} from './support/program.js';
-import { timed, until, within } from './support/waiting.js';
+} from '../../lab/cluster/program.js';
+import { timed, until, within } from '../../lab/cluster/waiting.js';
 
 const ESCAPE = '\u001b';
 

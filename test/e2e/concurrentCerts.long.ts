@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { stopEverything, temporaryFolder, writeClusterFile } from './support/cluster.js';
-import { type ExitStatus, surfstore } from './support/program.js';
+import { stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { type ExitStatus, surfstore } from '../../lab/cluster/program.js';
 
 describe('several surfstore certs at once', () => {
   after(stopEverything);

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { Cluster, stopEverything } from './support/cluster.js';
-import { timed, until } from './support/waiting.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { timed, until } from '../../lab/cluster/waiting.js';
 
 /** The contract: testers sleep exactly one second. */
 const CATCH_UP_MS = 1_000;

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
 import { createHash } from 'node:crypto';
 import type { Page } from 'playwright-core';
-import type { ClusterSample } from '../../src/server/dashboard/sample.js';
-import { axeProblems } from '../web/raftPage.js';
-import { closeBrowser, openPage, openProfile, requireBrowser, translate } from './support/browser.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from './support/cluster.js';
-import { until } from './support/waiting.js';
-import { endProgramsWithTheirTest } from './support/program.js';
+import type { ClusterSample } from '../../src/server/health/sample.js';
+import { axeProblems } from '../lab/playground/raftPage.js';
+import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../../lab/cluster/browser.js';
+import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 describe('the dashboard in a browser', function () {
   this.timeout(60_000);

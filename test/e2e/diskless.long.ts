@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { Cluster, PATIENCE_MS, quickElections, stopEverything } from './support/cluster.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { Cluster, PATIENCE_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('a durable cluster in which one server is restarted without --data-dir', function () {
   this.timeout(180_000);

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Prng } from '../../src/sim/prng.js';
+import { Prng } from '../../lab/sim/prng.js';
 import {
   Cluster,
   quickElections,
@@ -9,12 +9,12 @@ import {
   temporaryFile,
   temporaryFolder,
   writeClusterFile,
-} from './support/cluster.js';
-import { DurableLoad } from './support/durableLoad.js';
-import { serverEvents } from './support/killRounds.js';
-import { freePorts } from './support/ports.js';
-import { endProgramsWithTheirTest, surfstore } from './support/program.js';
-import { until, within } from './support/waiting.js';
+} from '../../lab/cluster/cluster.js';
+import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { serverEvents } from '../../lab/cluster/killRounds.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 
 describe('a server with --data-dir', function () {
   this.timeout(40_000);

@@ -1,7 +1,7 @@
-import { atEnd, Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { evilAnswers, EvilPeer } from './support/evilPeer.js';
-import { until } from './support/waiting.js';
-import { Witness } from './support/witness.js';
+import { atEnd, Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { evilAnswers, EvilPeer } from '../../lab/cluster/evilPeer.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { Witness } from '../../lab/cluster/witness.js';
 
 /** Enough that the leader has met the answer of the moment, also where each attempt ends in a timeout. */
 const REQUESTS = 2;

@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { FoldersRun } from './folders/foldersRun.js';
-import { BrokenRule, FolderView, Ledger } from './folders/ledger.js';
-import { stopEverything, temporaryFolder } from './support/cluster.js';
-import { endProgramsWithTheirTest } from './support/program.js';
+import { FoldersRun } from '../../lab/system/folders/foldersRun.js';
+import { BrokenRule, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 describe('two real folders', function () {
   this.timeout(300_000);

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Scrape } from '../unit/metrics/scrape.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from './support/cluster.js';
-import { logLinesOf } from './support/logLines.js';
-import { mountSmallDisk, resizeDisk, whyNoMounts } from './support/mounts.js';
-import { until } from './support/waiting.js';
+import { Scrape } from '../server/metrics/scrape.js';
+import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { logLinesOf } from '../../lab/cluster/logLines.js';
+import { mountSmallDisk, resizeDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 const DISK_MIB = 16;
 const VALUE = 'x'.repeat(100_000);

@@ -2,10 +2,10 @@ import { expect } from 'chai';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { keyOf } from '../../src/server/blocks/blockStore.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from './support/cluster.js';
-import { health } from './support/health.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { Cluster, PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { health } from '../../lab/cluster/health.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('a loop that waits for surfstore health', function () {
   this.timeout(5 * PATIENCE_MS);

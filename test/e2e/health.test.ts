@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { Cluster, PATIENCE_MS, stopEverything, writeClusterFile } from './support/cluster.js';
-import { health } from './support/health.js';
-import { freePorts } from './support/ports.js';
-import { endProgramsWithTheirTest } from './support/program.js';
-import { until } from './support/waiting.js';
+import { Cluster, PATIENCE_MS, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { health } from '../../lab/cluster/health.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('surfstore health', function () {
   this.timeout(3 * PATIENCE_MS);

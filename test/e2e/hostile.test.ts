@@ -5,9 +5,9 @@ import { hostileKeyValues } from './hostile/keyValues.js';
 import { hostileRequests } from './hostile/requests.js';
 import { HEAD_MS, neverFinishHead } from './hostile/slowHead.js';
 import type { Target } from './hostile/target.js';
-import { Cluster, patientElections, stopEverything } from './support/cluster.js';
-import { OpenCall } from './support/waiting.js';
-import { Witness } from './support/witness.js';
+import { Cluster, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { OpenCall } from '../../lab/cluster/waiting.js';
+import { Witness } from '../../lab/cluster/witness.js';
 
 describe('nothing that comes over the network ends a server or loses an update', function () {
   this.timeout(40_000);

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { atEnd, Cluster, stopEverything, type PeerRoute } from './support/cluster.js';
-import { PeerProxy, portOf } from './support/peerProxy.js';
-import { OpenCall } from './support/waiting.js';
+import { atEnd, Cluster, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
+import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { OpenCall } from '../../lab/cluster/waiting.js';
 
 const WINDOW_MS = 3_500;
 /** The assignment: "a single node should be able to handle up to O(10) RPC calls per second". */

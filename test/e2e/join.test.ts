@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { untilReady } from './field/moves.js';
-import { Cluster, PATIENCE_MS, quickElections, stopEverything } from './support/cluster.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { untilReady } from '../../lab/system/moves.js';
+import { Cluster, PATIENCE_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('--join', function () {
   this.timeout(3 * PATIENCE_MS);

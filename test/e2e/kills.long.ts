@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { randomInt } from 'node:crypto';
-import { Prng } from '../../src/sim/prng.js';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { DurableLoad } from './support/durableLoad.js';
-import { KillRounds, serverEvents, victims, type Victims } from './support/killRounds.js';
+import { Prng } from '../../lab/sim/prng.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { KillRounds, serverEvents, victims, type Victims } from '../../lab/cluster/killRounds.js';
 
 /** `npm run kills` goes on for longer. */
 const rounds: readonly Victims[] = [...victims, 'leader'];

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { KeyValueClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { Cluster, stopEverything, temporaryFile, writeClusterFile } from './support/cluster.js';
-import { freePorts } from './support/ports.js';
-import { endProgramsWithTheirTest, surfstore, type ExitStatus } from './support/program.js';
-import { within } from './support/waiting.js';
+import { Cluster, stopEverything, temporaryFile, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { endProgramsWithTheirTest, surfstore, type ExitStatus } from '../../lab/cluster/program.js';
+import { within } from '../../lab/cluster/waiting.js';
 
 interface Result {
   readonly status: ExitStatus;

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from './support/cluster.js';
-import { ask } from './support/describedApi.js';
+import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { ask } from '../../lab/cluster/describedApi.js';
 
 describe('the largest writes', function () {
   this.timeout(300_000);

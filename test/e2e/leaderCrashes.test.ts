@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { Cluster, ELECTION_MS, stopEverything } from './support/cluster.js';
-import { timed, until } from './support/waiting.js';
+import { Cluster, ELECTION_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { timed, until } from '../../lab/cluster/waiting.js';
 
 /** More of them take a minute: SURFSTORE_LONG=1. */
 const crashes = process.env['SURFSTORE_LONG'] === undefined ? 10 : 30;

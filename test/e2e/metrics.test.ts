@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { Scrape } from '../unit/metrics/scrape.js';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { until } from './support/waiting.js';
+import { Scrape } from '../server/metrics/scrape.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('metrics of real servers', () => {
   after(stopEverything);

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { bytesOf } from '../storage/damage.js';
-import { novelties, writeNewer } from '../storage/newerDirectory.js';
-import { Cluster, stopEverything } from './support/cluster.js';
+import { bytesOf } from '../server/storage/damage.js';
+import { novelties, writeNewer } from '../server/storage/newerDirectory.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 
 describe('a server on a directory that a newer version wrote to', () => {
   after(stopEverything);

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { KeyValueClient } from '../../src/client/index.js';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 
 describe('a client that outlives a cluster without data directories', function () {
   this.timeout(60_000);

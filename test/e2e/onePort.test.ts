@@ -3,10 +3,10 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
-import { atEnd, Cluster, stopEverything } from './support/cluster.js';
-import { ask } from './support/describedApi.js';
-import { apartFromLeaders } from './support/logLines.js';
-import { python } from './support/python.js';
+import { atEnd, Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { ask } from '../../lab/cluster/describedApi.js';
+import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { python } from '../../lab/cluster/python.js';
 
 const garbage: readonly (string | Buffer)[] = [
   randomBytes(50_000),

@@ -6,11 +6,11 @@ import {
   stopEverything,
   writeClusterFile,
   type PeerRoute,
-} from './support/cluster.js';
-import { PeerProxy, portOf } from './support/peerProxy.js';
-import { freePorts } from './support/ports.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+} from '../../lab/cluster/cluster.js';
+import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 /** A proxy for each pair of servers, so that no two files name the same addresses. */
 async function proxies(ports: readonly number[]): Promise<PeerRoute> {

@@ -3,10 +3,10 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import xmlrpc from 'xmlrpc';
-import { Cluster, stopEverything } from './support/cluster.js';
-import { Program } from './support/program.js';
-import { python } from './support/python.js';
-import { OpenCall, until, within } from './support/waiting.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { Program } from '../../lab/cluster/program.js';
+import { python } from '../../lab/cluster/python.js';
+import { OpenCall, until, within } from '../../lab/cluster/waiting.js';
 
 describe('clients of other makers', function () {
   this.timeout(30_000);

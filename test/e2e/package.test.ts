@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
-import { root } from './support/program.js';
-import { Tree } from './support/sourceTree.js';
+import { root } from '../../lab/cluster/program.js';
+import { Tree } from '../../lab/cluster/sourceTree.js';
 
 interface PackResult {
   readonly files: readonly { readonly path: string }[];
@@ -41,6 +41,7 @@ describe('the package', function () {
       'packaging/surfstore@.service',
       'dist/src/cli/main.js',
       'dist/chaos/main.js',
+      'dist/lab/sim/main.js',
       'dist/src/client/index.js',
       'dist/src/client/index.d.ts',
       'dist/src/config/clusterFile.js',
@@ -52,11 +53,19 @@ describe('the package', function () {
     }
     const unexpected = paths.filter(
       (path) =>
-        !/^(dist\/(src|chaos|web)|docs|packaging)\/|^(LICENSE|README\.md|package\.json|chaos\/README\.md|myconfig\.txt)$/.test(
+        !/^(dist\/(src|lab|chaos|web)|docs|packaging)\/|^(LICENSE|README\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
           path,
         ),
     );
     expect(unexpected).to.deep.equal([]);
+  });
+
+  it('keeps the paths at which released versions had the simulator, the model checker and the checker of histories', async () => {
+    for (const main of ['sim/main.js', 'sim/scenariosMain.js', 'explore/main.js']) {
+      const help = execFileSync(process.execPath, [join(root, 'dist', 'src', main), '--help']);
+      expect(String(help), main).to.include('Usage:');
+    }
+    expect(await import(join(root, 'dist', 'src', 'verify', 'index.js'))).to.have.property('checkHistory');
   });
 
   it('has types that compile without those of Node.js, however modules are resolved', () => {

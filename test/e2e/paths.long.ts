@@ -2,10 +2,10 @@ import { chownSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { PATIENCE_MS, stopEverything, temporaryFolder, writeClusterFile } from './support/cluster.js';
-import { freePorts } from './support/ports.js';
-import { Program, surfstoreCommand } from './support/program.js';
-import { until } from './support/waiting.js';
+import { PATIENCE_MS, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('the paths that commands are given', function () {
   this.timeout(180_000);

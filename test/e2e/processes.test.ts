@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ping } from './support/http.js';
+import { ping } from '../../lab/cluster/http.js';
 import {
   atEnd,
   Cluster,
@@ -9,11 +9,11 @@ import {
   stopEverything,
   temporaryFile,
   writeClusterFile,
-} from './support/cluster.js';
-import { freePorts, occupyPort } from './support/ports.js';
-import { surfstore } from './support/program.js';
-import { OpenCall, timed, until, within } from './support/waiting.js';
-import { apartFromLeaders, logLinesOf } from './support/logLines.js';
+} from '../../lab/cluster/cluster.js';
+import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { OpenCall, timed, until, within } from '../../lab/cluster/waiting.js';
+import { apartFromLeaders, logLinesOf } from '../../lab/cluster/logLines.js';
 
 /** A server that is told to stop has ended after this long. */
 const STOP_MS = 2_000;

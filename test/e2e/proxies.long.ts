@@ -11,9 +11,9 @@ import {
   temporaryFolder,
   writeClusterFile,
   type PeerRoute,
-} from './support/cluster.js';
-import { PeerProxy, portOf } from './support/peerProxy.js';
-import { surfstore } from './support/program.js';
+} from '../../lab/cluster/cluster.js';
+import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { surfstore } from '../../lab/cluster/program.js';
 
 describe('a cluster behind a TCP load balancer with round robin', function () {
   this.timeout(120_000);

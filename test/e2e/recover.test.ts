@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { expect } from 'chai';
-import { Cluster, patientElections, stopEverything } from './support/cluster.js';
-import { apartFromLeaders } from './support/logLines.js';
-import { endProgramsWithTheirTest, surfstore } from './support/program.js';
-import { until, within } from './support/waiting.js';
+import { Cluster, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 
 describe('surfstore recover', function () {
   this.timeout(60_000);

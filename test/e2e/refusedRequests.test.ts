@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { exchangeRaw } from '../support/xmlrpcServer.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFile } from './support/cluster.js';
-import { surfstore } from './support/program.js';
+import { exchangeRaw } from '../../lab/cluster/xmlrpcServer.js';
+import { Cluster, PATIENCE_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
 
 describe('requests that a server must not execute', function () {
   this.timeout(120_000);

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'chai';
-import { Cluster, quickElections, stopEverything } from './support/cluster.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('servers that lose their directories one after another', function () {
   this.timeout(120_000);

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { atEnd, Cluster, stopEverything, temporaryFolder, writeClusterFile } from './support/cluster.js';
-import { PeerProxy, portOf } from './support/peerProxy.js';
-import { freePorts } from './support/ports.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { atEnd, Cluster, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 const DEADLINE_MS = 20_000;
 

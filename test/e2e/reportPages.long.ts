@@ -3,9 +3,9 @@ import type { Page } from 'playwright-core';
 import { gradePage } from '../../chaos/grade/output/page.js';
 import { renderReport } from '../../chaos/report/index.js';
 import { failingRecord } from '../chaos/support/sampleRecords.js';
-import { sampleGrade } from '../grade/support/sample.js';
-import { axeProblems } from '../web/raftPage.js';
-import { closeBrowser, openPage, requireBrowser } from './support/browser.js';
+import { sampleGrade } from '../chaos/grade/support/sample.js';
+import { axeProblems } from '../lab/playground/raftPage.js';
+import { closeBrowser, openPage, requireBrowser } from '../../lab/cluster/browser.js';
 
 describe('the reports on a phone', function () {
   this.timeout(120_000);

@@ -2,15 +2,15 @@ import { expect } from 'chai';
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
-import { questionTo, requestPatiently } from '../../src/wire/http/patientRequest.js';
+import { questionTo, requestPatiently } from '../../src/wire/http/idleTimeoutRequest.js';
 import { FakeS3 } from '../support/fakeS3.js';
-import { Scrape } from '../unit/metrics/scrape.js';
-import { removeFolders, TestFolder } from '../unit/tls/folders.js';
-import { Cluster, PATIENCE_MS, patientElections, quickElections, stopEverything } from './support/cluster.js';
-import { health } from './support/health.js';
-import { freePorts } from './support/ports.js';
-import { ClusterSecrets, newToken } from './support/secrets.js';
-import { until } from './support/waiting.js';
+import { Scrape } from '../server/metrics/scrape.js';
+import { removeFolders, TestFolder } from '../server/listener/tls/folders.js';
+import { Cluster, PATIENCE_MS, patientElections, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { health } from '../../lab/cluster/health.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 /** The commands and pages of a cluster, with the credentials in this environment. */
 class Operator {

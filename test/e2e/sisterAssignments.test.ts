@@ -1,6 +1,6 @@
-import { Cluster, stopEverything } from './support/cluster.js';
-import { python } from './support/python.js';
-import { OpenCall } from './support/waiting.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { python } from '../../lab/cluster/python.js';
+import { OpenCall } from '../../lab/cluster/waiting.js';
 
 describe('the steps of the sister assignments, from Python', function () {
   this.timeout(60_000);

@@ -1,8 +1,8 @@
-import { Prng } from '../../src/sim/prng.js';
-import { Cluster, ELECTION_MS, quickElections, stopEverything } from './support/cluster.js';
-import { DurableLoad } from './support/durableLoad.js';
-import { until, within } from './support/waiting.js';
-import { endProgramsWithTheirTest } from './support/program.js';
+import { Prng } from '../../lab/sim/prng.js';
+import { Cluster, ELECTION_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { DurableLoad } from '../../lab/cluster/durableLoad.js';
+import { until, within } from '../../lab/cluster/waiting.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 const STOPS = 2;
 

@@ -8,10 +8,10 @@ import {
   stopEverything,
   temporaryFolder,
   writeClusterFile,
-} from './support/cluster.js';
-import { freePorts } from './support/ports.js';
-import { Program, root, surfstore, surfstoreCommand, type ProgramOptions } from './support/program.js';
-import { until, within } from './support/waiting.js';
+} from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { Program, root, surfstore, surfstoreCommand, type ProgramOptions } from '../../lab/cluster/program.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 
 /** Whether the server on this port answers. */
 async function answers(port: number): Promise<boolean> {
@@ -137,7 +137,7 @@ describe('a process in bad surroundings', function () {
   it('says nothing when the reader of a list goes away', async () => {
     const [node = ''] = surfstoreCommand;
     const lists = [
-      ['dist/src/sim/scenariosMain.js', '--list'],
+      ['dist/lab/sim/scenariosMain.js', '--list'],
       ['dist/chaos/main.js', '--list'],
       ['dist/src/cli/main.js', '--help'],
     ];

@@ -16,10 +16,10 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { Cluster, stopEverything } from './support/cluster.js';
-import { Program, surfstoreCommand, type ExitStatus } from './support/program.js';
-import { python } from './support/python.js';
-import { until, within } from './support/waiting.js';
+import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { Program, surfstoreCommand, type ExitStatus } from '../../lab/cluster/program.js';
+import { python } from '../../lab/cluster/python.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 
 interface CommandResult {
   readonly status: ExitStatus;

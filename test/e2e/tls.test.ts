@@ -3,10 +3,10 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { atEnd, Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from './support/cluster.js';
-import { surfstore, type ExitStatus } from './support/program.js';
-import { ClusterSecrets, newToken } from './support/secrets.js';
-import { until } from './support/waiting.js';
+import { atEnd, Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { surfstore, type ExitStatus } from '../../lab/cluster/program.js';
+import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('a cluster with tokens and TLS', function () {
   this.timeout(5 * PATIENCE_MS);

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { SurfStoreClient } from '../../src/client/index.js';
-import { closeBrowser, openProfile, requireBrowser } from './support/browser.js';
+import { closeBrowser, openProfile, requireBrowser } from '../../lab/cluster/browser.js';
 import {
   atEnd,
   Cluster,
@@ -10,9 +10,9 @@ import {
   patientElections,
   stopEverything,
   temporaryFile,
-} from './support/cluster.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+} from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 const PEER = 's3cret-of-the-servers';
 const ADMIN = 's3cret-of-the-operator';

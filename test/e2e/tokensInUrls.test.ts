@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { redactUrls } from '../../src/wire/net/credentials.js';
-import { PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from './support/cluster.js';
-import { surfstore } from './support/program.js';
-import { newToken } from './support/secrets.js';
+import { PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { newToken } from '../../lab/cluster/secrets.js';
 
 describe('a token in a URL', function () {
   this.timeout(2 * PATIENCE_MS);

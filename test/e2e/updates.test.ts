@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
-import { atEnd, Cluster, quickElections, stopEverything, type PeerRoute } from './support/cluster.js';
-import { PeerProxy, portOf } from './support/peerProxy.js';
-import { until } from './support/waiting.js';
-import { endProgramsWithTheirTest } from './support/program.js';
+import { atEnd, Cluster, quickElections, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
+import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 describe('updatefile and the map', function () {
   this.timeout(30_000);

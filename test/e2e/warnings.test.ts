@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { blockedPortWarning } from '../../src/server/dashboard/blockedPorts.js';
-import { PATIENCE_MS, stopEverything, temporaryFile } from './support/cluster.js';
-import { apartFromLeaders } from './support/logLines.js';
-import { freePorts } from './support/ports.js';
-import { surfstore } from './support/program.js';
-import { until } from './support/waiting.js';
+import { PATIENCE_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 describe('warnings about a cluster file that works', function () {
   this.timeout(3 * PATIENCE_MS);

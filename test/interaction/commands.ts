@@ -1,4 +1,4 @@
-import type { HeldMessage } from '../../src/sim/simNetwork.js';
+import type { HeldMessage } from '../../lab/sim/simNetwork.js';
 import { describeLog, describeMessage, describeRequest, describeServer } from './describe.js';
 import type { World } from './world.js';
 

@@ -1,6 +1,6 @@
-import { ServiceError } from '../../src/node/errors.js';
+import { ServiceError } from '../../src/protocol/errors.js';
 import type { Entry, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import type { HeldMessage } from '../../src/sim/simNetwork.js';
+import type { HeldMessage } from '../../lab/sim/simNetwork.js';
 import type { Call } from '../support/calls.js';
 import type { ManualServer } from '../support/manualServer.js';
 

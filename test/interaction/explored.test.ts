@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { exploreCommand, readFlags } from '../../src/explore/flags.js';
-import { playStory, storyScript } from '../../src/explore/story.js';
+import { exploreCommand, readFlags } from '../../lab/explore/flags.js';
+import { playStory, storyScript } from '../../lab/explore/story.js';
 import { parseScript } from './script.js';
 
 // Ways that the explorer has found, written by `npm run explore -- ... --script TITLE`. Their commands are its moves,

@@ -3,9 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { Cluster, PATIENCE_MS, stopEverything } from '../e2e/support/cluster.js';
-import { root } from '../e2e/support/program.js';
-import { Scrape } from '../unit/metrics/scrape.js';
+import { Cluster, PATIENCE_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { root } from '../../lab/cluster/program.js';
+import { Scrape } from '../server/metrics/scrape.js';
 
 describe('the alert rules', function () {
   this.timeout(2 * PATIENCE_MS);

@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { parse } from 'yaml';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { atEnd, stopEverything, temporaryFolder, writeClusterFile } from '../e2e/support/cluster.js';
-import { freePorts } from '../e2e/support/ports.js';
-import { Program, root, surfstoreCommand } from '../e2e/support/program.js';
-import { until, within } from '../e2e/support/waiting.js';
+import { atEnd, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { Program, root, surfstoreCommand } from '../../lab/cluster/program.js';
+import { until, within } from '../../lab/cluster/waiting.js';
 
 /** Half of the time for which the unit waits for a server. */
 const DEADLINE_MS = 30_000;

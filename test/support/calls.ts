@@ -1,4 +1,4 @@
-import { ServiceError } from '../../src/node/errors.js';
+import { ServiceError } from '../../src/protocol/errors.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import type { NodeId } from '../../src/raft/types.js';
 

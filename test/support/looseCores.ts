@@ -3,9 +3,9 @@ import type { Input } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId } from '../../src/raft/types.js';
 import { newCore } from './coreHarness.js';
 import { overTheWire } from './overTheWire.js';
-import type { Prng } from '../../src/sim/prng.js';
-import type { SimDisk } from '../../src/sim/simDisk.js';
-import { SafetyViolation, Safety, type WatchedServer } from '../../src/sim/safety.js';
+import type { Prng } from '../../lab/sim/prng.js';
+import type { SimDisk } from '../../lab/sim/simDisk.js';
+import { SafetyViolation, Safety, type WatchedServer } from '../../lab/sim/safety.js';
 import { nothingStored, type StoredState } from '../../src/server/storage/storage.js';
 import { ManualStorage } from './manualStorage.js';
 

@@ -1,10 +1,10 @@
 import type { RaftNode } from '../../src/node/raftNode.js';
 import type { CoreStatus } from '../../src/raft/status.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
-import { DiskLog, type SimDisk } from '../../src/sim/simDisk.js';
-import type { SimHost } from '../../src/sim/simHost.js';
-import type { SimProcess, SimServer } from '../../src/sim/simServer.js';
-import type { CommandResult } from '../../src/server/stateMachine/command.js';
+import { DiskLog, type SimDisk } from '../../lab/sim/simDisk.js';
+import type { SimHost } from '../../lab/sim/simHost.js';
+import type { SimProcess, SimServer } from '../../lab/sim/simServer.js';
+import type { CommandResult } from '../../src/protocol/command.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import type { FileMetadata } from '../../src/server/stateMachine/fileMetadata.js';
 

@@ -1,8 +1,8 @@
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Snapshot } from '../../src/raft/types.js';
-import { Prng } from '../../src/sim/prng.js';
-import { SimDisk } from '../../src/sim/simDisk.js';
-import { SimHost, VirtualTime } from '../../src/sim/simHost.js';
+import { Prng } from '../../lab/sim/prng.js';
+import { SimDisk } from '../../lab/sim/simDisk.js';
+import { SimHost, VirtualTime } from '../../lab/sim/simHost.js';
 import type { Storage, StoredState } from '../../src/server/storage/storage.js';
 import { deepFreeze } from './overTheWire.js';
 

@@ -1,5 +1,5 @@
 import { isRequest, type Message, type RequestMessage, type ResponseMessage } from '../../src/raft/types.js';
-import { decodeRequest, decodeResponse, encodeMessage } from '../../src/peers/messageCodec.js';
+import { decodeRequest, decodeResponse, encodeMessage } from '../../src/server/peers/messageCodec.js';
 
 /** The request as a peer reads it: through the codec, so that nothing is shared with the sender, and frozen. */
 function requestOverTheWire(request: RequestMessage): RequestMessage {

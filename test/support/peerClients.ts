@@ -1,5 +1,5 @@
-import { CutLinks } from '../../src/peers/cutLinks.js';
-import { PeerClient, type PeerAddress, type PeerClients } from '../../src/peers/peerClient.js';
+import { CutLinks } from '../../src/node/cutLinks.js';
+import { PeerClient, type PeerAddress, type PeerClients } from '../../src/server/peers/peerClient.js';
 
 const open: PeerClient[] = [];
 

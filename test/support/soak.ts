@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { errorKind, type Call } from './calls.js';
-import { Prng } from '../../src/sim/prng.js';
+import { Prng } from '../../lab/sim/prng.js';
 import { ManualCluster } from './manualCluster.js';
 import type { ManualServer } from './manualServer.js';
 

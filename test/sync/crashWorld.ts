@@ -1,5 +1,5 @@
 import { syncFolder, type SyncResult } from '../../src/sync/syncFolder.js';
-import { Crash, MemoryFileSystem } from './memoryFileSystem.js';
+import { Crash, MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { MemoryStore } from './memoryStore.js';
 import { usual } from './syncedFolder.js';
 

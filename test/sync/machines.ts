@@ -1,7 +1,7 @@
 import type { Profile } from '../../src/sync/names.js';
 import { syncFolder, type SyncOptions, type SyncResult } from '../../src/sync/syncFolder.js';
-import { Drive, type DriveTraits } from './drive.js';
-import { MemoryFileSystem } from './memoryFileSystem.js';
+import { Drive, type DriveTraits } from '../../lab/sim/sync/drive.js';
+import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { MemoryStore } from './memoryStore.js';
 import { usual } from './syncedFolder.js';
 

@@ -1,4 +1,4 @@
-import { checkKeyValues, type Operation } from '../../../src/verify/index.js';
+import { checkKeyValues, type Operation } from '../../../lab/linearizability/index.js';
 import { operationText } from '../../checks/linearizable.js';
 import { sentence } from '../../checks/words.js';
 import type { Verdicts } from '../steps/step.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HistoryRecorder, isAnswered, type KvAppend, type KvGet } from '../../../src/verify/index.js';
-import { Prng } from '../../../src/sim/prng.js';
+import { HistoryRecorder, isAnswered, type KvAppend, type KvGet } from '../../../lab/linearizability/index.js';
+import { Prng } from '../../../lab/sim/prng.js';
 import { comparedLists } from '../output/comparedLists.js';
 import type { Step, Verdicts } from '../steps/step.js';
 import type { Reply } from '../subject/reply.js';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HistoryRecorder, isAnswered, type KvPut } from '../../../src/verify/index.js';
-import { Prng } from '../../../src/sim/prng.js';
+import { HistoryRecorder, isAnswered, type KvPut } from '../../../lab/linearizability/index.js';
+import { Prng } from '../../../lab/sim/prng.js';
 import type { Consistency } from '../assertions/assertion.js';
 import { StepEnded } from '../steps/lab.js';
 import type { Step, Verdicts } from '../steps/step.js';

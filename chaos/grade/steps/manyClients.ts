@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { createFolder, writeRun } from '../../output/files.js';
 import { runChaos } from '../../run.js';
-import type { CheckResult, VerdictName } from '../../runRecord.js';
+import type { CheckResult, VerdictName } from '../../../lab/runRecord.js';
 import type { Step as StoryStep } from '../../scenarios/scenario.js';
 import type { Consistency } from '../assertions/assertion.js';
 import type { ExamRun } from '../examRun.js';

@@ -5,7 +5,7 @@ import { parseClusterFile, type ServerAddress } from '../../../src/config/cluste
 import { CountingProxy } from '../../cluster/countingProxy.js';
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 import { ClusterError, type Cluster, type MessageCounts, type Processes } from '../../cluster/cluster.js';
-import type { ServerId } from '../../runRecord.js';
+import type { ServerId } from '../../../lab/runRecord.js';
 import { UsageError } from '../../flags.js';
 import { scriptAdvice } from './scripts.js';
 import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';

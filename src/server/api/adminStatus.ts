@@ -1,12 +1,12 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
-import { type LeaderAddress, cutOffText, estrangedOf } from '../../node/errors.js';
+import { type LeaderAddress, cutOffText, estrangedOf } from '../../protocol/errors.js';
 import type { TracedEvent } from '../../node/traceRing.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Role } from '../../raft/types.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
-import type { ResultSum } from '../stateMachine/resultSums.js';
+import type { ResultSum } from '../stateMachine/stateChecksums.js';
 import { sendJson } from './jsonCall.js';
 import type { Route } from './surfaces.js';
 

@@ -1,5 +1,5 @@
-import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../backup/format.js';
-import { ServiceError } from '../../node/errors.js';
+import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';

@@ -1,10 +1,10 @@
-import { unpackBlocks } from '../blocks/batches.js';
+import { unpackBlocks } from '../../protocol/blockBatches.js';
 import { BLOCK_BYTES_MAX, BlockTooLargeError, isKey, keyOf } from '../blocks/blockStore.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
-import { errorTable, ServiceError } from '../../node/errors.js';
+import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import { blockErrorOf } from './method.js';
 import { readJson, sendJson } from './jsonCall.js';

@@ -1,5 +1,5 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import { waitFor, type PendingCall } from '../../node/pendingRequests.js';
 import { sendJson } from './jsonCall.js';
 import { checkTimeout, InputError } from './commands.js';

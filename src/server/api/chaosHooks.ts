@@ -1,4 +1,4 @@
-import { cutOffText } from '../../node/errors.js';
+import { cutOffText } from '../../protocol/errors.js';
 import type { RaftNode } from '../../node/raftNode.js';
 
 /** The calls that take a server down on purpose. `caller` is the address that the call came from. */

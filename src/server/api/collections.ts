@@ -6,7 +6,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { SLICE_CHARS } from '../../wire/slices/sliced.js';
-import type { CommandResult, HashList } from '../stateMachine/command.js';
+import type { CommandResult, HashList } from '../../protocol/command.js';
 import { encodeRaiseEpoch } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { answerError, jsonObjectIn } from './blocksHttp.js';

@@ -1,12 +1,12 @@
 import { isUtf8 } from 'node:buffer';
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import {
   type CommandResult,
   type JsonValue,
   type RequestId,
   SINGLE,
   sessionIn,
-} from '../stateMachine/command.js';
+} from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { namesOf } from '../../wire/slices/values.js';
 

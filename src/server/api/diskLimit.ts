@@ -1,4 +1,4 @@
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { StateLimit } from '../../node/pendingRequests.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
 import { decodeCommand } from '../stateMachine/commandText.js';

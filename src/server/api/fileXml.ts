@@ -1,5 +1,5 @@
 import { SLICE_CHARS } from '../../wire/slices/sliced.js';
-import type { HashList } from '../stateMachine/command.js';
+import type { HashList } from '../../protocol/command.js';
 import type { FileList, FileRecord } from '../stateMachine/fileMetadata.js';
 import {
   escapeText,

@@ -1,4 +1,4 @@
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';

@@ -4,7 +4,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices, whenReady } from '../../wire/http/inSlices.js';
 import { mediaTypeOf, tooMuchUnread } from '../../wire/http/message.js';
 import { textOfUtf8 } from '../../wire/http/utf8.js';
-import type { RequestId } from '../stateMachine/command.js';
+import type { RequestId } from '../../protocol/command.js';
 import { requestIdFromHeader } from './commands.js';
 
 const JSON_TYPE = 'application/json';

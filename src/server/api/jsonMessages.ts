@@ -4,14 +4,14 @@ import { addressOf } from '../../wire/net/connections.js';
 import { bytesOf } from '../../wire/http/body.js';
 import type { ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
-import { errorTable, ServiceError, type LeaderAddress } from '../../node/errors.js';
+import { errorTable, ServiceError, type LeaderAddress } from '../../protocol/errors.js';
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import type { CommandResult, JsonValue, KeyPage, RequestId } from '../stateMachine/command.js';
+import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import type { Access } from './access.js';
+import type { Access } from '../listener/access.js';
 import { readJson, requestIdOf, sendJsonPieces } from './jsonCall.js';
 import {
   checkKey,

@@ -1,9 +1,9 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import type { JsonValue } from '../stateMachine/command.js';
+import type { JsonValue } from '../../protocol/command.js';
 import { readJson, requestIdOf, sendJson, sendJsonPieces } from './jsonCall.js';
 import {
   checkKey,

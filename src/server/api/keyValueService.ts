@@ -1,7 +1,7 @@
 import type { Caller } from '../../wire/http/httpCall.js';
 import { whenReady } from '../../wire/http/inSlices.js';
-import type { ClientSessions, NumberedCall } from '../../node/clientSessions.js';
-import { ServiceError, type ErrorKind } from '../../node/errors.js';
+import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
+import { ServiceError, type ErrorKind } from '../../protocol/errors.js';
 import {
   WriteInDoubtError,
   type LeaderRouter,
@@ -9,7 +9,7 @@ import {
   type WhenElsewhere,
 } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import type { CommandResult, JsonValue, KeyPage, RequestId } from '../stateMachine/command.js';
+import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';

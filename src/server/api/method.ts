@@ -1,5 +1,5 @@
 import type { AccessLevel } from '../../config/tokensFile.js';
-import { TooMuchWorkError } from '../blocks/batches.js';
+import { TooMuchWorkError } from '../../protocol/blockBatches.js';
 import { BlockStoreFullError, BlockTooLargeError } from '../blocks/blockStore.js';
 import { BlocksUnavailableError } from '../blocks/clusterBlocks.js';
 import {
@@ -8,7 +8,7 @@ import {
   ServiceError,
   errorTable,
   leaderHint,
-} from '../../node/errors.js';
+} from '../../protocol/errors.js';
 import {
   type CallContext,
   FAULT_CODES,

@@ -1,6 +1,6 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
-import type { LeaderAddress } from '../../node/errors.js';
+import type { LeaderAddress } from '../../protocol/errors.js';
 import { whyNotReady } from '../../node/readiness.js';
 import { escapeText } from '../../wire/xmlrpc/index.js';
 import type { StatusSource } from './adminStatus.js';

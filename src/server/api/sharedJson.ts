@@ -1,7 +1,7 @@
 import { sliceQueue } from '../../wire/http/limits.js';
 import { isShort } from '../../wire/slices/values.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
-import type { JsonValue } from '../stateMachine/command.js';
+import type { JsonValue } from '../../protocol/command.js';
 
 /** The JSON of a value, in pieces. */
 interface RenderedValue {

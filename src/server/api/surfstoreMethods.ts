@@ -1,5 +1,5 @@
 import { whenReady } from '../../wire/http/inSlices.js';
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { ServerOptions } from '../../config/options.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import type { Replica } from '../replica.js';
@@ -32,7 +32,7 @@ interface BlocksOfCluster {
   has(hashes: readonly string[]): Promise<string[]>;
 }
 
-/** The methods that only other servers call, from `src/peers`. */
+/** The methods that only other servers call, from `src/server/peers`. */
 export interface MethodsForPeers {
   /** Questions about this server, which it answers when crashed too. */
   readonly reports: readonly Method[];

@@ -1,4 +1,4 @@
-import { notTaken, ServiceError } from '../../node/errors.js';
+import { notTaken, ServiceError } from '../../protocol/errors.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { HandOverEnd, HandOverFailure } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { keyFrom } from '../blocks/blockStore.js';
-import type { HashList, RequestId } from '../stateMachine/command.js';
+import type { HashList, RequestId } from '../../protocol/command.js';
 import { indexOfForbidden } from '../../wire/xmlrpc/text.js';
 import { XmlRpcDouble, type ParsedValue } from '../../wire/xmlrpc/index.js';
 import { invalidParams, typeOf, type Parameter, type TypeName } from './method.js';

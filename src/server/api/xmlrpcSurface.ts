@@ -1,6 +1,6 @@
 import { UnfinishedReply } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
-import { ServiceError } from '../../node/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import {
   type CallContext,
   type Dispatch,
@@ -10,7 +10,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
-import type { Access } from './access.js';
+import type { Access } from '../listener/access.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
 import { anyArray, text } from './validate.js';
 

@@ -8,7 +8,7 @@ export const PING = { hashes: ['0'.repeat(64)] };
 
 /**
  * Where a server keeps blocks of file contents, by the SHA-256 of their bytes. Blocks never change. Methods return
- * promises, so that a store may be on a disk or behind a network; `test/unit/blocks/suite.ts` is the contract in
+ * promises, so that a store may be on a disk or behind a network; `test/server/blocks/suite.ts` is the contract in
  * executable form and runs against every implementation.
  */
 export interface BlockStore {

@@ -1,7 +1,7 @@
-import { messageOf } from '../../wire/errors.js';
+import { messageOf } from '../../util/errors.js';
 import { BlockStoreFullError, isKey, keyOf } from './blockStore.js';
 import type { CollectedStore } from './collectedStore.js';
-import { WorkLimit } from './batches.js';
+import { WorkLimit } from '../../protocol/blockBatches.js';
 
 /** The number of servers that keep each block: a majority, so that whatever loss the log survives, the blocks survive, too. */
 function copiesIn(servers: number): number {

@@ -3,7 +3,7 @@ import { constants, statSync, unlinkSync, type Stats } from 'node:fs';
 import { mkdir, open, readdir, readFile, rename, stat, unlink, utimes } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { codeOf, messageOf } from '../../wire/errors.js';
+import { codeOf, messageOf } from '../../util/errors.js';
 import {
   type DiskSpace,
   diskSpaceOf,

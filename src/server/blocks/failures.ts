@@ -1,4 +1,4 @@
-import { messageOf } from '../../wire/errors.js';
+import { messageOf } from '../../util/errors.js';
 
 /** After this many failures in a row, the store is at fault rather than single blocks. */
 const IN_A_ROW_MAX = 32;

@@ -1,4 +1,4 @@
-import { forEachOf } from './batches.js';
+import { forEachOf } from '../../protocol/blockBatches.js';
 import {
   type AsideBlock,
   type AsideBlocks,

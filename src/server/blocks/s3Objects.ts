@@ -1,5 +1,5 @@
 import { S3ServiceError, S3mini } from 's3mini';
-import { messageOf } from '../../wire/errors.js';
+import { messageOf } from '../../util/errors.js';
 import { BlockStoreFullError } from './blockStore.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 import { S3Http, type S3HttpOptions } from './s3Http.js';

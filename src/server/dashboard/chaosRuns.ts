@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { addressOf } from '../../wire/net/connections.js';
-import type { LeaderAddress } from '../../node/errors.js';
-import type { ChaosCheck, ChaosSample, ChaosScenario } from './sample.js';
+import type { LeaderAddress } from '../../protocol/errors.js';
+import type { ChaosCheck, ChaosSample, ChaosScenario } from '../health/sample.js';
 
 /** Fewer clients than usual: the monkey shares this machine with a server. */
 const CLIENTS = 4;

@@ -1,11 +1,11 @@
 import { addressOf } from '../../wire/net/connections.js';
-import type { LeaderAddress } from '../../node/errors.js';
+import type { LeaderAddress } from '../../protocol/errors.js';
 import { CommitHistory, KnownServer } from './knownServer.js';
-import { mergedElections } from './electionLog.js';
+import { mergedElections } from '../health/electionLog.js';
 import type { LogTails } from './logTails.js';
-import { NoAnswerError } from '../../peers/dashboardCalls.js';
-import type { ChaosSample, ClusterSample, Hello, Point, ServerSample } from './sample.js';
-import { isLed, verdictOf } from './verdict.js';
+import { NoAnswerError } from '../peers/dashboardCalls.js';
+import type { ChaosSample, ClusterSample, Hello, Point, ServerSample } from '../health/sample.js';
+import { isLed, verdictOf } from '../health/healthStatus.js';
 
 /** This server looks at itself, and asks one other at most, this often: two questions a second, whatever the size of the cluster. */
 export const STEP_MS = 500;

@@ -8,7 +8,7 @@ import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
-import type { ElectionLog } from './electionLog.js';
+import type { ElectionLog } from '../health/electionLog.js';
 import {
   findFileBlocks,
   NameSearch,
@@ -21,8 +21,8 @@ import { FaultActions } from './faultActions.js';
 import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
-import type { DashboardCalls } from '../../peers/dashboardCalls.js';
-import { faultActions, type Concerns, type DiskSample, type FailedCall, type FaultAction } from './sample.js';
+import type { DashboardCalls } from '../peers/dashboardCalls.js';
+import { faultActions, type Concerns, type DiskSample, type FailedCall, type FaultAction } from '../health/sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';

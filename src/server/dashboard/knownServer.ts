@@ -1,4 +1,4 @@
-import { LOST_MS } from './census.js';
+import { LOST_MS } from '../health/clusterSummary.js';
 import type {
   Election,
   Lag,
@@ -8,7 +8,7 @@ import type {
   ServerView,
   CallReading,
   Readings,
-} from './sample.js';
+} from '../health/sample.js';
 
 /** Two readings that are further apart say nothing of now. */
 const SPAN_MS_MAX = 15_000;

@@ -1,7 +1,7 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Entry } from '../../raft/types.js';
 import { entryLabel } from '../stateMachine/commandText.js';
-import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from './sample.js';
+import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from '../health/sample.js';
 
 /** Longer labels are cut: the log is shown, and its contents are not. */
 const LABEL_CHARS_MAX = 24;

@@ -1,7 +1,7 @@
 import { keysIn } from '../blocks/blockStore.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
-import type { HashList, JsonValue } from '../stateMachine/command.js';
-import type { FileBlocks, NamePage, NameRow } from './sample.js';
+import type { HashList, JsonValue } from '../../protocol/command.js';
+import type { FileBlocks, NamePage, NameRow } from '../health/sample.js';
 
 /** Names that are compared in one turn of the event loop: well below a millisecond. */
 const NAMES_PER_TURN = 2_000;

@@ -1,8 +1,8 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { StatusSource } from '../api/adminStatus.js';
-import { estrangedOf } from '../../node/errors.js';
-import type { ElectionLog } from './electionLog.js';
-import type { Concerns, DiskSample, Readings, ServerSample } from './sample.js';
+import { estrangedOf } from '../../protocol/errors.js';
+import type { ElectionLog } from '../health/electionLog.js';
+import type { Concerns, DiskSample, Readings, ServerSample } from '../health/sample.js';
 
 /** The counters of a server. */
 export interface ReadingsSource {

@@ -1,5 +1,5 @@
-import type { PeerNetwork } from '../../peers/peerNetwork.js';
-import type { HttpFront } from '../api/httpFront.js';
+import type { PeerNetwork } from '../peers/peerNetwork.js';
+import type { HttpFront } from '../listener/listener.js';
 import type { Replica } from '../replica.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../storedState.js';

@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { NodeId } from '../../raft/types.js';
-import type { ResultChecksum } from '../dashboard/sample.js';
+import type { ResultChecksum } from './sample.js';
 
 /** A difference expires unless it is seen again: followers do not hear from each other, so they miss a repair. */
 const EXPIRY_MS = 5 * 60_000;

@@ -2,7 +2,7 @@ import { isIP, type LookupFunction } from 'node:net';
 import type { Logger } from 'pino';
 import type { DiskLimit } from '../api/diskLimit.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
-import { LOW_DISK_BYTES } from '../dashboard/census.js';
+import { LOW_DISK_BYTES } from './clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';

@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { CallEvents, ClientCall } from '../../wire/http/httpCall.js';
-import { ServiceError, errorKindOf, errorTable } from '../../node/errors.js';
+import { ServiceError, errorKindOf, errorTable } from '../../protocol/errors.js';
 import type { NodeListener, RequestInFlight, WaitingCall } from '../../node/listener.js';
 import type { RoleChange } from '../../raft/output.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';

@@ -1,5 +1,5 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { Concerns } from '../dashboard/sample.js';
+import type { Concerns } from '../health/sample.js';
 
 const gauges: readonly (readonly [name: string, help: string, read: (concerns: Concerns) => number])[] = [
   [

@@ -4,7 +4,7 @@ import type { StatusSource } from '../api/adminStatus.js';
 import type { MetricsSource } from '../api/pages.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
 import type { BlockEvents } from '../blocks/clusterBlocks.js';
-import type { Concerns, Readings } from '../dashboard/sample.js';
+import type { Concerns, Readings } from '../health/sample.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './concernMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';

@@ -1,6 +1,6 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { StateCounts, StatusSource } from '../api/adminStatus.js';
-import type { CallReading, Readings } from '../dashboard/sample.js';
+import type { CallReading, Readings } from '../health/sample.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
 

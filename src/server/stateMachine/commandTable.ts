@@ -1,5 +1,5 @@
 // The commands of the state machine. A new one is a type, a definition, and a place in `definitions` at the end.
-// src/sim/effects.ts implements each effect a second time, and the simulator compares the two.
+// lab/sim/effects.ts implements each effect a second time, and the simulator compares the two.
 import {
   NO_SALT,
   openedSession,
@@ -8,7 +8,7 @@ import {
   type HashList,
   type JsonValue,
   type RequestId,
-} from './command.js';
+} from '../../protocol/command.js';
 import type { CollectionEpoch, FileMetadata } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import type { ClusterLevel } from './level.js';

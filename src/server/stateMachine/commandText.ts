@@ -11,7 +11,7 @@ import {
   type HashList,
   type JsonValue,
   type RequestId,
-} from './command.js';
+} from '../../protocol/command.js';
 import { commandTable, definitionOf, type Command } from './commandTable.js';
 
 /** The command as it goes into the log: only its own members, in their order, and the request id last. */

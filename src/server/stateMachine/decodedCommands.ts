@@ -1,5 +1,5 @@
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from './command.js';
+import { OPENING_CHARS_MAX, withoutOpening, type RequestId } from '../../protocol/command.js';
 import { definitionOf, type Command } from './commandTable.js';
 import { decodeCommand, decodeLongCommand } from './commandText.js';
 import { measure } from './sizes.js';

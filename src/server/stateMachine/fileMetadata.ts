@@ -1,4 +1,4 @@
-import type { ChangeResult, HashList } from './command.js';
+import type { ChangeResult, HashList } from '../../protocol/command.js';
 import { bytesOfRecord, bytesOfValue, SizedMap } from './sizes.js';
 import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
 

@@ -1,5 +1,5 @@
 import { isShort } from '../../wire/slices/values.js';
-import type { ChangeResult, JsonValue, KeyPage } from './command.js';
+import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue, charsOf, charsOfItem, SizedMap } from './sizes.js';
 import { SortedKeys, type KeyQuery } from './sortedKeys.js';
 import { recordsFrom, type PartLoader, type StatePart, SnapshotError } from './stateMachine.js';

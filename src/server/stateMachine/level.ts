@@ -1,4 +1,4 @@
-import { LEVEL, type ChangeResult } from './command.js';
+import { LEVEL, type ChangeResult } from '../../protocol/command.js';
 import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
 /** The first record of a snapshot; there is none at level 0, whose snapshots older programs must read. */

@@ -9,14 +9,14 @@ import {
   type SnapshotReader,
   type StateMachine,
 } from './stateMachine.js';
-import type { CommandResult, JsonValue } from './command.js';
+import type { CommandResult, JsonValue } from '../../protocol/command.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
 import { CollectionEpoch, type EpochRecord, FileMetadata, type Forgotten } from './fileMetadata.js';
 import { KeyValue, type KeyRecord } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
-import { ResultSums, type ResultsRecord } from './resultSums.js';
+import { ResultSums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
 

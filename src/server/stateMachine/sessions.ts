@@ -1,4 +1,4 @@
-import { isChangeResult, SINGLE, type ChangeResult, type RequestId } from './command.js';
+import { isChangeResult, SINGLE, type ChangeResult, type RequestId } from '../../protocol/command.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 

@@ -1,7 +1,7 @@
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { isShort, membersOf, runsOf } from '../../wire/slices/values.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
-import type { JsonValue } from './command.js';
+import type { JsonValue } from '../../protocol/command.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
 
 /** A record's place in its map, and the objects that hold its value. */

@@ -1,4 +1,4 @@
-import type { KeyPage } from './command.js';
+import type { KeyPage } from '../../protocol/command.js';
 
 /** Which keys a page is to have: at most `limit` of those that begin with `prefix` and come after `after`. */
 export interface KeyQuery {

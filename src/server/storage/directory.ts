@@ -4,7 +4,7 @@ import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { decodeText } from '../../config/savedText.js';
 import type { Entry } from '../../raft/types.js';
-import { codeOf } from '../../wire/errors.js';
+import { codeOf } from '../../util/errors.js';
 import {
   ACKNOWLEDGED,
   isLockName,

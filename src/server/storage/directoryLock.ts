@@ -3,7 +3,7 @@ import { closeSync, lstatSync, openSync, readdirSync, statSync, unlinkSync } fro
 import { connect, createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
 import { basename, join } from 'node:path';
-import { codeOf } from '../../wire/errors.js';
+import { codeOf } from '../../util/errors.js';
 import { isLockName, lockNameOf } from './fileNames.js';
 import { unusable } from './storage.js';
 

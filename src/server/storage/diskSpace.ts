@@ -1,6 +1,6 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { codeOf } from '../../wire/errors.js';
+import { codeOf } from '../../util/errors.js';
 import { segmentNameOf, segmentsAmong, snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { diskSpaceOf } from './fileSystem.js';
 import { SEGMENT_SIZES, type SegmentSizes } from './logFiles.js';

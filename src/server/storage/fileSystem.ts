@@ -1,7 +1,7 @@
 // File system calls that data directories, block stores and backups share.
 import type { StatsFs } from 'node:fs';
 import { open, statfs } from 'node:fs/promises';
-import { codeOf } from '../../wire/errors.js';
+import { codeOf } from '../../util/errors.js';
 
 /** The modes of new files and directories that hold a cluster's data. Existing ones keep their modes. */
 export const PRIVATE_FILE = 0o600;

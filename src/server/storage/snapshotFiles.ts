@@ -3,7 +3,7 @@ import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
-import { codeOf } from '../../wire/errors.js';
+import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { isDsyncDurable } from './logFiles.js';

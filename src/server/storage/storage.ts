@@ -1,6 +1,6 @@
 import type { StorageBatch } from '../../raft/output.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot } from '../../raft/types.js';
-import { messageOf } from '../../wire/errors.js';
+import { messageOf } from '../../util/errors.js';
 
 /**
  * The contents of a storage. `base` names the entry before the first one kept: index 0, term 0 until the log is

@@ -1,5 +1,5 @@
 import { unzip, unzipSync } from 'node:zlib';
-import { codeOf } from '../errors.js';
+import { codeOf } from '../../util/errors.js';
 
 /** A body that is no larger than this, compressed and inflated, is inflated at once and never waits. */
 const SMALL_BYTES = 64 * 1024;

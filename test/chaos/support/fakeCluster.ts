@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import xmlrpc from 'xmlrpc';
-import { atEnd, writeClusterFile } from '../../e2e/support/cluster.js';
+import { atEnd, writeClusterFile } from '../../../lab/cluster/cluster.js';
 import type { RequestListener } from 'node:http';
-import { freePorts } from '../../e2e/support/ports.js';
+import { freePorts } from '../../../lab/cluster/ports.js';
 
 /** The bug that is planted in a cluster. */
 export type Bug = 'none' | 'losesUpdates' | 'doublesWrites' | 'twoLeaders' | 'noHooks';

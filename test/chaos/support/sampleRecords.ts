@@ -4,8 +4,8 @@ import type {
   RunOperation,
   RunRecord,
   VerdictName,
-} from '../../../chaos/runRecord.js';
-import { Prng } from '../../../src/sim/prng.js';
+} from '../../../lab/runRecord.js';
+import { Prng } from '../../../lab/sim/prng.js';
 import { calls, elections, faults, samples, steps } from './sampleRun.js';
 
 // Runs that never happened, made up so that the report has everything to show. The same seed gives the same record.

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { XmlRpcFault, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
-import { Prng } from '../../../src/sim/prng.js';
-import { ELECTION_MS } from '../support/cluster.js';
+import { Prng } from '../../../lab/sim/prng.js';
+import { ELECTION_MS } from '../../../lab/cluster/cluster.js';
 import { garbage, heartbeat, spoiled, vote } from './forgery.js';
-import { until } from '../support/waiting.js';
+import { until } from '../../../lab/cluster/waiting.js';
 import type { Target } from './target.js';
 
 const MESSAGES = 1_000;

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import { atEnd } from '../support/cluster.js';
+import { atEnd } from '../../../lab/cluster/cluster.js';
 
 /** A server gives a client ten seconds for the head of a request; it checks once per second. */
 export const HEAD_MS = 10_000;

@@ -1,5 +1,5 @@
-import type { Cluster } from '../support/cluster.js';
-import type { Witness } from '../support/witness.js';
+import type { Cluster } from '../../../lab/cluster/cluster.js';
+import type { Witness } from '../../../lab/cluster/witness.js';
 
 /** The target of attacks, and the client that proves afterwards that it still works. */
 export interface Target {

@@ -1,0 +1,107 @@
+import { connect, type Socket } from 'node:net';
+import { credentialsOf } from '../../src/client/credentials.js';
+import { connectSecurely } from '../../src/wire/net/tlsClient.js';
+import type { Conversation } from './protocols/conversation.js';
+import type { Secrets } from './secrets.js';
+
+/** Where a server listens. */
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  readonly secrets?: Secrets | undefined;
+}
+
+/** The read buffer that all connections share: its bytes are consumed before more are read. */
+const arrived = Buffer.allocUnsafe(64 * 1024);
+
+/** An open connection of one client: one call at a time, directly over its socket. */
+export class Connection {
+  /** Called with the reply to each call. */
+  onReply: (isExpected: boolean) => void = () => undefined;
+  /** Called when the connection ends before {@link close}. */
+  onFailure: (error: Error) => void = () => undefined;
+  private received: Buffer = Buffer.alloc(0);
+  private readonly socket: Socket;
+  /** The header that carries the token. */
+  private readonly authorization: Buffer | undefined;
+
+  private constructor(
+    { host, port, secrets }: Endpoint,
+    private readonly conversation: Conversation,
+  ) {
+    const callback = (length: number): boolean => {
+      this.receive(arrived.subarray(0, length));
+      return true;
+    };
+    const target = { host, port, noDelay: true, onread: { buffer: arrived, callback } };
+    const ca = secrets && credentialsOf(secrets).ca?.();
+    this.socket = ca === undefined ? connect(target) : connectSecurely(target, ca);
+    this.authorization = secrets && Buffer.from(`Authorization: Bearer ${secrets.token}\r\n`);
+    this.socket.on('error', (error) => this.onFailure(error));
+    this.socket.on('close', () => this.onFailure(new Error('the server closed a connection')));
+  }
+
+  /** Resolves when the server is ready for calls. */
+  static async open(server: Endpoint, conversation: Conversation): Promise<Connection> {
+    const connection = new Connection(server, conversation);
+    const { socket } = connection;
+    const { greeting } = conversation;
+    await new Promise<void>((resolve, reject) => {
+      connection.onFailure = reject;
+      connection.onReply = (isExpected) =>
+        isExpected ? resolve() : reject(new Error('the server refused a connection'));
+      socket.once(server.secrets === undefined ? 'connect' : 'secureConnect', () => {
+        if (greeting === undefined) resolve();
+        else socket.write(greeting);
+      });
+    });
+    return connection;
+  }
+
+  /** Makes the given number of calls on a new connection. @throws Error when one fails */
+  static async exchange(server: Endpoint, conversation: Conversation, calls: number): Promise<void> {
+    const connection = await Connection.open(server, conversation);
+    for (let call = 0; call < calls; call += 1) {
+      const isExpected = await new Promise<boolean>((resolve, reject) => {
+        connection.onReply = resolve;
+        connection.onFailure = reject;
+        connection.call();
+      });
+      if (!isExpected) throw new Error(`call ${call} to ${server.host}:${server.port} failed`);
+    }
+    await connection.close();
+  }
+
+  call(): void {
+    const request = this.conversation.nextRequest();
+    this.socket.write(this.authorization === undefined ? request : withHeader(request, this.authorization));
+  }
+
+  async close(): Promise<void> {
+    this.onFailure = () => undefined;
+    this.onReply = () => undefined;
+    const { farewell } = this.conversation;
+    if (farewell === undefined || this.socket.destroyed) {
+      this.socket.destroy();
+      return;
+    }
+    // The server is not done with this connection until it has answered the farewell.
+    const closed = new Promise((resolve) => this.socket.once('close', resolve));
+    this.socket.end(farewell);
+    await closed;
+  }
+
+  private receive(chunk: Buffer): void {
+    const received = this.received.length === 0 ? chunk : Buffer.concat([this.received, chunk]);
+    const length = this.conversation.replyLength(received);
+    const rest = received.subarray(length ?? 0);
+    // The next read overwrites the shared buffer.
+    this.received = received === chunk && rest.length > 0 ? Buffer.from(rest) : rest;
+    if (length !== undefined) this.onReply(this.conversation.takeReply(received.subarray(0, length)));
+  }
+}
+
+function withHeader(request: Buffer, header: Buffer): Buffer {
+  const second = request.indexOf('\n') + 1;
+  return Buffer.concat([request.subarray(0, second), header, request.subarray(second)]);
+}

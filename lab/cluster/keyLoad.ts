@@ -1,0 +1,88 @@
+import { expect } from 'chai';
+import { once } from 'node:events';
+import { request, type IncomingMessage } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Prng } from '../sim/prng.js';
+import { atEnd, PATIENCE_MS, type Cluster } from './cluster.js';
+import { until } from './waiting.js';
+
+const PAUSE_MS_MAX = 20;
+
+/**
+ * Clients that append to a key each, over plain HTTP at any server and without request ids, so that the servers number
+ * the writes in sessions of their own. An item is sent once, whatever becomes of it.
+ */
+export class KeyLoad {
+  /** By client. */
+  private readonly acknowledged: string[][];
+  private readonly work: Promise<void>[];
+  private isEnding = false;
+
+  constructor(
+    private readonly cluster: Cluster,
+    prng: Prng,
+    clients: number,
+  ) {
+    this.acknowledged = Array.from({ length: clients }, () => []);
+    this.work = this.acknowledged.map((items, client) => this.run(client, items, prng.fork(client)));
+    atEnd(() => (this.isEnding = true));
+  }
+
+  get writes(): number {
+    return this.acknowledged.reduce((sum, items) => sum + items.length, 0);
+  }
+
+  /** Waits until this many more writes are acknowledged. */
+  async progress(writes: number): Promise<void> {
+    const goal = this.writes + writes;
+    await until(`${writes} more appends are acknowledged`, () => this.writes >= goal, PATIENCE_MS);
+  }
+
+  /** Requires that this server's own copy has, or soon gets, every item acknowledged so far, and no item twice. */
+  async isHeldBy(id: number): Promise<void> {
+    for (const [client, wanted] of this.acknowledged.map((items) => [...items]).entries()) {
+      const last = wanted.at(-1);
+      if (last === undefined) continue;
+      const held = await until(
+        `server ${id} has item ${last} of client ${client}`,
+        async () => {
+          const response = await this.ask(id, `${client}?consistency=local`);
+          const items = response.status === 200 ? (JSON.parse(response.text) as string[]) : [];
+          return items.includes(last) && items;
+        },
+        PATIENCE_MS,
+      );
+      expect(held, `the items of client ${client} on server ${id}`).to.include.members(wanted);
+      expect(new Set(held).size, `different items of client ${client} on server ${id}`).to.equal(held.length);
+    }
+  }
+
+  async end(): Promise<void> {
+    this.isEnding = true;
+    await Promise.all(this.work);
+  }
+
+  private async run(client: number, acknowledged: string[], prng: Prng): Promise<void> {
+    for (let item = 1; !this.isEnding; item += 1) {
+      const body = JSON.stringify({ type: 'APPEND', value: String(item) });
+      const answer = await this.ask(prng.pick(this.cluster.ids), String(client), body).catch(() => undefined);
+      if (answer?.status === 204) acknowledged.push(String(item));
+      await sleep(prng.between(0, PAUSE_MS_MAX));
+    }
+  }
+
+  /** Not by `fetch`, whose first call may never settle when its server stops meanwhile. */
+  private async ask(id: number, key: string, body?: string): Promise<{ status: number; text: string }> {
+    const call = request(`http://127.0.0.1:${this.cluster.port(id)}/keys/client${key}`, {
+      method: body === undefined ? 'GET' : 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      agent: false,
+      signal: AbortSignal.timeout(PATIENCE_MS),
+    });
+    // An error after the response has begun ends its body, too.
+    call.on('error', () => undefined).end(body);
+    const [response] = (await once(call, 'response')) as [IncomingMessage];
+    return { status: response.statusCode ?? 0, text: await text(response) };
+  }
+}

@@ -1,0 +1,199 @@
+import { majorityOf } from '../../src/raft/config.js';
+import type { Entry } from '../../src/raft/types.js';
+import type { StoredState } from '../../src/server/storage/storage.js';
+import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
+import type { Prints } from './digest.js';
+import { checkCommit, watch } from './fields.js';
+import type { Place } from './model.js';
+import { Numbering } from './numbering.js';
+import { copyOf, digestOf, numbersIn, tokenOf } from './objects.js';
+import type { DiskContents, HostEvent } from './stimulus.js';
+
+/** The simulator's checks with all that they remember of a run. It is a part of a state. */
+export interface Past {
+  readonly id: number;
+  readonly prints: Prints;
+  readonly committed: number;
+  readonly safety: Safety;
+  /** The past after an event, by the event's id. Null when the event commits: that depends on all disks. */
+  readonly next: Map<number | string, Past | null>;
+}
+
+/** The disk of the host at a place, as far as the checks read it. */
+export interface DiskView extends DiskContents {
+  readonly id: number;
+  readonly place: Place;
+}
+
+export interface CheckedEvent {
+  readonly id: number;
+  readonly observed: HostEvent;
+  readonly disk: DiskView;
+}
+
+const NOWHERE: Place = -1;
+
+/** Runs the safety checks of the simulator, once for each past and event. */
+export class Checks {
+  readonly pasts: Numbering<Past>;
+  readonly beginning: Past;
+  private readonly disks = new Map<string, DiskView>();
+  private readonly events = new Map<string, CheckedEvent>();
+
+  constructor(
+    private readonly servers: number,
+    renamings: readonly (readonly number[])[],
+  ) {
+    this.pasts = new Numbering(renamings);
+    this.beginning = this.pastOf(
+      new Safety(Array.from({ length: servers }, (_, place) => this.watched(place, undefined, []))),
+    );
+  }
+
+  diskOf(place: Place, { durable, handed, lost }: DiskContents): DiskView {
+    const log = ({ base, entries }: StoredState): string =>
+      `${base.index} ${entries.map(({ term, command }) => `${term}${command}`).join()}`;
+    const { term, votedFor } = durable.hardState;
+    const stored = [durable, ...lost].flatMap((each) => [each.identity?.directory, log(each)]);
+    const key = [place, term, votedFor, log(handed), ...stored].join('/');
+    const disk = this.disks.get(key) ?? { id: this.disks.size, place, durable, handed, lost };
+    this.disks.set(key, disk);
+    return disk;
+  }
+
+  eventOf(disk: DiskView, observed: HostEvent): CheckedEvent {
+    const key = `${disk.id} ${JSON.stringify(observed)}`;
+    const event = this.events.get(key) ?? { id: this.events.size, observed, disk };
+    this.events.set(key, event);
+    return event;
+  }
+
+  /** @throws SafetyViolation */
+  after(past: Past, event: CheckedEvent, hosts: readonly ({ readonly disk: DiskView } | undefined)[]): Past {
+    const known = past.next.get(event.id);
+    if (known) return known;
+    const key = `${event.id} ${hosts.map((host) => host?.disk.id).join()}`;
+    const next =
+      past.next.get(key) ??
+      this.judge(
+        past,
+        event,
+        hosts.map((host) => host?.disk),
+      );
+    const commits = next.committed > past.committed;
+    past.next.set(event.id, commits ? null : next);
+    if (commits) past.next.set(key, next);
+    return next;
+  }
+
+  private judge(
+    past: Past,
+    { observed, disk }: CheckedEvent,
+    disks: readonly (DiskView | undefined)[],
+  ): Past {
+    const { place } = disk;
+    const { committedEntries: committed } = past.safety;
+    const present = disks.with(place, disk);
+    const watched = present.map((each, at) => this.watched(at, each, committed));
+    // An acknowledgement may be counted after its disk was lost.
+    for (const [at, each] of present.entries())
+      for (const durable of each?.lost ?? [])
+        watched.push(this.watched(at, { durable, handed: durable }, committed));
+    const safety = copyOf(past.safety);
+    watch(safety, watched);
+    switch (observed.kind) {
+      case 'started':
+        safety.startedAnew(place);
+        // A process from nowhere has no votes: those of the disk before are not held against it.
+        if (observed.isDiskLost) safety.moved(NOWHERE, place);
+        break;
+      case 'handed':
+        safety.handedOver(place, { ...observed.batch, appended: observed.batch.appended.map(inOrder) });
+        break;
+      case 'sent':
+        safety.sent(observed.message, place);
+        break;
+      case 'elected':
+        safety.becameLeader(place, observed.term);
+        break;
+      case 'committed':
+        checkCommit(
+          safety,
+          this.watched(place, disk, safety.committedEntries),
+          observed.index,
+          observed.term,
+        );
+        break;
+      case 'applied':
+        safety.appliedEntry(place, inOrder(observed.entry), observed.term);
+        break;
+      case 'installed':
+        safety.installedSnapshot(place, observed.index);
+        break;
+    }
+    watch(safety, []);
+    for (const entry of safety.committedEntries.slice(committed.length))
+      this.checkVoters(entry, watched, committed);
+    return this.pastOf(safety);
+  }
+
+  /**
+   * A commit must not rest on a disk that came after the founding and is not admitted yet: the others could still elect a
+   * leader with the disk before it. This shows such a fault an election earlier than Leader Completeness would.
+   */
+  private checkVoters(
+    { index, term }: Entry,
+    watched: readonly WatchedServer[],
+    before: readonly Entry[],
+  ): void {
+    const isNamed = (prefix: string): boolean => before.some(({ command }) => command.includes(`${prefix}.`));
+    const voters = watched.filter(({ id, directory, durableLog }) => {
+      const [, generation = 0] = numbersIn(directory ?? '');
+      const isNewcomer = generation > 0 && isNamed(tokenOf(id)) && !isNamed(tokenOf(id, generation));
+      return !isNewcomer && durableLog[index - 1]?.term === term;
+    });
+    if (new Set(voters.map(({ id }) => id)).size >= majorityOf(this.servers)) return;
+    throw new SafetyViolation(
+      'committed entries are on a majority of voters',
+      `entry ${index} of term ${term} needs a directory that is not admitted`,
+    );
+  }
+
+  private pastOf(safety: Safety): Past {
+    const committed = safety.committedEntries.length;
+    return this.pasts.of(digestOf(safety, this.servers), (id, prints) => ({
+      id,
+      prints,
+      committed,
+      safety,
+      next: new Map(),
+    }));
+  }
+
+  private watched(
+    place: Place,
+    disk: Omit<DiskContents, 'lost'> | undefined,
+    committed: readonly Entry[],
+  ): WatchedServer {
+    return {
+      id: place % this.servers,
+      directory: disk?.durable.identity?.directory ?? null,
+      log: disk === undefined ? [] : wholeLog(disk.handed, committed),
+      durableLog: disk === undefined ? [] : wholeLog(disk.durable, committed),
+      durableTerm: disk?.durable.hardState.term ?? 0,
+      durableVote: disk?.durable.hardState.votedFor ?? null,
+      isDown: false,
+      isLost: false,
+    };
+  }
+}
+
+/** With the entries that a snapshot stands for; another check has shown them to be the committed ones. */
+export function wholeLog({ base, entries }: StoredState, committed: readonly Entry[]): Entry[] {
+  return [...committed.slice(0, base.index), ...entries.map(inOrder)];
+}
+
+/** A founding entry lists directories in any order, and a digest takes all orders for one. So must the checks. */
+function inOrder(entry: Entry): Entry {
+  return entry.kind === 'cluster' ? { ...entry, command: entry.command.split(' ').sort().join(' ') } : entry;
+}

@@ -1,0 +1,118 @@
+import { RaftCore } from '../../src/raft/core.js';
+import { answersRequest, type Input, type StorageBatch } from '../../src/raft/output.js';
+import { isRequest, type RequestMessage, type ResponseMessage, type Snapshot } from '../../src/raft/types.js';
+import { ELECTION_TICKS } from './fields.js';
+import { COMMAND, Host, type AwaitedRequest } from './host.js';
+
+const REPLICATION = 1;
+const VOTE = 2;
+
+/** The core hears of a failed append, chunk or request for a vote, and of no other failure. */
+const slots: Readonly<Record<RequestMessage['type'], number>> = {
+  appendEntries: REPLICATION,
+  installSnapshot: REPLICATION,
+  requestVote: VOTE,
+  preVote: 0,
+  heartbeat: 0,
+};
+
+/**
+ * `RaftCore` with the least driver that keeps its contract: persist, send, apply. It has no closure over its own state,
+ * so it can be copied.
+ */
+export class CoreHost extends Host {
+  private running: RaftCore | undefined;
+  private calls = 0;
+
+  get core(): RaftCore | undefined {
+    return this.running;
+  }
+
+  protected boot(): void {
+    const { snapshot } = this.durable;
+    if (snapshot !== null && snapshot.last.index > this.applied.index)
+      this.install([...snapshot.chunks], snapshot.last.index);
+    const recovered = { ...this.durable, applied: this.applied.index };
+    this.running = new RaftCore(this.config, recovered, drawElectionTicks, this.idSource());
+  }
+
+  protected input(input: Input, request?: number): void {
+    if (this.running === undefined) return;
+    const output = this.running.step(input);
+    if (this.running.isReplaced) {
+      this.running = undefined;
+      return;
+    }
+    this.stepped(input, output);
+    if (output.batch !== null) this.hand(output.batch);
+    const leaving =
+      this.writes.length === 0 ? [...output.messagesAfterPersist, ...output.messages] : output.messages;
+    for (const message of leaving) {
+      if (isRequest(message)) this.sendRequest(message);
+      else if (request !== undefined) this.reply(request, message);
+    }
+    if (request !== undefined && !answersRequest(output)) this.reply(request, null);
+    if (output.received !== null) this.staging.push(output.received);
+    if (output.installed !== null) this.install([...output.installed.chunks], output.installed.last.index);
+    for (const entry of output.committed) this.apply(entry);
+  }
+
+  protected receive(message: RequestMessage, number: number): void {
+    this.input({ type: 'receive', message }, number);
+  }
+
+  protected answered(message: ResponseMessage): void {
+    this.input({ type: 'receive', message });
+  }
+
+  protected failed({ request }: AwaitedRequest): void {
+    this.input({ type: 'unreachable', peer: request.to });
+  }
+
+  protected call(kind: 'propose' | 'read'): void {
+    const request = (this.calls += 1);
+    const isDiskSlow = this.model.disks === 'slow';
+    if (kind === 'read') this.input({ type: 'read', reads: [{ request }] });
+    else this.input({ type: 'propose', proposals: [{ request, command: COMMAND }], isDiskSlow });
+  }
+
+  protected takeSnapshot(): void {
+    this.staging.push({ last: this.applied, chunks: this.chunksOf(this.applied) });
+  }
+
+  protected written({ number: batch, last }: StorageBatch): void {
+    this.input({ type: 'persisted', batch, last });
+    if (this.running === undefined) return;
+    for (const { number, answer = null } of this.open.filter((request) => request.batch === batch))
+      this.reply(number, answer);
+  }
+
+  protected staged(snapshot: Snapshot): void {
+    this.input({ type: 'snapshotStaged', snapshot });
+  }
+
+  /** Stops waiting for requests whose failure would mean nothing to the core; their answers still arrive. */
+  protected finish(): void {
+    const { role, term } = this.running?.status ?? {};
+    const isStanding = role === 'candidate' || role === 'preCandidate';
+    this.exchanges = this.exchanges.filter((exchange) =>
+      exchange.slot === VOTE ? isStanding && exchange.request.term === term : this.sequenceOf(exchange) > 0,
+    );
+  }
+
+  protected driverFacts(): null {
+    return null;
+  }
+
+  private sendRequest(request: RequestMessage): void {
+    const slot = slots[request.type];
+    this.close(
+      this.exchanges.find((exchange) => exchange.request.to === request.to && exchange.slot === slot),
+    );
+    this.send(request, slot);
+  }
+}
+
+function drawElectionTicks(): number {
+  return ELECTION_TICKS;
+}

@@ -1,0 +1,506 @@
+import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
+import type { RaftCore } from '../../src/raft/core.js';
+import type { Input, Output, StorageBatch } from '../../src/raft/output.js';
+import type { CoreStatus } from '../../src/raft/status.js';
+import type {
+  Entry,
+  EntryId,
+  Message,
+  NodeId,
+  RequestMessage,
+  ResponseMessage,
+  Snapshot,
+} from '../../src/raft/types.js';
+import { nothingStored, type StoredState } from '../../src/server/storage/storage.js';
+import { SafetyViolation } from '../sim/safety.js';
+import type { Digest } from './digest.js';
+import { expire, isHandingOver, sequenceInFlight, silenceFollowers } from './fields.js';
+import { FOREIGN_ROSTER, type ClusterModel, type Place } from './model.js';
+import { digestOf, numbersIn, putToRest, tokenOf } from './objects.js';
+import { emptyReaction, type HostEvent, type Reaction, type Stimulus } from './stimulus.js';
+
+/**
+ * A request whose sender waits for the outcome. Its sequence number stays here: on the network all requests have the
+ * same one, and the answer gets the real one back if the request is still the append in flight.
+ */
+export interface AwaitedRequest {
+  readonly request: RequestMessage;
+  /** Tells the open requests to one peer apart; at least 1. */
+  readonly slot: number;
+}
+
+/** A peer's request that has no answer yet. */
+interface OpenRequest {
+  readonly number: number;
+  /** The answer that the core has made, and the batch that it waits for. */
+  readonly answer?: ResponseMessage;
+  readonly batch?: number;
+}
+
+interface PendingWrite {
+  readonly batch: StorageBatch;
+  readonly after: StoredState;
+}
+
+const SEQUENCE_ON_NETWORK = 1;
+const CHUNKS = [0, 1];
+/** All proposals are alike: an entry is told from others by its term and index. */
+export const COMMAND = 'x';
+
+/**
+ * One process with its disk and its state machine, cut off from time and from the network: it is given one stimulus at a
+ * time, and says how it reacts. A subclass drives the production code.
+ */
+export abstract class Host {
+  /** The contents of the disk, and the writes under way, oldest first. */
+  durable: StoredState = nothingStored;
+  writes: PendingWrite[] = [];
+  lost: readonly StoredState[] = [];
+  /** An older copy of the directory. */
+  backup: StoredState | undefined;
+  /** The directory, while the process runs without it. */
+  unusedDirectory: StoredState | undefined;
+  /** Snapshots on their way to the disk, oldest first. */
+  staging: Snapshot[] = [];
+  /** The state machine, which remembers nothing else. */
+  applied: EntryId = nothingStored.base;
+  protected exchanges: AwaitedRequest[] = [];
+  protected open: OpenRequest[] = [];
+  protected reaction = emptyReaction();
+  /** The number of entries that were committed when the read of this stimulus began. */
+  protected floor = 0;
+  /** The same for the reads that wait in the core. */
+  private reads: { readonly request: number; readonly floor: number }[] = [];
+  /** The writes that the core has neither put in its log nor refused. */
+  private proposals: number[] = [];
+  private requests = 0;
+  private isReceiving = false;
+  private justStaged: Snapshot | null = null;
+  /** Copies of a host share the function that draws ids, and with it this counter; `draws` is a copy's own. */
+  private readonly counter = { draws: 0 };
+  private draws = 0;
+  private wipes = 0;
+
+  constructor(
+    protected readonly model: ClusterModel,
+    readonly place: Place,
+  ) {}
+
+  /** Undefined before the start, and when the process has stopped because its directory was replaced. */
+  abstract get core(): RaftCore | undefined;
+
+  get id(): NodeId {
+    return this.place % this.model.servers;
+  }
+
+  /** The contents of the disk once all writes are done. */
+  get handed(): StoredState {
+    return this.writes.at(-1)?.after ?? this.durable;
+  }
+
+  get heldAnswers(): number {
+    return this.open.length;
+  }
+
+  /** @throws Error when a rule is broken that can be judged on this host alone */
+  perform(stimulus: Stimulus): Reaction {
+    const reaction = (this.reaction = emptyReaction());
+    const { exchanges, durable } = this;
+    const committed = this.core?.status.commitIndex ?? 0;
+    const sent = JSON.stringify(exchanges);
+    this.counter.draws = this.draws;
+    this.isReceiving = stimulus.kind === 'request';
+    this.dispatch(stimulus);
+    if (this.model.disks === 'instant')
+      while (this.writes.length > 0 && this.core !== undefined) this.write();
+    this.finish();
+    // A message may wait for its connection, and is only then encoded.
+    if (JSON.stringify(exchanges) !== sent)
+      throw new SafetyViolation('a message stays as it was sent', `server ${this.id} changes one under way`);
+    this.draws = this.counter.draws;
+    if (this.core === undefined) this.disconnect();
+    else this.conclude(this.core, committed);
+    this.reaction = emptyReaction();
+    const isOpen = ({ request }: { request: RequestMessage }): boolean =>
+      this.exchanges.some((exchange) => exchange.request === request);
+    reaction.changesDisk = this.durable !== durable;
+    reaction.closed = exchanges
+      .filter((each) => !isOpen(each))
+      .map(({ request, slot }) => ({ peer: request.to, slot }));
+    reaction.requests = reaction.requests.map((sent) => ({
+      request: onNetwork(sent.request),
+      slot: isOpen(sent) ? sent.slot : 0,
+    }));
+    return reaction;
+  }
+
+  /** Equal for hosts that react alike to all that may follow. */
+  digest(): Digest {
+    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, draws } = this;
+    const exchanges: Record<NodeId, Record<string, unknown>> = {};
+    for (const exchange of this.exchanges) {
+      const { to, term } = exchange.request;
+      (exchanges[to] ??= {})[`slot ${exchange.slot}`] = [term, this.sequenceOf(exchange) > 0];
+    }
+    const writes = this.writes.map(({ batch, after }) => ({
+      ...batch,
+      number: 0,
+      snapshot: batch.snapshot && after.snapshot,
+    }));
+    const open = this.open.map(({ answer, batch }) => [
+      answer,
+      this.writes.findIndex((write) => write.batch.number === batch),
+    ]);
+    const floors = this.reads.map(({ floor }) => floor);
+    const facts = {
+      place,
+      core,
+      durable,
+      lost,
+      backup,
+      unusedDirectory,
+      wipes,
+      writes,
+      staging,
+      applied,
+      draws,
+      exchanges,
+      open,
+      floors,
+      driver: this.driverFacts(),
+    };
+    return digestOf(facts, this.model.servers, core);
+  }
+
+  /** Starts a new process on the durable contents of the disk, or, after the crash hook, a new core in the old one. */
+  protected abstract boot(isNewProcess: boolean): void;
+  protected abstract input(input: Input & { type: 'tick' | 'diskStuck' | 'handOver' }): void;
+  protected abstract receive(request: RequestMessage, number: number): void;
+  /** @param exchange undefined for an answer that is no longer awaited */
+  protected abstract answered(answer: ResponseMessage, exchange: AwaitedRequest | undefined): void;
+  protected abstract failed(exchange: AwaitedRequest): void;
+  protected abstract call(kind: 'propose' | 'read'): void;
+  protected abstract takeSnapshot(): void;
+  protected abstract written(batch: StorageBatch): void;
+  protected abstract staged(snapshot: Snapshot): void;
+  /** Ends a stimulus. */
+  protected abstract finish(): void;
+  /** The state of the driver, as far as it does not follow from the rest. */
+  protected abstract driverFacts(): unknown;
+
+  protected get config(): RaftConfig {
+    const { directories, join, large } = this.model;
+    const servers = Array.from({ length: this.model.servers }, (_, id) => id);
+    return {
+      ...defaultRaftConfig,
+      id: this.id,
+      servers,
+      roster: this.roster,
+      joins: join && this.generation > 0 && this.id > 0,
+      ...(large ? { appendBytesMax: 1 } : {}),
+      hasDirectory: directories && this.unusedDirectory === undefined,
+      // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
+      voteDelayTicks: this.wipes > 0 && !directories ? defaultRaftConfig.electionMaxTicks : 0,
+      tailEntriesMax: 0,
+    };
+  }
+
+  /** The digest of the cluster file with which a core starts now. Messages carry none unless files can differ. */
+  private get roster(): string {
+    const { stranger, moved } = this.model;
+    if (stranger && this.place !== this.id) return FOREIGN_ROSTER;
+    if (moved && this.durable.identity !== null) return 'moved';
+    return stranger || moved ? 'first' : '';
+  }
+
+  /** Tells the disks of a server apart: 0 for its first one, and odd for those of its second process. */
+  private get generation(): number {
+    return 2 * this.wipes + (this.place === this.id ? 0 : 1);
+  }
+
+  protected idSource(): () => string {
+    const { counter, id, generation } = this;
+    return () => tokenOf(id, generation, (counter.draws += 1));
+  }
+
+  /** Notes a step of the core. */
+  protected stepped(input: Input, output: Output): void {
+    this.reaction.outputs.push(output);
+    if (input.type === 'read')
+      for (const { request } of input.reads) this.reads.push({ request, floor: this.floor });
+    for (const { request, index } of output.readable) this.checkRead(request, index);
+    this.reads = this.reads.filter(
+      (read) => ![...output.readable, ...output.dropped].some(({ request }) => request === read.request),
+    );
+    if (input.type === 'propose') this.proposals.push(...input.proposals.map(({ request }) => request));
+    this.proposals = this.proposals.filter(
+      (proposal) => ![...output.accepted, ...output.dropped].some(({ request }) => request === proposal),
+    );
+    const [answer] = output.messagesAfterPersist;
+    const batch = (output.batch ?? this.writes.at(-1)?.batch)?.number;
+    if (answer !== undefined && batch !== undefined)
+      this.open[this.open.length - 1] = { number: this.requests, answer: answer as ResponseMessage, batch };
+  }
+
+  protected hand(batch: StorageBatch): void {
+    if (batch.truncateFrom !== null && this.core?.status.role === 'leader')
+      throw new SafetyViolation('leader append-only', `leader ${this.id} truncates its log`);
+    this.writes.push({ batch, after: afterBatch(this.handed, batch, this.justStaged) });
+    this.observe({ kind: 'handed', batch: { ...batch, number: 0 } });
+  }
+
+  /** @param slot 0 when the sender does not care about the outcome */
+  protected send(request: RequestMessage, slot: number): AwaitedRequest {
+    const exchange = { request, slot };
+    if (slot > 0) this.exchanges = [...this.exchanges, exchange];
+    this.reaction.requests.push(exchange);
+    this.observe({ kind: 'sent', message: onNetwork(request) });
+    return exchange;
+  }
+
+  protected close(exchange: AwaitedRequest | undefined): void {
+    this.exchanges = this.exchanges.filter((each) => each !== exchange);
+  }
+
+  /** Answers the peer's request of this number; null closes it without an answer. */
+  protected reply(number: number, answer: ResponseMessage | null): void {
+    const position = this.open.findIndex((request) => request.number === number);
+    if (position < 0) return;
+    this.open.splice(position, 1);
+    if (answer !== null) this.observe({ kind: 'sent', message: answer });
+    if (answer !== null && 'commitIndex' in answer)
+      this.observe({ kind: 'committed', index: answer.commitIndex, term: answer.term });
+    if (this.isReceiving && number === this.requests) this.reaction.reply = answer;
+    else this.reaction.released.push({ position, answer });
+  }
+
+  protected apply(entry: Entry): void {
+    this.applied = { term: entry.term, index: entry.index };
+    this.observe({ kind: 'applied', entry, term: this.core?.status.term ?? 0 });
+  }
+
+  /** Each chunk names its snapshot, its position and its author, since another server may divide a state differently. */
+  protected chunksOf({ term, index }: EntryId, author = this.id): string[] {
+    return CHUNKS.map((chunk) => tokenOf(author, term, index, chunk));
+  }
+
+  protected install(chunks: readonly string[], index: number): void {
+    const [author = 0, term = 0] = numbersIn(chunks[0] ?? '');
+    if (chunks.join() !== this.chunksOf({ term, index }, author).join())
+      throw new SafetyViolation(
+        'state machine safety',
+        `server ${this.id} installs chunks that are not one snapshot up to ${index}`,
+      );
+    this.applied = { term, index };
+    this.observe({ kind: 'installed', index });
+  }
+
+  /** The request's sequence number while it is the append in flight; else 0, which no append has. */
+  protected sequenceOf({ request }: AwaitedRequest): number {
+    const { core } = this;
+    if (core === undefined || !('sequence' in request) || request.term !== core.status.term) return 0;
+    return sequenceInFlight(core, request.to) === request.sequence ? request.sequence : 0;
+  }
+
+  private dispatch(stimulus: Stimulus): void {
+    const { core } = this;
+    switch (stimulus.kind) {
+      case 'request':
+        this.requests += 1;
+        this.open.push({ number: this.requests });
+        if (core !== undefined) this.receive(stimulus.message, this.requests);
+        return;
+      case 'answer':
+      case 'failure':
+        this.end(stimulus);
+        return;
+      case 'timeout':
+      case 'heartbeat':
+      case 'overdue':
+        if (core !== undefined) expire(core, stimulus.kind);
+        this.input({ type: 'tick' });
+        return;
+      case 'pause':
+        this.input({ type: 'tick' });
+        this.input({ type: 'tick' });
+        return;
+      case 'silence':
+        if (core !== undefined) silenceFollowers(core);
+        return;
+      case 'stuck':
+        this.input({ type: 'diskStuck' });
+        return;
+      case 'handover':
+        this.input({ type: 'handOver' });
+        return;
+      case 'read':
+        this.floor = stimulus.floor;
+        this.call('read');
+        return;
+      case 'propose':
+        this.call('propose');
+        return;
+      case 'snapshot':
+        this.takeSnapshot();
+        return;
+      case 'write':
+        this.write();
+        return;
+      case 'stage':
+        this.stage();
+        return;
+      case 'crash':
+        this.restart(false);
+        return;
+      case 'start':
+      case 'kill':
+        this.restartWithDirectory(this.unusedDirectory);
+        return;
+      case 'wipe':
+        this.wipes += 1;
+        this.restartWithDirectory(nothingStored);
+        return;
+      case 'diskless':
+        this.unusedDirectory = this.durable;
+        this.restart(true, nothingStored);
+        return;
+      case 'backup':
+        this.backup = this.durable;
+        return;
+      case 'rollback':
+        this.restartWithDirectory(this.backup);
+        return;
+    }
+  }
+
+  private end(outcome: Stimulus & { kind: 'answer' | 'failure' }): void {
+    const exchange = this.exchanges.find(
+      ({ request, slot }) => request.to === outcome.peer && slot === outcome.slot,
+    );
+    this.close(exchange);
+    if (outcome.kind === 'failure') {
+      if (exchange !== undefined) this.failed(exchange);
+      return;
+    }
+    const { message } = outcome;
+    if (!('sequence' in message)) this.answered(message, exchange);
+    else {
+      const isEchoed = exchange !== undefined && message.sequence === SEQUENCE_ON_NETWORK;
+      this.answered({ ...message, sequence: isEchoed ? this.sequenceOf(exchange) : 0 }, exchange);
+    }
+  }
+
+  private write(): void {
+    const write = this.writes.shift();
+    if (write === undefined) return;
+    this.durable = write.after;
+    this.written(write.batch);
+  }
+
+  private stage(): void {
+    this.justStaged = this.staging.shift() ?? null;
+    if (this.justStaged !== null) this.staged(this.justStaged);
+  }
+
+  private restartWithDirectory(otherDisk: StoredState | undefined): void {
+    this.unusedDirectory = undefined;
+    this.restart(true, otherDisk);
+  }
+
+  /**
+   * The crash hook leaves the process alive: its writes complete, and its state machine stays.
+   *
+   * @param otherDisk takes the place of the present one
+   */
+  private restart(isNewProcess: boolean, otherDisk?: StoredState): void {
+    this.disconnect();
+    if (otherDisk !== undefined) {
+      this.lost = [...this.lost, this.durable];
+      this.durable = otherDisk;
+    }
+    if (isNewProcess) {
+      this.applied = nothingStored.base;
+      this.observe({ kind: 'started', isDiskLost: otherDisk !== undefined });
+    } else this.durable = this.handed;
+    this.writes = [];
+    this.boot(isNewProcess);
+    // The first tick hands the new life of a directory to the disk.
+    this.input({ type: 'tick' });
+  }
+
+  private disconnect(): void {
+    for (const { number } of [...this.open]) this.reply(number, null);
+    this.exchanges = [];
+    this.staging = [];
+    this.reads = [];
+    this.proposals = [];
+    this.reaction.isDisconnected = true;
+  }
+
+  private conclude(core: RaftCore, committedBefore: number): void {
+    putToRest(core);
+    const { status } = core;
+    const { term, role, commitIndex } = status;
+    if (this.reaction.outputs.some((output) => output.role?.role === 'leader'))
+      this.observe({ kind: 'elected', term });
+    if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
+    const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
+    if (hasUnanswered && !isHandingOver(core))
+      throw new SafetyViolation('every call ends', `server ${this.id} has forgotten a read or a write`);
+    if (!isStoredIn(this.handed, status))
+      throw new SafetyViolation(
+        'the persistent state goes to the disk',
+        `server ${this.id} would read back another term, vote, log or standing`,
+      );
+  }
+
+  private checkRead(request: number, index: number): void {
+    const { floor = 0 } = this.reads.find((read) => read.request === request) ?? {};
+    if (index < floor)
+      throw new SafetyViolation(
+        'linearizability',
+        `server ${this.id} reads at entry ${index}, but ${floor} was committed when the read began`,
+      );
+  }
+
+  private observe(observed: HostEvent): void {
+    const { durable, handed, lost } = this;
+    this.reaction.observations.push({ observed, durable, handed, lost });
+  }
+}
+
+function onNetwork<Sent extends Message>(message: Sent): Sent {
+  return 'sequence' in message ? { ...message, sequence: SEQUENCE_ON_NETWORK } : message;
+}
+
+function isStoredIn(
+  { hardState, identity, snapshot, base, entries }: StoredState,
+  status: CoreStatus,
+): boolean {
+  const hasVote = hardState.term === status.term && hardState.votedFor === status.votedFor;
+  const hasLog =
+    base.index + 1 === status.firstIndex &&
+    base.index + entries.length === status.lastIndex &&
+    (entries.at(-1) ?? base).term === status.lastTerm;
+  return (
+    hasVote &&
+    hasLog &&
+    (snapshot?.last.index ?? 0) === status.snapshotIndex &&
+    (identity?.standing ?? null) === status.standing
+  );
+}
+
+/** The contract of `Storage`, as a function. */
+function afterBatch(stored: StoredState, batch: StorageBatch, staged: Snapshot | null): StoredState {
+  const base = batch.compactTo ?? stored.base;
+  const kept = stored.entries.filter(
+    ({ index }) => index > base.index && index < (batch.truncateFrom ?? Infinity),
+  );
+  return {
+    hardState: batch.hardState ?? stored.hardState,
+    identity: batch.identity ?? stored.identity,
+    snapshot: batch.snapshot === null ? stored.snapshot : staged,
+    base,
+    entries: [...kept, ...batch.appended],
+  };
+}

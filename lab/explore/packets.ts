@@ -1,0 +1,76 @@
+import type { Message, NodeId } from '../../src/raft/types.js';
+import type { Prints } from './digest.js';
+import type { Place } from './model.js';
+import { Numbering } from './numbering.js';
+import { digestOf } from './objects.js';
+
+/** The asker of a request whose process has ended since. */
+export const GONE: Place = -1;
+
+const stages = { request: 0, held: 1, answer: 2, failure: 3 } as const;
+
+interface NumberedMessage {
+  readonly id: number;
+  readonly message: Message;
+}
+
+/**
+ * A call from one process to a peer, at one of its stages: the `request` is under way; its answer is `held` until the
+ * peer's disk is done; the `answer` is under way; or the news of its `failure` is. An answer returns to the process that
+ * asked, as on a connection, and never to another process of the same server.
+ */
+export interface Packet {
+  readonly id: number;
+  readonly prints: Prints;
+  readonly stage: keyof typeof stages;
+  readonly asker: Place;
+  /** The asker's name for the call; 0 when it no longer waits for the outcome. */
+  readonly slot: number;
+  /** The server that is asked; while the answer is held, its process. */
+  readonly peer: NodeId;
+  /** The number of the message; of a held answer, its position among those of its process. */
+  readonly content: number;
+  readonly message: Message | undefined;
+}
+
+/** Numbers the messages and the packets. */
+export class Packets {
+  readonly all: Numbering<Packet>;
+  private readonly messages = new Numbering<NumberedMessage>([]);
+  private readonly byParts = new Map<number, Packet>();
+
+  constructor(
+    private readonly servers: number,
+    renamings: readonly (readonly number[])[],
+  ) {
+    this.all = new Numbering(renamings);
+  }
+
+  numbered(message: Message): NumberedMessage {
+    return this.messages.of(digestOf(message, this.servers), (id) => ({ id, message }));
+  }
+
+  messageAt(id: number): Message {
+    return this.messages.at(id).message;
+  }
+
+  of(stage: Packet['stage'], asker: Place, slot: number, peer: NodeId, content: number): Packet {
+    const key = (((content * 4 + stages[stage]) * 16 + asker + 1) * 8 + slot) * 16 + peer;
+    const known = this.byParts.get(key);
+    if (known !== undefined) return known;
+    const message = stage === 'request' || stage === 'answer' ? this.messageAt(content) : undefined;
+    const facts = { stage, from: asker === GONE ? null : asker, slot, to: peer, content: message ?? content };
+    const packet = this.all.of(digestOf(facts, this.servers), (id, prints) => ({
+      id,
+      prints,
+      stage,
+      asker,
+      slot,
+      peer,
+      content,
+      message,
+    }));
+    this.byParts.set(key, packet);
+    return packet;
+  }
+}

@@ -1,0 +1,248 @@
+import { traceText } from '../../src/raft/output.js';
+import type { Entry, Message } from '../../src/raft/types.js';
+import type { ClusterState, Move } from './cluster.js';
+import type { Goal } from './goals.js';
+import { heal, LIVENESS } from './healing.js';
+import { flagsOf, type ClusterModel } from './model.js';
+import { endNames, movesIn, placeName, wordOf } from './notation.js';
+import type { Finding } from './search.js';
+import { RuleBroken, StateSpace, type HostState, type HostStep } from './space.js';
+import { startOf } from './starts.js';
+
+/** One move of a story. */
+interface StoryLine {
+  readonly word: string;
+  readonly text: string;
+  /** The consequences on the host that moved. */
+  readonly effects: readonly string[];
+  readonly after: ClusterState;
+}
+
+/** A list of moves, played. */
+export interface PlayedStory {
+  readonly start: ClusterState;
+  readonly lines: readonly StoryLine[];
+  /** It was broken by the last line, or by healing after it. */
+  readonly broken: RuleBroken | undefined;
+}
+
+/** Thrown when a word of a story names no move that is possible then. */
+export class ImpossibleMove extends Error {
+  override readonly name = 'ImpossibleMove';
+}
+
+const TICK_MS = 10;
+
+/**
+ * Plays the moves from the start of the model on, without its bounds, until one breaks a rule.
+ *
+ * @param heals whether the check of liveness follows
+ * @throws ImpossibleMove
+ */
+export function playStory(model: ClusterModel, words: readonly string[], heals: boolean): PlayedStory {
+  const start = startOf(new StateSpace(model));
+  const lines: StoryLine[] = [];
+  let cluster = start;
+  for (const word of words) {
+    const move = moveNamed(cluster, word);
+    const after = cluster.copy();
+    const effects: string[] = [];
+    const before = cluster.hostAt(move.place);
+    after.witness = { stepped: (step) => effects.push(...effectsOf(cluster.space, before, step)) };
+    const broken = brokenBy(() => after.make(move));
+    lines.push({ word, text: moveText(cluster, move), effects, after });
+    if (broken !== undefined) return { start, lines, broken };
+    cluster = after;
+  }
+  return { start, lines, broken: heals ? brokenBy(() => heal(cluster.copy())) : undefined };
+}
+
+function moveNamed(cluster: ClusterState, word: string): Move {
+  const moves = movesIn(cluster);
+  const move = moves.get(word);
+  if (move === undefined)
+    throw new ImpossibleMove(
+      `"${word}" cannot happen at that point. These can: ${[...moves.keys()].join(', ')}`,
+    );
+  return move;
+}
+
+function brokenBy(action: () => void): RuleBroken | undefined {
+  try {
+    action();
+    return undefined;
+  } catch (error) {
+    if (error instanceof RuleBroken) return error;
+    throw error;
+  }
+}
+
+/**
+ * Leaves out moves as long as the rest still breaks the same rule, or reaches the goal. A search finds the fewest
+ * actions, but healing and the actions of a coarse grain consist of many moves, of which not all are needed.
+ */
+export function shorten(model: ClusterModel, { words, rule }: Finding, goal?: Goal): readonly string[] {
+  const start = startOf(new StateSpace(model, goal));
+  /** The words that were played, if they do it. Those that have become impossible are skipped. */
+  const tried = (fewer: readonly string[]): string[] | undefined => {
+    const cluster = start.copy();
+    const played: string[] = [];
+    const broken = brokenBy(() => {
+      for (const word of fewer) {
+        const move = movesIn(cluster).get(word);
+        if (move === undefined || cluster.reachedGoal) continue;
+        played.push(wordOf(cluster, move));
+        cluster.make(move);
+      }
+      if (rule === LIVENESS) heal(cluster);
+    });
+    return broken?.rule === rule && (rule !== undefined || cluster.reachedGoal) ? played : undefined;
+  };
+  let shortest = words;
+  for (let length = Infinity; shortest.length < length;) {
+    length = shortest.length;
+    for (let at = length - 1; at >= 0; at -= 1) shortest = tried(shortest.toSpliced(at, 1)) ?? shortest;
+  }
+  return shortest;
+}
+
+/** The story for people: its moves, numbered, and the servers at its end. */
+export function storyText({ start, lines }: PlayedStory): string {
+  const told = lines.map(({ text, effects }, position) =>
+    [`${String(position + 1).padStart(3)}. ${text}`, ...effects.map((effect) => `       ${effect}`)].join(
+      '\n',
+    ),
+  );
+  const end = lines.at(-1)?.after ?? start;
+  return [...told, '', ...serverLines(end).map((line) => `     ${line}`)].join('\n');
+}
+
+/** The story as a script of test/interaction/explored: each move, and the text that it must print. */
+export function storyScript(title: string, played: PlayedStory): string {
+  const { start, lines } = played;
+  const blocks = [
+    [`explore ${flagsOf(start.space.model).join(' ')}`, '----', ...serverLines(start)],
+    ...lines.map(({ word, text, effects }) => [word, '----', text, ...effects]),
+    ['status', '----', ...serverLines(lines.at(-1)?.after ?? start)],
+  ];
+  return `# ${title}\n${blocks.map((block) => block.join('\n')).join('\n\n')}\n`;
+}
+
+/** One line for each process: its role, and its log with `|` after the last committed entry. */
+function serverLines({ hosts, space }: ClusterState): string[] {
+  return hosts.flatMap((state) => {
+    if (state === undefined) return [];
+    const { core, handed, durable } = space.hostIn(state);
+    const name = placeName(state.place, space.model.servers);
+    if (core === undefined) return [`${name} has stopped`];
+    const { role, term, commitIndex, standing } = core.status;
+    const { base, entries } = handed;
+    const isDurable = ({ index, term: its }: Entry): boolean =>
+      durable.entries[index - durable.base.index - 1]?.term === its;
+    const log = entries.map((entry) => (isDurable(entry) ? entryText(entry) : `(${entryText(entry)})`));
+    log.splice(commitIndex - base.index, 0, '|');
+    if (base.index > 0) log.unshift(`[${base.index}@${base.term}]`);
+    return [`${name} ${role}${standing === 'learner' ? ', learner,' : ''} in term ${term}: ${log.join(' ')}`];
+  });
+}
+
+function entryText({ kind, command, term }: Entry): string {
+  return `${kind === 'command' ? command : kind}@${term}`;
+}
+
+function effectsOf(space: StateSpace, before: HostState, { next, stimulus }: HostStep): string[] {
+  const host = space.hostIn(before);
+  const { commitIndex = 0, standing } = host.core?.status ?? {};
+  const { outputs } = host.perform(stimulus);
+  const traced = outputs.flatMap(({ trace }) =>
+    trace.filter(({ kind }) => !['role', 'newerTerm', 'campaign'].includes(kind)),
+  );
+  const effects = traced.map((record) => traceText(record, TICK_MS));
+  const now = host.core?.status;
+  if (now === undefined) return before.role === 'down' ? [] : ['stops, since its directory is replaced'];
+  if (before.role !== 'down' && (next.role !== before.role || next.term !== before.term))
+    effects.push(`is now ${next.role} in term ${next.term}`);
+  if (standing !== undefined && now.standing !== null && now.standing !== standing)
+    effects.push(`is now a ${now.standing}`);
+  if (outputs.some(({ dropped }) => dropped.length > 0)) effects.push('sends its waiting reads away');
+  if (now.commitIndex > commitIndex) effects.push(`commits up to entry ${now.commitIndex}`);
+  return [
+    ...effects,
+    ...outputs.flatMap(({ readable }) => readable.map(({ index }) => `may answer a read at entry ${index}`)),
+  ];
+}
+
+const localTexts: Readonly<Record<Exclude<Move, { packet: object }>['kind'], string>> = {
+  write: 'completes a write to its disk',
+  stage: 'has a snapshot ready on its disk',
+  timeout: 'times out',
+  heartbeat: 'reaches the time of a heartbeat',
+  pause: 'stops waiting for its own disk before it sends',
+  stuck: 'finds its disk stuck',
+  silence: 'has had no answer for two seconds',
+  handover: 'is asked to hand its leadership over',
+  overdue: 'reaches the time limit of its handover',
+  propose: 'is asked for a write',
+  read: 'is asked for a read',
+  snapshot: 'takes a snapshot',
+  crash: 'is crashed and restored',
+  kill: 'is killed, and starts again with what was durable',
+  start: 'starts on an empty directory',
+  wipe: 'is killed, and starts again with nothing stored',
+  backup: 'has its directory copied',
+  rollback: 'is killed, and starts again on the copy of its directory',
+  diskless: 'is killed, and starts again without --data-dir',
+};
+
+function moveText({ space }: ClusterState, move: Move): string {
+  if (move.packet === undefined)
+    return `${placeName(move.place, space.model.servers)} ${localTexts[move.kind]}`;
+  const [from, to] = endNames(move, space.model.servers);
+  const { stage, message } = move.packet;
+  const what =
+    message === undefined
+      ? stage === 'held'
+        ? 'an answer that waits for the disk'
+        : 'the call has failed'
+      : messageText(message);
+  const fate = {
+    deliver: '',
+    duplicate: ', and a copy stays under way',
+    lose: ', lost',
+    giveUp: ', given up but still under way',
+    echo: ', once more',
+  }[move.kind];
+  return `${from} -> ${to}${fate}: ${what}`;
+}
+
+function messageText(message: Message): string {
+  const head = `${message.type} of term ${message.term}`;
+  switch (message.type) {
+    case 'preVote':
+    case 'requestVote':
+      return `${head}, log ends with ${message.lastLogIndex}@${message.lastLogTerm}`;
+    case 'preVoteResponse':
+    case 'requestVoteResponse':
+      return `${head}, ${message.granted ? 'granted' : 'refused'}`;
+    case 'appendEntries': {
+      const { entries, prevLogIndex, prevLogTerm, leaderCommit, commitOnceStored } = message;
+      const promise = commitOnceStored === undefined ? '' : `, ${commitOnceStored} once stored`;
+      return `${head}, [${entries.map(entryText).join(' ')}] after ${prevLogIndex}@${prevLogTerm}, commit ${leaderCommit}${promise}`;
+    }
+    case 'appendEntriesResponse':
+      return `${head}, ${message.success ? `matches up to ${message.matchIndex}` : 'rejected'}`;
+    case 'heartbeat': {
+      const { commit, commitOnceStored, handOver } = message;
+      const promise = commitOnceStored === undefined ? '' : `, ${commitOnceStored} once stored`;
+      return `${head}, commit ${commit.index}${promise}${handOver === undefined ? '' : ', offers the leadership'}`;
+    }
+    case 'heartbeatResponse':
+      return `${head}, commit ${message.commitIndex}`;
+    case 'installSnapshot':
+      return `${head}, chunk ${message.chunk} of the snapshot up to ${message.last.index}@${message.last.term}`;
+    case 'installSnapshotResponse':
+      return `${head}, ${message.matchIndex > 0 ? `matches up to ${message.matchIndex}` : `wants chunk ${message.nextChunk}`}`;
+    case 'refusal':
+      return `${head}, another ${message.reason}`;
+  }
+}

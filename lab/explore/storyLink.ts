@@ -1,0 +1,86 @@
+// A story as a link of raft.html. The link holds the pictures themselves, since a counterexample mostly comes from a
+// core that the page does not have.
+import type { Entry, Role } from '../../src/raft/types.js';
+import { either, isNull, listOf, objectWith, optional, whole } from '../sim/checks.js';
+import { pack, unpack } from '../sim/runLink.js';
+
+/** A process at one moment. A second process of a server comes after all servers. */
+export interface LinkedServer {
+  /** Null: it does not run. */
+  readonly role: Role | null;
+  readonly term: number;
+  readonly votedFor: number | null;
+  readonly leader: number | null;
+  readonly commitIndex: number;
+  readonly applied: number;
+  readonly snapshotIndex: number;
+  readonly firstIndex: number;
+  readonly durable: number;
+  /** From entry 1 on. */
+  readonly log: readonly (readonly [term: number, kind: Entry['kind']])[];
+  readonly peers: readonly (readonly [id: number, match: number, next: number])[];
+}
+
+/** The cluster after one move. `flights` are messages, with the processes as their ends. */
+interface LinkedPicture {
+  readonly text: string;
+  readonly servers: readonly LinkedServer[];
+  readonly flights: readonly object[];
+}
+
+export interface PicturedStory {
+  /** There is at least one, the start. */
+  readonly pictures: readonly LinkedPicture[];
+  readonly broken: { readonly rule: string; readonly message: string } | null;
+}
+
+/** The beginning of such a link, by which it is told from others. */
+export const STORY_PREFIX = '#x1.';
+
+export async function linkToStory(story: PicturedStory): Promise<string> {
+  return STORY_PREFIX + (await pack(story));
+}
+
+/** @throws Error that says what is wrong with the link */
+export async function readStoryLink(hash: string): Promise<PicturedStory> {
+  const story = await unpack(hash.slice(STORY_PREFIX.length));
+  if (!isStory(story)) throw new Error('this link holds something else than a story of the explorer');
+  return story as PicturedStory;
+}
+
+const count = whole(0, 1_000);
+const isText = (value: unknown): value is string => typeof value === 'string';
+const place = whole(0, 9);
+const entryId = optional(objectWith({ index: count }));
+const isWord = (value: unknown): value is string => isText(value) && /^[a-zA-Z]+$/.test(value);
+
+const isServer = objectWith({
+  role: either(isNull, isWord),
+  term: count,
+  votedFor: either(isNull, place),
+  leader: either(isNull, place),
+  commitIndex: count,
+  applied: count,
+  snapshotIndex: count,
+  firstIndex: count,
+  durable: count,
+  log: listOf(objectWith({ 0: count, 1: isWord })),
+  peers: listOf(listOf(count)),
+} satisfies Record<keyof LinkedServer, unknown>);
+
+const isFlight = objectWith({
+  type: isWord,
+  from: place,
+  to: place,
+  term: count,
+  entries: optional(listOf(objectWith({}))),
+  last: entryId,
+  commit: entryId,
+});
+
+const isPicture = objectWith({ text: isText, servers: listOf(isServer), flights: listOf(isFlight) });
+
+const isStory = objectWith({
+  pictures: (value): value is object => listOf(isPicture)(value) && value.length > 0,
+  broken: either(isNull, objectWith({ rule: isText, message: isText })),
+});

@@ -1,0 +1,96 @@
+import type { Mutation } from '../mutation.js';
+
+const ours = 'our own';
+const access = 'src/server/listener/access.ts';
+const gate = 'src/server/listener/authorization.ts';
+const admission = 'src/server/listener/connectionLimit.ts';
+const surface = 'src/server/api/xmlrpcSurface.ts';
+const watched = 'src/config/watchedFiles.ts';
+
+function mutation(id: string, title: string, file: string, find: string, replace: string): Mutation {
+  return { id, title, source: ours, edits: [{ file, find, replace }] };
+}
+
+/** Tokens, and the ways into a server. */
+export const accessMutations: readonly Mutation[] = [
+  mutation(
+    'ac01',
+    'a multicall is checked as a whole',
+    surface,
+    'this.invoke(this.find(name), params, call);',
+    "this.invoke({ ...this.find(name), needs: 'open' }, params, call);",
+  ),
+  mutation('ac02', 'an unknown path is open', gate, "found?.needs ?? 'read'", "found?.needs ?? 'open'"),
+  mutation('ac03', 'a token that was removed from the file works on', watched, 'this.value = value;', ''),
+  mutation(
+    'ac04',
+    'a wrong token counts as none',
+    access,
+    'current.holderOf(token);',
+    '(current.holderOf(token) ?? current.everybody);',
+  ),
+  mutation(
+    'ac05',
+    'the stream of a removed token goes on',
+    access,
+    'if (!this.allows(request.headers, needs)) connection.destroy();',
+    'if (needs === undefined) connection.destroy();',
+  ),
+  mutation(
+    'ac06',
+    'lines over TCP are open to those who may only read',
+    admission,
+    "allows(undefined, 'write')",
+    "allows(undefined, 'read')",
+  ),
+  mutation(
+    'ac07',
+    'a connection of lines outlives the line that allowed it',
+    access,
+    'for (const follow of this.followers) follow();',
+    '',
+  ),
+  mutation(
+    'ac08',
+    'the header of peers lifts the limit of bodies for everybody',
+    gate,
+    ' && headers[this.peerHeader] === undefined',
+    '',
+  ),
+  mutation(
+    'ac09',
+    'the header of peers gives everybody a connection beyond the limit',
+    admission,
+    " && this.access?.allows(headers, 'peer') !== false",
+    '',
+  ),
+  mutation(
+    'ac10',
+    'a client may ask for blocks in the name of a server',
+    'src/server/api/blocksHttp.ts',
+    "queryOf(call).has('from')",
+    "call.request.url?.includes('from=') === true",
+  ),
+  mutation(
+    'ac11',
+    'a reader may write by a JSON message',
+    'src/server/api/jsonMessages.ts',
+    'messageLevels[message.type]',
+    "'read'",
+  ),
+  mutation('ac12', 'the long body of a stranger is read', gate, "? 'open' : 'read'", "? 'open' : 'open'"),
+  mutation(
+    'ac13',
+    'a request that was given no level is served to readers',
+    gate,
+    "this.access.allows(request.headers, 'peer')",
+    "this.access.allows(request.headers, 'read')",
+  ),
+  mutation(
+    'ac14',
+    'a file that is not usable is reported every five seconds',
+    watched,
+    'if (isNew) for (const listener',
+    'for (const listener',
+  ),
+];

@@ -1,0 +1,143 @@
+import type { Mutation } from '../mutation.js';
+
+const handOver = 'src/raft/leadershipTransfer.ts';
+const core = 'src/raft/core.ts';
+const election = 'src/raft/election.ts';
+const leave = 'src/server/gracefulShutdown.ts';
+const ours = 'ours';
+
+/** Title, source, and the one edit. */
+const rows: Readonly<Record<string, readonly [string, string, file: string, find: string, replace: string]>> =
+  {
+    ho01: [
+      'a handover has no time limit',
+      'openraft#1747',
+      handOver,
+      'this.elapsed >= this.state.config.electionMinTicks',
+      'this.elapsed < 0',
+    ],
+    ho02: [
+      'held writes are lost when the leader leads on',
+      ours,
+      handOver,
+      '    for (const proposal of this.held) leader.propose(proposal);\n',
+      '',
+    ],
+    ho03: [
+      'held writes are not answered when the leader has stepped down',
+      ours,
+      handOver,
+      'of this.held.splice(0))',
+      'of this.held.splice(0, 0))',
+    ],
+    ho04: [
+      'writes enter the log during a handover',
+      'hashicorp/raft PR#581',
+      core,
+      '        else if (this.handOver !== null) this.handOver.hold(input.proposals);\n',
+      '',
+    ],
+    ho05: [
+      'a learner is chosen to take over',
+      ours,
+      handOver,
+      'each.isVoter && this.isPresent(each)',
+      'this.isPresent(each)',
+    ],
+    ho06: [
+      'a server that lags is chosen to take over',
+      'openraft#2088',
+      handOver,
+      'this.hasAnswered(each) && this.isLevel(each)',
+      'this.hasAnswered(each)',
+    ],
+    ho07: [
+      'voters protect the leader from its successor',
+      ours,
+      election,
+      'this.isSticky && isHandedOver !== true',
+      'this.isSticky',
+    ],
+    ho08: [
+      'a late offer of an earlier term deposes the next leader',
+      ours,
+      core,
+      '    else this.follower.refuseOutdated(request);',
+      "    else if (request.type === 'heartbeat' && this.election.mayTakeOver(request.handOver)) this.election.takeOver();\n    else this.follower.refuseOutdated(request);",
+    ],
+    ho09: [
+      'an offer stays valid when the leader has given up',
+      ours,
+      handOver,
+      "    if (this.offerRound !== null) leader.append('noop', '', 'commit');\n",
+      '',
+    ],
+    ho10: [
+      'the leadership is offered while writes wait for their answers',
+      ours,
+      handOver,
+      'hasMajority && leader.hasAnsweredAllWrites ?',
+      'hasMajority ?',
+    ],
+    ho11: [
+      'a leader waits for a successor that has ended',
+      'etcd#15702',
+      handOver,
+      'return !follower.isPaused || (',
+      'return follower.silentTicks >= 0 || (',
+    ],
+    ho12: [
+      'a leader waits for a server that ignores its offer',
+      ours,
+      handOver,
+      'if (isAnswer && takesOver !== true)',
+      'if (isAnswer && takesOver !== true && from < 0)',
+    ],
+    ho13: [
+      "a read of the leader ends its successor's campaign",
+      ours,
+      'src/raft/roles.ts',
+      '    if (this.preCandidacy?.isHandedOver === true && !hasEntries(request)) return false;\n',
+      '',
+    ],
+    ho14: [
+      'held writes are told that their outcome is unknown',
+      ours,
+      'src/node/pendingRequests.ts',
+      'if (call.isInLog)',
+      "if (call.kind === 'write')",
+    ],
+    ho15: [
+      'a server stops before the calls that it has passed on are answered',
+      ours,
+      leave,
+      'node.status.waitingCalls + router.waitingCalls > 0',
+      'node.status.waitingCalls > 0',
+    ],
+    ho16: [
+      'a leader without a majority waits for its calls before it stops',
+      ours,
+      leave,
+      " || end.failure === 'noMajority') return;",
+      ') return;',
+    ],
+    ho17: [
+      'a write that may have had its effect is redirected',
+      ours,
+      'src/node/leaderRouter.ts',
+      'this.mayBeDone ? undefined : redirection(',
+      'this.ended ? undefined : redirection(',
+    ],
+    ho18: [
+      'new connections are held for as long as others follow',
+      ours,
+      'src/server/listener/connectionBatch.ts',
+      'this.clock.now() - this.heldSince >= HOLD_MS_MAX',
+      'this.clock.now() - this.heldSince < -HOLD_MS_MAX',
+    ],
+  };
+
+/** Handing the leadership over, and stopping without leaving a call in doubt. */
+export const handOverMutations: readonly Mutation[] = Object.entries(rows).map(
+  ([id, [title, source, file, find, replace]]) => ({ id, title, source, edits: [{ file, find, replace }] }),
+);

@@ -1,0 +1,88 @@
+import type { Mutation } from '../mutation.js';
+
+const notes = 'src/server/health/notes.ts';
+const verdict = 'src/server/health/healthStatus.ts';
+const checkup = 'src/server/health/healthCheck.ts';
+
+function ours(id: string, title: string, file: string, find: string, replace: string): Mutation {
+  return { id, title, source: 'ours', edits: [{ file, find, replace }] };
+}
+
+/** Verdicts that let an operator stop a server too early, or never. */
+export const healthMutations: readonly Mutation[] = [
+  ours('v01', 'a cluster with a learner is healthy', notes, 'if (isLearner) notes', 'if (false) notes'),
+  ours('v02', 'a learner counts among those that may fail', verdict, ' && mayVote(one)', ''),
+  ours(
+    'v03',
+    'a follower that the leader does not hear is healthy',
+    notes,
+    'if (hasLost(leader, id))',
+    'if (false)',
+  ),
+  ours(
+    'v04',
+    'a server that still fetches its blocks is healthy',
+    notes,
+    'isFetchingBlocks === true',
+    'isFetchingBlocks === null',
+  ),
+  ours(
+    'v05',
+    'blocks count as fetched while their holders are down',
+    'src/server/blocks/backfill.ts',
+    'if (skipped === 0) this',
+    'this',
+  ),
+  ours('v06', 'health does not wait for followers to catch up', checkup, '>= goal) ?', '>= 0) ?'),
+  ours(
+    'v07',
+    'followers must catch up with a leader that moves on',
+    checkup,
+    'Math.min(this.goal ?? Infinity, leader.lastIndex)',
+    'leader.lastIndex',
+  ),
+  ours(
+    'v08',
+    'a follower has caught up before it has stored its entries',
+    checkup,
+    '?.matchIndex ?? lastApplied',
+    '?.matchIndex === -1 ? 0 : lastApplied',
+  ),
+  ours(
+    'v09',
+    'a warning holds up a rolling upgrade',
+    verdict,
+    'leaderlessMs, notes.length > 0',
+    'leaderlessMs, notes.length + warningsOf(census, elections).length > 0',
+  ),
+  ours('v10', 'a handover counts as a lost leader', notes, ' && isHandedOver !== true', ''),
+  ours(
+    'v11',
+    'checksums of different entries are compared',
+    notes,
+    'byIndex.get(index) ??',
+    'byIndex.get(1_000) ??',
+  ),
+  ours(
+    'v12',
+    'the verdict on one server waits for all others',
+    verdict,
+    'about.includes(id) ? text : []',
+    'text',
+  ),
+  ours('v13', 'an expired certificate is healthy', notes, 'if (certificateDays(sample) <= 0)', 'if (false)'),
+  ours(
+    'v14',
+    'only its winner knows of a handover',
+    'src/server/health/electionLog.ts',
+    'term === this.handedOverTerm || ',
+    '',
+  ),
+  ours(
+    'v15',
+    'checksums of refused requests are compared',
+    'src/server/peers/peerReports.ts',
+    'if (isAccepted) this.read',
+    'this.read',
+  ),
+];

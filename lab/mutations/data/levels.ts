@@ -1,0 +1,124 @@
+import type { Mutation } from '../mutation.js';
+
+const peers = 'src/server/upgrade/peerLevels.ts';
+const levels = 'src/server/upgrade/levels.ts';
+const node = 'src/server/upgrade/levelledNode.ts';
+const storage = 'src/server/storage/writeAheadLog.ts';
+const files = 'src/server/stateMachine/fileMetadata.ts';
+const state = 'src/server/stateMachine/serviceState.ts';
+const sums = 'src/server/stateMachine/stateChecksums.ts';
+const sync = 'src/sync/forgottenNames.ts';
+
+const bugs: readonly (readonly [title: string, file: string, find: string, replace: string])[] = [
+  [
+    'a majority raises the level',
+    peers,
+    'if (this.holdingBack(nowMs).length > 0)',
+    'if (this.holdingBack(nowMs).length > this.peers.length / 2)',
+  ],
+  [
+    'a server that was never up does not count',
+    peers,
+    'if (known === undefined) return true;',
+    'if (known === undefined) return false;',
+  ],
+  ['a server that has gone down does not count', peers, ' || !known.isAnswering', ''],
+  [
+    'the wait includes the time in which a server ran an older program',
+    peers,
+    'known?.level !== level ||',
+    'known === undefined ||',
+  ],
+  ['the level rises without a wait', levels, ' + afterMs - now)', ' - now)'],
+  [
+    'an older program counts after the level has risen',
+    levels,
+    'if (reported >= level.current) {',
+    'if (reported >= 0) {',
+  ],
+  [
+    'only those who met an older program keep the way back open',
+    levels,
+    'sender.isUpgrading === true || ',
+    '',
+  ],
+  [
+    'an older program gets the entry that raises the level',
+    'src/server/peers/messageXml.ts',
+    'JSON.stringify(sentEntry(entry))',
+    'JSON.stringify(entry)',
+  ],
+  [
+    'an older program gets requests that open their own session',
+    node,
+    'super.propose(withoutOpening(command), replyAfter)',
+    'super.propose(command, replyAfter)',
+  ],
+  ['a client that names its session leaves the way back open', node, '    void this.raise();\n', ''],
+  [
+    'a directory holds the raise, and has the old format',
+    storage,
+    'if (this.levelIn(command) > 0) await',
+    'if (this.levelIn(command) > 1) await',
+  ],
+  [
+    'a snapshot of level 1 leaves the old format',
+    storage,
+    "        await this.makeFitFor(snapshot.chunks.at(0) ?? '');\n",
+    '',
+  ],
+  [
+    'a command of level 1 is applied at level 0',
+    state,
+    '> this.level.current) return',
+    '> this.level.current + 1) return',
+  ],
+  [
+    'a snapshot of level 0 has a record of level 1',
+    state,
+    '(this.level.current === 0 ? [] : [this.results.records()])',
+    '[this.results.records()]',
+  ],
+  [
+    'the sums of results do not start again with level 1',
+    state,
+    'if (from === 0) this.results.restart();',
+    'if (from < 0) this.results.restart();',
+  ],
+  ['a server that has missed results reports sums', sums, ' || !this.isKnown', ''],
+  [
+    'a file that was written again is forgotten',
+    files,
+    '      if (!this.wasDeletedBy(name, deletedByMs)) continue;\n',
+    '',
+  ],
+  [
+    'a snapshot has dates that came after it',
+    files,
+    'deletion === undefined || deletion === undated',
+    'deletion?.byMs === undefined',
+  ],
+  [
+    'an update after forgetting lands at the wrong place of the list',
+    files,
+    'if (list[ordinal]?.[0] === name) return ordinal;',
+    'return ordinal;',
+  ],
+  [
+    'a folder sends a forgotten file again',
+    sync,
+    'state.rebase(name, { ...entry, version: FORGOTTEN })',
+    'state.rebase(name, undefined)',
+  ],
+  ['any file that the store lacks is taken for forgotten', sync, ' && now.names > names', ''],
+  ['what a restored store lacks is taken for forgotten', sync, 'cluster === now.cluster && ', ''],
+  ['a file above all forgotten versions is taken for forgotten', sync, 'entry.version > now.version || ', ''],
+];
+
+/** Mistakes of upgrades, and of forgetting deleted files. */
+export const levelMutations: readonly Mutation[] = bugs.map(([title, file, find, replace], at) => ({
+  id: `lv${at + 1}`,
+  title,
+  source: 'ours',
+  edits: [{ file, find, replace }],
+}));

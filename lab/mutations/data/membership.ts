@@ -1,0 +1,715 @@
+import type { Mutation } from '../mutation.js';
+
+const core = 'src/raft/core.ts';
+const election = 'src/raft/election.ts';
+const follower = 'src/raft/follower.ts';
+const leader = 'src/raft/leader.ts';
+const membership = 'src/raft/identity/identityGuard.ts';
+const roles = 'src/raft/roles.ts';
+const state = 'src/raft/state.ts';
+const ours = 'our own rules';
+
+/** Bugs in what keeps a leader wherever a majority is connected, and in which servers belong to a cluster. */
+export const membershipMutations: readonly Mutation[] = [
+  {
+    id: 'q01',
+    title: 'a leader without a majority is protected like any other',
+    source: ours,
+    edits: [{ file: roles, find: '    if (!hasQuorum) return false;\n', replace: '' }],
+  },
+  {
+    id: 'q02',
+    title: 'a campaign ends at the word of a leader without a majority',
+    source: ours,
+    edits: [
+      {
+        file: roles,
+        find: "    if (!hasQuorum && state.role === 'preCandidate') return false;\n",
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'q03',
+    title: 'a leader always says that it has a majority',
+    source: ours,
+    edits: [
+      {
+        file: leader,
+        find: 'return this.hasQuorumWithin(this.state.config.electionMinTicks);',
+        replace: 'return true;',
+      },
+    ],
+  },
+  {
+    id: 'q04',
+    title: 'no heartbeat leaves beside an append in flight',
+    source: ours,
+    edits: [{ file: leader, find: '      else this.sendHeartbeat(peer, progress);\n', replace: '' }],
+  },
+  {
+    id: 'q05',
+    title: 'a heartbeat commits whatever entry stands at its index',
+    source: ours,
+    edits: [
+      {
+        file: follower,
+        find: 'state.commitToEntry(request.commit);',
+        replace: 'state.commitTo(Math.min(request.commit.index, state.log.lastIndex));',
+      },
+    ],
+  },
+  {
+    id: 'q06',
+    title: 'a heartbeat is answered when the disk is done',
+    source: ours,
+    edits: [
+      {
+        file: follower,
+        find: 'state.send(takesOver ?',
+        replace: 'state.sendAfterPersist(takesOver ?',
+      },
+    ],
+  },
+  {
+    id: 'q07',
+    title: 'a heartbeat’s answer vouches for entries that are not stored',
+    source: ours,
+    edits: [
+      {
+        file: follower,
+        find: 'Math.min(state.commitIndex, state.log.stableIndex)',
+        replace: 'state.commitIndex',
+      },
+    ],
+  },
+  {
+    id: 'q08',
+    title: 'an answered heartbeat frees the append in flight',
+    source: ours,
+    edits: [
+      {
+        file: 'src/raft/progress.ts',
+        find: 'if (sequence !== inFlight?.sequence) return null;',
+        replace: 'if (inFlight === null) return null;',
+      },
+    ],
+  },
+  {
+    id: 'q09',
+    title: 'votes outlive the leader of their term',
+    source: ours,
+    edits: [{ file: roles, find: 'if (leaderId !== null) {', replace: 'if (term < 0) {' }],
+  },
+  {
+    id: 'q10',
+    title: 'a candidate leads before its own vote is durable',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: '!votes.has(state.id) || votes.size < state.majority',
+        replace: 'votes.size + (votes.has(state.id) ? 0 : 1) < state.majority',
+      },
+    ],
+  },
+  {
+    id: 'q11',
+    title: 'a late vote is ignored once the candidate asks for the next term',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: "this.state.role === 'follower' ? null",
+        replace: "this.state.role !== 'candidate' ? null",
+      },
+    ],
+  },
+  {
+    id: 'q12',
+    title: 'the election timer runs while a vote is being written',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: 'this.mayHaveForgottenVote || state.isVoting ||',
+        replace: 'this.mayHaveForgottenVote ||',
+      },
+    ],
+  },
+  {
+    id: 'q13',
+    title: 'a pre-vote is granted while a vote is being written',
+    source: ours,
+    edits: [{ file: election, find: "    if (state.isVoting) return 'voteBeingWritten';\n", replace: '' }],
+  },
+  {
+    id: 'q14',
+    title: 'a learner votes',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: "    if (!this.membership.isVoter) return 'learner';\n    if (state.votedFor",
+        replace: '    if (state.votedFor',
+      },
+    ],
+  },
+  {
+    id: 'q15',
+    title: 'a learner grants pre-votes',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: "    if (!this.membership.isVoter) return 'learner';\n    // A higher",
+        replace: '    // A higher',
+      },
+    ],
+  },
+  {
+    id: 'q16',
+    title: 'a learner campaigns',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: 'state.isVoting || !membership.isVoter) return',
+        replace: 'state.isVoting) return',
+      },
+    ],
+  },
+  {
+    id: 'q17',
+    title: 'a learner counts for commits',
+    source: ours,
+    edits: [
+      {
+        file: leader,
+        find: 'matched.push(progress.isVoter ? matchIndex : 0);',
+        replace: 'matched.push(progress.isVoter || matchIndex > 0 ? matchIndex : 0);',
+      },
+    ],
+  },
+  {
+    id: 'q18',
+    title: 'a learner confirms reads',
+    source: ours,
+    edits: [
+      {
+        file: leader,
+        find: 'echoed.push(isVoter ? ackedRound : 0);',
+        replace: 'echoed.push(isVoter || ackedRound > 0 ? ackedRound : 0);',
+      },
+    ],
+  },
+  {
+    id: 'q19',
+    title: 'an entry that admits another directory will do',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'entry.command === writeAdmission(state.id, identity.directory)',
+        replace: 'entry.command.startsWith(`${state.id} `)',
+      },
+    ],
+  },
+  {
+    id: 'q20',
+    title: 'what an earlier directory acknowledged still counts',
+    source: ours,
+    edits: [
+      {
+        file: 'src/raft/progress.ts',
+        find: '    this.toldLives = null;\n    this.matchIndex = 0;\n',
+        replace: '    this.toldLives = null;\n',
+      },
+    ],
+  },
+  {
+    id: 'q21',
+    title: 'the id of a directory is never stored',
+    source: ours,
+    edits: [{ file: state, find: '      identity,\n', replace: '      identity: null,\n' }],
+  },
+  {
+    id: 'q22',
+    title: 'the cluster is compared after the term',
+    source: ours,
+    edits: [
+      {
+        file: core,
+        find: '    if (!this.acceptsSender(message)) return;\n    if (message.term > state.term + TERM_JUMP_MAX) return;\n',
+        replace:
+          '    if (message.term > state.term + TERM_JUMP_MAX) return;\n    if (message.term > state.term && !isProspective(message)) this.roles.becomeFollower(message.term, null);\n    if (!this.acceptsSender(message)) return;\n',
+      },
+    ],
+  },
+  {
+    id: 'q23',
+    title: 'lists of servers are not compared',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'sender?.roster !== roster;',
+        replace: 'sender?.roster !== roster && this.state.id < 0;',
+      },
+    ],
+  },
+  {
+    id: 'q24',
+    title: 'whoever holds any founding entry is a voter',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'this.foundingId === sender.cluster;',
+        replace: '(this.foundingId !== null || this.state.log.lastIndex === 0);',
+      },
+    ],
+  },
+  {
+    id: 'q25',
+    title: 'an older copy of a directory keeps its vote: acknowledgements',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'acknowledged > this.state.log.lastIndex;',
+        replace: 'acknowledged > this.state.log.lastIndex + 1e9;',
+      },
+    ],
+  },
+  {
+    id: 'q26',
+    title: 'an older copy of a directory keeps its vote: lives',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: '(met.starts === identity.starts && met.run !== identity.run)',
+        replace: '(met.starts > identity.starts && met.run !== identity.run)',
+      },
+    ],
+  },
+  {
+    id: 'q27',
+    title: 'a leader without what is committed here is followed',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: '      return own !== undefined && own !== term;\n',
+        replace: '      return own !== undefined && own !== term && index < 0;\n',
+      },
+    ],
+  },
+  {
+    id: 'q28',
+    title: 'a learner is taken back before it has caught up',
+    source: ours,
+    edits: [
+      {
+        file: leader,
+        find: 'matchIndex < progress.catchUpIndex) continue;',
+        replace: 'matchIndex < 0) continue;',
+      },
+    ],
+  },
+  {
+    id: 'q29',
+    title: 'a life is told to others before it is durable',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: '    this.identity = identity;\n',
+        replace:
+          '    this.identity = identity;\n    this.life = { starts: identity.starts, run: identity.run };\n',
+      },
+    ],
+  },
+  {
+    id: 'q30',
+    title: 'a restored server forgets that it may not vote yet',
+    source: ours,
+    edits: [
+      {
+        file: 'src/node/raftNode.ts',
+        find: 'this.core?.voteDelayTicksLeft ?? this.voteDelayTicks',
+        replace: '0',
+      },
+    ],
+  },
+  {
+    id: 'q31',
+    title: 'a large request has no more time than a small one',
+    source: ours,
+    edits: [
+      {
+        file: 'src/node/transport.ts',
+        find: 'return Math.ceil(bytes / this.bytesPerMs / STEP_MS) * STEP_MS;',
+        replace: 'return 0;',
+      },
+    ],
+  },
+  {
+    id: 'q32',
+    title: 'heartbeats wait for appends',
+    source: ours,
+    edits: [
+      {
+        file: 'src/node/peers.ts',
+        find: "  heartbeat: 'heartbeats',",
+        replace: "  heartbeat: 'replication',",
+      },
+    ],
+  },
+  {
+    id: 'q33',
+    title: 'an answer of before a reset is handed over',
+    source: ours,
+    edits: [
+      {
+        file: 'src/node/peers.ts',
+        find: 'if (epoch === this.epoch) this.reports.late(response);',
+        replace: 'this.reports.late(response);',
+      },
+    ],
+  },
+  {
+    id: 'q34',
+    title: 'a learner counts as soon as it is proposed',
+    source: ours,
+    edits: [
+      {
+        file: leader,
+        find: '      this.admissions.set(peer, { directory, index });',
+        replace: '      this.admissions.set(peer, { directory, index });\n      progress.isVoter = true;',
+      },
+    ],
+  },
+  {
+    id: 'q35',
+    title: 'a request of an older term holds back one of a newer',
+    source: ours,
+    edits: [
+      {
+        file: 'src/node/peers.ts',
+        find: 'oldest.request.term < request.term',
+        replace: 'oldest.request.term > request.term',
+      },
+    ],
+  },
+  {
+    id: 'q36',
+    title: 'a founder that was restarted counts at once',
+    source: ours,
+    edits: [{ file: membership, find: ' && identity.starts === 1;', replace: ';' }],
+  },
+  {
+    id: 'q37',
+    title: 'a founder that the founding entry names is a learner like any other',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: "const standing = isNamed || tookPart ? 'voter' : 'learner';",
+        replace: "const standing = tookPart ? 'voter' : 'learner';",
+      },
+      {
+        file: membership,
+        find: "      if (isNamed && identity.standing === 'learner' && identity.cluster === sender.cluster)\n",
+        replace: '      if (isNamed && identity.cluster !== sender.cluster)\n',
+      },
+    ],
+  },
+  {
+    id: 'q47',
+    title: 'a founder counts only for those who have met it',
+    source: 'ours, seen in the simulator',
+    edits: [
+      {
+        file: membership,
+        find: '(life !== undefined && life.directory !== founder)',
+        replace: 'life?.directory !== founder',
+      },
+    ],
+  },
+  {
+    id: 'q38',
+    title: 'a leader keeps the lives that it has met to itself',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: '    if (request.lives !== undefined) this.meetAll(request.lives);\n',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'q39',
+    title: 'an older life that the leader tells of replaces a newer one',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'known?.directory !== life.directory || life.starts > known.starts;',
+        replace: 'known !== life;',
+      },
+    ],
+  },
+  {
+    id: 'q41',
+    title: 'a pre-vote makes a server write, before the vote',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: '      this.sighted.set(from, directory);\n      return true;\n',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'q42',
+    title: 'two servers whose turns overlap split the votes',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: 'if (granted && roles.preCandidacy?.isInTurn === true && request.from < state.id) roles.stepDown();\n    else if (granted)',
+        replace: 'if (granted)',
+      },
+    ],
+  },
+  {
+    id: 'q43',
+    title: 'of two servers whose turns overlap both stand back',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: 'roles.preCandidacy?.isInTurn === true && request.from < state.id',
+        replace: 'roles.preCandidacy?.isInTurn === true',
+      },
+    ],
+  },
+  {
+    id: 'q44',
+    title: 'a server whose election timeout has passed stands back, too',
+    source: ours,
+    edits: [
+      {
+        file: election,
+        find: 'roles.preCandidacy?.isInTurn === true && request.from < state.id',
+        replace: "state.role === 'preCandidate' && request.from < state.id",
+      },
+    ],
+  },
+  {
+    id: 'q45',
+    title: 'the founding entry names no directory that was seen in a pre-vote alone',
+    source: ours,
+    edits: [
+      { file: membership, find: 'this.sighted.set(from, directory);', replace: 'this.sighted.delete(from);' },
+    ],
+  },
+  {
+    id: 'q46',
+    title: 'a server campaigns before its life is durable',
+    source: ours,
+    edits: [{ file: election, find: ' || !membership.isAnnounced', replace: '' }],
+  },
+  {
+    id: 'q50',
+    title: 'a server whose own log names another directory for it still counts itself',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: "return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');",
+        replace: 'return this.isMember;',
+      },
+    ],
+  },
+  {
+    id: 'q51',
+    title: 'the life of a replaced directory is remembered in place of the newer one',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: "return isRequest(message) ? null : 'cluster';",
+        replace: "return isRequest(message) && this.meets(message, sender) ? null : 'cluster';",
+      },
+    ],
+  },
+  {
+    id: 'q52',
+    title: 'the vote of a replaced directory counts',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'if (this.isSuperseded(from, sender))',
+        replace: "if (this.isSuperseded(from, sender) && message.type !== 'requestVoteResponse')",
+      },
+    ],
+  },
+  {
+    id: 'q53',
+    title: 'the acknowledgement of a replaced directory counts',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'if (this.isSuperseded(from, sender))',
+        replace: "if (this.isSuperseded(from, sender) && message.type !== 'appendEntriesResponse')",
+      },
+    ],
+  },
+  {
+    id: 'q54',
+    title: 'a replaced directory confirms reads',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'if (this.isSuperseded(from, sender))',
+        replace: "if (this.isSuperseded(from, sender) && message.type !== 'heartbeatResponse')",
+      },
+    ],
+  },
+  {
+    id: 'q55',
+    title: 'a replaced directory counts until the entry that replaces it is committed',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'if (this.isSuperseded(from, sender))',
+        replace:
+          'if (this.isSuperseded(from, sender) && (this.admitted.of(from)?.index ?? 0) <= this.state.commitIndex)',
+      },
+    ],
+  },
+  {
+    id: 'q56',
+    title: 'a replaced directory counts again after a restart',
+    source: ours,
+    edits: [
+      {
+        file: 'src/raft/identity/promotions.ts',
+        find: 'this.admissions = this.stored ?? {};',
+        replace: 'this.admissions = {};',
+      },
+    ],
+  },
+  {
+    id: 'q57',
+    title: 'a replaced directory counts for a follower that got a snapshot',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: "    if (request.type === 'installSnapshot') this.adoptAdmissions(request.admissions);\n",
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'q58',
+    title: 'a replaced leader leads on',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'if (this.isRecognised) this.isReplaced = true;',
+        replace:
+          "if (this.isRecognised) this.isReplaced ||= !('role' in this.state && this.state.role === 'leader');",
+      },
+    ],
+  },
+  {
+    id: 'q59',
+    title: 'what another directory has acknowledged makes this one an older copy',
+    source: ours,
+    edits: [{ file: membership, find: 'return isAboutThis && acknowledged', replace: 'return acknowledged' }],
+  },
+  {
+    id: 'q60',
+    title: 'an admission that may still come to nothing takes the vote from a healthy server',
+    source: ours,
+    edits: [
+      {
+        file: membership,
+        find: 'message.admitted?.isCommitted === true',
+        replace: 'message.admitted !== undefined',
+      },
+    ],
+  },
+  {
+    id: 'q61',
+    title: 'of two lists of servers only the pair in question is compared',
+    source: ours,
+    edits: [
+      {
+        file: 'src/server/peers/peerResolver.ts',
+        find: 'for (const id of [this.own.id, ...this.peers])',
+        replace: 'for (const id of [this.own.id])',
+      },
+    ],
+  },
+  {
+    id: 'q62',
+    title: 'lists of different lengths make one cluster',
+    source: ours,
+    edits: [
+      {
+        file: 'src/server/peers/peerResolver.ts',
+        find: 'if (reached.length !== this.reached.length) return false;',
+        replace: '',
+      },
+    ],
+  },
+  {
+    id: 'q63',
+    title: 'lists are compared before all peers have answered',
+    source: ours,
+    edits: [
+      {
+        file: 'src/server/peers/peerResolver.ts',
+        find: 'const GRACE_MS = 300;',
+        replace: 'const GRACE_MS = 0;',
+      },
+    ],
+  },
+  {
+    id: 'q64',
+    title: 'a server that has moved sets its peers against each other',
+    source: ours,
+    edits: [
+      {
+        file: 'src/server/peers/peerResolver.ts',
+        find: 'const NAMES_MAX = 8;',
+        replace: 'const NAMES_MAX = 1;',
+      },
+    ],
+  },
+  {
+    id: 'q65',
+    title: 'a process without its data directory counts for its server',
+    source: ours,
+    edits: [{ file: membership, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
+  },
+  {
+    id: 'q66',
+    title: 'a process in memory votes although its peers know its directory',
+    source: ours,
+    edits: [{ file: membership, find: "return 'selfDiskless';", replace: 'return null;' }],
+  },
+];

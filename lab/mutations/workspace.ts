@@ -1,0 +1,70 @@
+import { cpSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { mutate, type Mutation } from './mutation.js';
+
+const root = join(import.meta.dirname, '..', '..');
+
+const needed = [
+  ...['src', 'lab', 'chaos', 'test', 'scripts', 'docs'],
+  ...['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'],
+  ...['run-server.sh', 'run-client.sh', 'run-tester.sh'],
+];
+
+/** A copy of the sources and tests in a fresh directory; the packages are shared by a link. */
+export class Workspace {
+  private readonly removeAtExit = (): void => rmSync(this.directory, { recursive: true, force: true });
+
+  private constructor(readonly directory: string) {
+    process.once('exit', this.removeAtExit);
+  }
+
+  /** Of the working tree as it is now. */
+  static ofTree(): Workspace {
+    return Workspace.copyOf(root);
+  }
+
+  copy(): Workspace {
+    return Workspace.copyOf(this.directory);
+  }
+
+  /**
+   * Runs `action` with a mutation in the sources, and takes it out again. The loader caches compiled files by their path,
+   * so a fresh copy for each mutation would compile all of them again.
+   *
+   * @throws OutdatedMutation
+   */
+  async withMutation<T>(mutation: Mutation, action: () => Promise<T>): Promise<T> {
+    const read = (file: string): string => readFileSync(join(this.directory, file), 'utf8');
+    const changed = mutate(mutation, read);
+    const originals = new Map([...changed.keys()].map((file) => [file, read(file)]));
+    this.write(changed);
+    try {
+      return await action();
+    } finally {
+      this.write(originals);
+      rmSync(join(this.directory, 'dist'), { recursive: true, force: true });
+    }
+  }
+
+  private write(files: ReadonlyMap<string, string>): void {
+    for (const [file, text] of files) writeFileSync(join(this.directory, file), text);
+  }
+
+  remove(): void {
+    process.removeListener('exit', this.removeAtExit);
+    this.removeAtExit();
+  }
+
+  private static copyOf(origin: string): Workspace {
+    const directory = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-mutation-')));
+    for (const name of needed) cpSync(join(origin, name), join(directory, name), { recursive: true });
+    symlinkSync(realpathSync(join(root, 'node_modules')), join(directory, 'node_modules'));
+    return new Workspace(directory);
+  }
+}
+
+/** The text of a source file of the working tree. */
+export function readSource(file: string): string {
+  return readFileSync(join(root, file), 'utf8');
+}

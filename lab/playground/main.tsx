@@ -1,0 +1,97 @@
+import { render, type JSX } from 'preact';
+import { Prose } from '../../src/dashboard/prose.js';
+import { Address } from './address.js';
+import { BugPanel, Comparison, isCompared } from './bugPanel.js';
+import { Clients } from './clients.js';
+import { settings, Transport } from './controls.js';
+import { Doors } from './doors.js';
+import { onKey } from './keys.js';
+import { Legend } from './legend.js';
+import { Menu } from './menu.js';
+import { PageModel } from './model.js';
+import { Events, Lights, LogsPanel, Voice } from './panels.js';
+import { Ring } from './ring.js';
+import { ReplayPanel, RunPanel, StartPanel } from './runPanel.js';
+import { Invitation, StoryPanel } from './storyPanel.js';
+import { Forks, Timeline } from './timeline.js';
+import { verdictOn } from './verdict.js';
+import type { Scene } from './view.js';
+
+const model = new PageModel((draw) => requestAnimationFrame(draw));
+const address = new Address(model, document.getElementById('replay')?.textContent ?? undefined);
+
+function Page(): JSX.Element {
+  const { world, line, isTouring, setup, replay } = model;
+  const isPresenting = settings.isPresenting.value;
+  const isBare = isTouring || isPresenting;
+  const compares = isCompared(model);
+  // The properties matter where one can break: with a bug, and in the simulator's search.
+  const hasLights =
+    !compares && replay === undefined && (setup.bug ?? model.run ?? world.violation) !== undefined;
+  return (
+    <div class={`page ${isPresenting ? 'presenting' : ''} ${isTouring ? 'touring' : ''}`}>
+      <header>
+        <h1>Raft, seen</h1>
+        {isTouring || <Verdict world={world} />}
+        <Doors model={model} />
+      </header>
+      <main>
+        <div class="picture">
+          <div class="stage">
+            <div class="square">
+              <Ring model={model} line={line} />
+              <Menu model={model} />
+            </div>
+            <Legend model={model} />
+          </div>
+          <Voice model={model} line={line} />
+        </div>
+        <div class="side" role="region" aria-label="About the run" tabIndex={0}>
+          <StartPanel model={model} />
+          <RunPanel model={model} />
+          <ReplayPanel model={model} />
+          <Invitation model={model} />
+          <StoryPanel model={model} />
+          <BugPanel model={model} />
+          {hasLights && <Lights model={model} />}
+          <Timeline model={model} />
+          {compares ? <Comparison model={model} /> : <LogsPanel model={model} line={line} />}
+          {compares || <Clients model={model} />}
+          {isBare || <Events model={model} />}
+          {isBare || <Forks model={model} />}
+        </div>
+      </main>
+      <footer>
+        <p class="notice" role="status">
+          {model.notice.value}
+        </p>
+        {isTouring || <Transport model={model} share={() => void address.share()} />}
+      </footer>
+    </div>
+  );
+}
+
+function Verdict({ world }: { world: Scene }): JSX.Element {
+  const { word, text } =
+    world.violation === undefined
+      ? verdictOn(world.views(), (from, to) => world.isCut(from, to))
+      : { word: 'broken', text: world.violation.text };
+  return (
+    <p class="verdict" title={text}>
+      <b class={word.replace(' ', '-')}>
+        <Prose text={word} />
+      </b>{' '}
+      <Prose text={text} />
+    </p>
+  );
+}
+
+const root = document.getElementById('page');
+if (root === null) throw new Error('the page has no element with the id "page"');
+render(<Page />, root);
+document.addEventListener('keydown', (event) => onKey(model, event));
+// A press beside the menu closes it.
+document.addEventListener('pointerdown', ({ target }) => {
+  if (target instanceof Element && target.closest('.menu, .server, .flight, footer') === null)
+    model.selection.value = null;
+});

@@ -1,0 +1,294 @@
+import type { Entry } from '../../src/raft/types.js';
+import { bugs } from '../sim/bugs.js';
+import { pack, unpack } from '../sim/runLink.js';
+import { type Action, CLIENTS, actionKinds, subjectOf } from './actions.js';
+import type { PlacedAction } from './history.js';
+import type { Start, StartServer, WorldSetup } from './setup.js';
+
+/** The server, link or message whose menu is open. */
+export type Selection =
+  | { readonly kind: 'server'; readonly id: number }
+  | { readonly kind: 'link'; readonly from: number; readonly to: number }
+  | { readonly kind: 'message'; readonly number: number };
+
+/** Everything that leads back to a moment. */
+export interface LinkedMoment extends WorldSetup {
+  readonly position: number;
+  readonly actions: readonly PlacedAction[];
+  readonly selection?: Selection;
+  readonly story?: LinkedStory;
+  /** The bug that the page talks about, also while it shows servers without it, and whether the run is its film. */
+  readonly topic?: Topic;
+}
+
+export interface Topic {
+  readonly bug: string;
+  readonly isFilm: boolean;
+}
+
+/** How far its reader has come in a story. */
+export interface LinkedStory {
+  readonly id: string;
+  /** The position at which each step was done. */
+  readonly marks: readonly number[];
+  /** The index of an answer; null before one is given, and -1 for a guess that was left out. */
+  readonly guess: number | null;
+  readonly answer: number | null;
+}
+
+/** The part of a moment that most links lack. */
+interface Extras {
+  /** A server, the two of a link, or the number of a message behind a -1. */
+  readonly s?: readonly number[];
+  readonly bug?: string;
+  readonly snapshots?: number;
+  readonly start?: readonly unknown[];
+  readonly story?: LinkedStory;
+  readonly topic?: Topic;
+}
+
+const PREFIX = '#v1.';
+/** The address of a moment in a run of real servers, whose page holds the run: its seconds follow. */
+export const MOMENT_PREFIX = '#at=';
+const SERVERS_MAX = 10;
+/** A run that long takes a while to be run again; a link that asks for more was not made by this page. */
+export const POSITION_MAX = 500_000;
+const ACTIONS_MAX = 10_000;
+const MESSAGES_MAX = 10_000_000;
+
+/** The part of an address after `#` that opens the page at this moment. */
+export async function linkTo(moment: LinkedMoment): Promise<string> {
+  const { seed, servers, mode, position, actions } = moment;
+  const rows = actions.map(({ at, action: { kind, ...on } }) => [
+    at,
+    actionKinds.indexOf(kind),
+    ...Object.values(on as Readonly<Record<string, number>>),
+  ]);
+  const extras = extrasOf(moment);
+  const packed = await pack([
+    seed,
+    servers,
+    mode === 'paper' ? 1 : 0,
+    position,
+    rows,
+    ...(Object.keys(extras).length === 0 ? [] : [extras]),
+  ]);
+  return PREFIX + packed;
+}
+
+function extrasOf({ selection, bug, snapshotEvery, start, story, topic }: LinkedMoment): Extras {
+  return {
+    ...(selection === undefined ? {} : { s: numbersOf(selection) }),
+    ...(bug === undefined ? {} : { bug }),
+    ...(snapshotEvery === undefined ? {} : { snapshots: snapshotEvery }),
+    ...(start === undefined ? {} : { start: packStart(start) }),
+    ...(story === undefined ? {} : { story }),
+    ...(topic === undefined ? {} : { topic }),
+  };
+}
+
+function numbersOf(selection: Selection): number[] {
+  switch (selection.kind) {
+    case 'server':
+      return [selection.id];
+    case 'link':
+      return [selection.from, selection.to];
+    case 'message':
+      return [-1, selection.number];
+  }
+}
+
+/** @throws Error that says what is wrong with the link */
+export async function readLink(hash: string): Promise<LinkedMoment> {
+  if (!hash.startsWith(PREFIX))
+    throw new Error(`this link does not begin with ${PREFIX}: it is of another version`);
+  const moment = momentIn(await unpack(hash.slice(PREFIX.length)));
+  if (moment === undefined) throw new Error('this link holds something else than a moment of a run');
+  return moment;
+}
+
+function momentIn(parsed: unknown): LinkedMoment | undefined {
+  if (!Array.isArray(parsed) || parsed.length < 5 || parsed.length > 6) return undefined;
+  const [seed, servers, mode, position, rows, extras = {}] = parsed as unknown[];
+  if (!isWhole(seed, 0, 2 ** 32 - 1) || !isWhole(servers, 1, SERVERS_MAX)) return undefined;
+  if (!isWhole(mode, 0, 1) || !isWhole(position, 0, POSITION_MAX)) return undefined;
+  if (!Array.isArray(rows) || rows.length > ACTIONS_MAX) return undefined;
+  const actions = rows.map((row: unknown) => actionIn(row, servers));
+  const more = extrasIn(extras, servers);
+  if (!actions.every((action) => action !== undefined) || more === undefined) return undefined;
+  return { seed, servers, mode: mode === 1 ? 'paper' : 'shipped', position, actions, ...more };
+}
+
+function extrasIn(
+  value: unknown,
+  servers: number,
+): Pick<LinkedMoment, 'selection' | 'bug' | 'snapshotEvery' | 'start' | 'story' | 'topic'> | undefined {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+  const {
+    s: numbers,
+    bug,
+    snapshots,
+    start: packed,
+    story,
+    topic,
+  } = value as Readonly<Record<string, unknown>>;
+  const selection = numbers === undefined ? undefined : selectionIn(numbers, servers);
+  if (numbers !== undefined && selection === undefined) return undefined;
+  const planted = bugs.find(({ id }) => id === bug)?.id;
+  if (bug !== undefined && planted === undefined) return undefined;
+  if (snapshots !== undefined && !isWhole(snapshots, 1, 1000)) return undefined;
+  const start = packed === undefined ? undefined : unpackStart(packed, servers);
+  if (packed !== undefined && start === undefined) return undefined;
+  if ((story !== undefined && !isStory(story)) || (topic !== undefined && !isTopic(topic))) return undefined;
+  return {
+    ...(story === undefined ? {} : { story }),
+    ...(topic === undefined ? {} : { topic }),
+    ...(selection === undefined ? {} : { selection }),
+    ...(planted === undefined ? {} : { bug: planted }),
+    ...(snapshots === undefined ? {} : { snapshotEvery: snapshots }),
+    ...(start === undefined ? {} : { start }),
+  };
+}
+
+function isStory(value: unknown): value is LinkedStory {
+  const { id, marks, guess, answer } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return (
+    typeof id === 'string' &&
+    Array.isArray(marks) &&
+    marks.every((mark: unknown, step) => isWhole(mark, Number(marks[step - 1] ?? 0), POSITION_MAX)) &&
+    [guess, answer].every((index) => index === null || isWhole(index, -1))
+  );
+}
+
+function isTopic(value: unknown): value is Topic {
+  const { bug, isFilm } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return bugs.some(({ id }) => id === bug) && typeof isFilm === 'boolean';
+}
+
+function selectionIn(numbers: unknown, servers: number): Selection | undefined {
+  if (!Array.isArray(numbers)) return undefined;
+  const [one, other] = numbers as unknown[];
+  if (one === -1) return isWhole(other, 1, MESSAGES_MAX) ? { kind: 'message', number: other } : undefined;
+  if (!isWhole(one, 0, servers - 1)) return undefined;
+  if (other === undefined) return { kind: 'server', id: one };
+  return isWhole(other, 0, servers - 1) ? { kind: 'link', from: one, to: other } : undefined;
+}
+
+function actionIn(row: unknown, servers: number): PlacedAction | undefined {
+  if (!Array.isArray(row)) return undefined;
+  const [at, number, one, other] = row as unknown[];
+  const kind = isWhole(number, 0, actionKinds.length - 1) ? actionKinds[number] : undefined;
+  if (kind === undefined || !isWhole(at, 0, POSITION_MAX)) return undefined;
+  const action = actionOf(kind, one, other, servers);
+  return action === undefined ? undefined : { at, action };
+}
+
+function actionOf(kind: Action['kind'], one: unknown, other: unknown, servers: number): Action | undefined {
+  const subject = subjectOf(kind);
+  if (subject === 'message')
+    return isWhole(one, 1, MESSAGES_MAX) ? ({ kind, message: one } as Action) : undefined;
+  if (!isWhole(one, 0, servers - 1)) return undefined;
+  if (subject === 'server') return { kind, server: one } as Action;
+  if (subject === 'link')
+    return isWhole(other, 0, servers - 1) ? ({ kind, from: one, to: other } as Action) : undefined;
+  if (other === undefined) return { kind, server: one } as Action;
+  return isWhole(other, 0, CLIENTS - 1) ? ({ kind, server: one, client: other } as Action) : undefined;
+}
+
+function isWhole(value: unknown, least = 0, most = Number.MAX_SAFE_INTEGER): value is number {
+  return Number.isInteger(value) && (value as number) >= least && (value as number) <= most;
+}
+
+const conditions = ['running', 'crashed', 'stopped'] as const satisfies readonly StartServer['condition'][];
+const kinds = ['command', 'noop', 'cluster', 'admit'] as const satisfies readonly Entry['kind'][];
+const LEADS = 4;
+const LEARNS = 8;
+/** More than any server shows of its log; a link that asks for more was not made here. */
+const ENTRIES_MAX = 100;
+const LABEL_CHARS_MAX = 40;
+
+/** Each entry once: `[term, kind, label]`. */
+type Row = readonly [number, number, string];
+
+/**
+ * A start as a link holds it: `[atMs, offset, entries, servers]`. A server is `[flags, term, vote, commit index, deaf to, shared,
+ * ...others]`: its log is the first `shared` entries of the list, and then these others of it.
+ */
+export function packStart({ atMs, offset, servers }: Start): unknown[] {
+  const [longest] = [...servers].sort((a, b) => b.commitIndex - a.commitIndex || b.log.length - a.log.length);
+  const rows = (longest?.log ?? []).map(rowOf);
+  const places = new Map(rows.map((row, place) => [JSON.stringify([place, row]), place]));
+  const placeOf = (entry: Entry): number => {
+    const name = JSON.stringify([entry.index - 1, rowOf(entry)]);
+    const place = places.get(name) ?? rows.push(rowOf(entry)) - 1;
+    places.set(name, place);
+    return place;
+  };
+  const packed = servers.map(({ condition, leads, isLearner, term, votedFor, commitIndex, deafTo, log }) => {
+    const flags = conditions.indexOf(condition) + (leads ? LEADS : 0) + (isLearner ? LEARNS : 0);
+    const own = log.map(placeOf);
+    const other = own.findIndex((place, index) => place !== index);
+    const shared = other < 0 ? own.length : other;
+    return [flags, term, votedFor ?? -1, commitIndex, deafTo, shared, ...own.slice(shared)];
+  });
+  return [atMs, offset, rows, packed];
+}
+
+/** Undefined for something that is no start of `size` servers. */
+export function unpackStart(value: unknown, size: number): Start | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const [atMs, offset, rows, packed] = value as unknown[];
+  if (!isWhole(atMs) || !isWhole(offset) || !Array.isArray(rows) || !Array.isArray(packed)) return undefined;
+  if (!rows.every(isRow) || packed.length !== size) return undefined;
+  const servers = packed.map((server: unknown) => serverIn(server, rows, size));
+  if (!servers.every((server) => server !== undefined)) return undefined;
+  return { atMs, offset, servers };
+}
+
+function serverIn(value: unknown, rows: readonly Row[], size: number): StartServer | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const [flags, term, vote, commitIndex, deafTo, shared, ...others] = value as unknown[];
+  const condition = isWhole(flags) ? conditions[flags % LEADS] : undefined;
+  if (condition === undefined || !isWhole(flags) || !isWhole(term) || !isWhole(commitIndex)) return undefined;
+  if (!Array.isArray(deafTo) || !deafTo.every((id) => isId(id, size))) return undefined;
+  if (!isWhole(shared) || shared > rows.length || !others.every((value) => isWhole(value))) return undefined;
+  const own = [...rows.keys()].slice(0, shared).concat(others);
+  const log = own.flatMap((place, before): Entry[] => {
+    const row = rows[place];
+    return row === undefined ? [] : [entryOf(row, before + 1)];
+  });
+  const terms = [...log.map((entry) => entry.term), term];
+  const isInOrder = terms.every((each, place) => each >= (terms[place - 1] ?? 0));
+  if (log.length !== own.length || log.length > ENTRIES_MAX || commitIndex > log.length || !isInOrder)
+    return undefined;
+  if (vote !== -1 && !isId(vote, size)) return undefined;
+  return {
+    condition,
+    leads: (flags & LEADS) > 0,
+    isLearner: (flags & LEARNS) > 0,
+    term,
+    votedFor: vote === -1 ? null : vote,
+    commitIndex,
+    deafTo,
+    log,
+  };
+}
+
+function rowOf({ term, kind, command }: Entry): Row {
+  return [term, kinds.indexOf(kind), command];
+}
+
+function entryOf([term, kind, command]: Row, index: number): Entry {
+  return { term, index, kind: kinds[kind] ?? 'command', command };
+}
+
+function isRow(value: unknown): value is Row {
+  if (!Array.isArray(value)) return false;
+  const [term, kind, label] = value as unknown[];
+  if (!isWhole(term) || !isWhole(kind) || kind >= kinds.length) return false;
+  return typeof label === 'string' && label.length <= LABEL_CHARS_MAX;
+}
+
+function isId(value: unknown, size: number): value is number {
+  return isWhole(value) && value < size;
+}

@@ -1,0 +1,270 @@
+import { majorityOf } from '../../src/raft/config.js';
+import type { TraceRecord } from '../../src/raft/output.js';
+import type { Message, NodeId } from '../../src/raft/types.js';
+import { seconds } from '../../src/dashboard/format.js';
+import { reasons, type Reason } from './reasons.js';
+import { TICK_MS } from './setup.js';
+import { listed, messageWords, named, type Flight, type Happening, type Scene } from './view.js';
+
+/** A detail is said only to a reader who steps; at a turning point a film waits until it is read. */
+const DETAIL = 0;
+export const NOTABLE = 1;
+export const TURN = 2;
+const BROKEN = 3;
+
+/** A sentence about the run, and the things that it names. */
+export interface VoiceLine {
+  readonly text: string;
+  readonly weight: number;
+  readonly atMs: number;
+  readonly servers: readonly NodeId[];
+  /** The index of the entry that it is about. */
+  readonly entry?: number | undefined;
+  readonly reason: Reason;
+  readonly happening?: Happening;
+}
+
+/** Two sentences of one moment are said together when they fit into this many characters. */
+const LINE_CHARS = 170;
+/** After this time without news the voice says what keeps the cluster quiet. */
+const QUIET_MS = 400;
+/** How far back a sentence is looked for. */
+const HAPPENINGS_MAX = 300;
+
+/**
+ * The latest thing to say about a moment; undefined when nothing has happened.
+ *
+ * @param isDetailed single messages are told, too
+ * @param hasLogs false while the reader has not been shown any entries
+ */
+export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): VoiceLine | undefined {
+  const isWanted = ({ weight, entry }: VoiceLine): boolean =>
+    (isDetailed || weight > DETAIL) && (hasLogs || entry === undefined);
+  const told = latest(scene, isWanted);
+  const since = told?.atMs ?? -1;
+  if (!isDetailed) return (scene.nowMs > since + QUIET_MS ? quietLine(scene) : undefined) ?? told;
+  return [told, appliedLine(scene), flightLine(scene.flights)]
+    .filter((line) => line !== undefined)
+    .filter(isWanted)
+    .sort((a, b) => b.atMs - a.atMs)[0];
+}
+
+/** The sentences of these happenings, the oldest first. */
+export function linesOf(happenings: readonly Happening[], size: number): VoiceLine[] {
+  return happenings.flatMap((happening) => {
+    const moment = happenings.filter(({ position }) => position === happening.position);
+    return lineOf(happening, moment, size) ?? [];
+  });
+}
+
+function latest(scene: Scene, isWanted: (line: VoiceLine) => boolean): VoiceLine | undefined {
+  const happenings = scene.happenings.slice(-HAPPENINGS_MAX);
+  const size = scene.views().length;
+  while (happenings.length > 0) {
+    const last = happenings.at(-1)?.position;
+    const moment = happenings.splice(happenings.findLastIndex(({ position }) => position !== last) + 1);
+    const lines = linesOf(moment, size).filter(isWanted);
+    const weight = Math.max(...lines.map((line) => line.weight));
+    const [line, before] = lines.filter((each) => each.weight === weight).reverse();
+    if (line === undefined) continue;
+    if (before === undefined || before.text.length + line.text.length > LINE_CHARS) return line;
+    return {
+      ...line,
+      text: `${before.text} ${line.text}`,
+      servers: [...before.servers, ...line.servers],
+      entry: line.entry ?? before.entry,
+    };
+  }
+  return undefined;
+}
+
+/** A sentence, its weight, and the servers that it names beside the one of its happening. */
+type Saying = readonly [text: string, weight: number, others?: readonly NodeId[]];
+
+/** Undefined when another happening of the moment says it better. */
+function lineOf(happening: Happening, moment: readonly Happening[], size: number): VoiceLine | undefined {
+  const { record, server, atMs, entry } = happening;
+  const saying =
+    record === undefined || server === null
+      ? sayingOf(happening, moment)
+      : sayingOfRecord(record, server, happening, moment, size);
+  if (saying === undefined) return undefined;
+  const [words, weight, others = []] = saying;
+  const text = `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
+  const servers = server === null ? others : [server, ...others];
+  const isFollowing = record?.kind === 'role' && record.role === 'follower';
+  const reason = isFollowing ? reasons.heartbeat : reasons[happening.kind];
+  return { text, weight, atMs, servers, entry: entry?.index, reason, happening };
+}
+
+function sayingOf(happening: Happening, moment: readonly Happening[]): Saying | undefined {
+  const { kind, server, text, link, entry, holders } = happening;
+  const alike = moment.filter((other) => other.kind === kind && other.link?.kind === link?.kind);
+  if (link !== undefined) return happening === alike.at(-1) ? linksSaying(alike) : undefined;
+  if (kind === 'broken') return [`broken: ${text}`, BROKEN];
+  if (kind === 'lost') return [text, DETAIL];
+  if (kind === 'commit') {
+    const isOpening = alike.every((each) => each.entry?.kind !== 'command');
+    const isLast = entry === alike.at(-1)?.entry;
+    return isLast ? [text, isOpening ? DETAIL : TURN, holders ?? []] : undefined;
+  }
+  // A leader that steps down or stops fails its calls, and is the greater news.
+  if (kind === 'answer' && moment.some((other) => other.kind === 'fault' || other.kind === 'newerTerm'))
+    return [text, NOTABLE];
+  if (server === null || kind === 'call' || kind === 'answer') return [text, TURN];
+  const same = alike.filter((other) => other.text === text);
+  if (happening !== same.at(-1)) return undefined;
+  const servers = same.flatMap((other) => other.server ?? []);
+  return [`${named(servers)} ${same.length > 1 ? text.replace(/^is /, 'are ') : text}`, TURN, servers];
+}
+
+/** Cutting a server off changes many links, and is one thing to say. */
+function linksSaying(changes: readonly Happening[]): Saying | undefined {
+  const links = changes.flatMap(({ link }) => link ?? []);
+  const [first] = links;
+  if (first === undefined) return undefined;
+  if (links.length === 1) return [changes[0]?.text ?? '', TURN, [first.from, first.to]];
+  const near = links.filter(({ to }) => to === first.to).map(({ from }) => from);
+  const far = links.filter(({ from }) => from === first.from).map(({ to }) => to);
+  const state = { cut: 'cut', heal: 'whole again', slow: 'slow', lossy: 'lossy' }[first.kind];
+  if (links.length !== 2 * near.length * far.length) return [`${links.length} links are ${state}`, TURN];
+  const are = near.length === 1 ? 'is' : 'are';
+  if (first.kind === 'cut') return [`${named(near)} ${are} cut off from ${named(far)}`, TURN, near];
+  return [`the links between ${named(near)} and ${named(far)} are ${state}`, TURN, near];
+}
+
+function sayingOfRecord(
+  record: TraceRecord,
+  id: NodeId,
+  { text, change }: Happening,
+  moment: readonly Happening[],
+  size: number,
+): Saying | undefined {
+  const who = `server ${id}`;
+  const { term } = record;
+  const own = moment.flatMap((other) => (other.server === id ? (other.record ?? []) : []));
+  switch (record.kind) {
+    case 'campaign': {
+      const isCandidate = own.some((other) => other.kind === 'role' && other.role === 'candidate');
+      const asks = isCandidate
+        ? `It asks the others for their vote in term ${term + 1}`
+        : 'Before it raises its term, it asks whether it would win: a pre-vote';
+      return [`${who} ${causeOf(record)}. ${asks}`, TURN];
+    }
+    case 'role':
+      if (record.role === 'follower' && record.leader !== null)
+        return [`${who} hears from leader ${record.leader}, and follows it`, DETAIL, [record.leader]];
+      if (record.role !== 'candidate' || own.some(({ kind }) => kind === 'campaign')) return undefined;
+      return [`a majority would vote for ${who}. It asks for their vote in term ${term}`, TURN];
+    case 'newerTerm': {
+      const learns = `${who} learns from server ${record.from} that term ${term} has begun`;
+      if (change?.before.role === 'leader') return [`${learns}, and steps down`, TURN, [record.from]];
+      return own.some(({ kind }) => kind === 'ballot') ? undefined : [learns, DETAIL, [record.from]];
+    }
+    case 'ballot': {
+      const { candidate, refusal } = record;
+      const vote = `server ${candidate} its ${record.ballot === 'vote' ? 'vote' : 'pre-vote'} for term ${term}`;
+      const why = refusals[refusal ?? ''] ?? text.split('refused, ')[1] ?? '';
+      return [
+        refusal === null ? `${who} gives ${vote}` : `${who} denies ${vote}: ${why}`,
+        NOTABLE,
+        [candidate],
+      ];
+    }
+    case 'elected': {
+      const { votes } = record;
+      const enough = votes.length >= majorityOf(size) ? 'a majority' : 'no majority';
+      const count = `${votes.length} of ${size}, ${enough}`;
+      return [`${who} has the votes of ${named(votes)}: ${count}. It leads term ${term}`, TURN, votes];
+    }
+    case 'leaderLost':
+      return [`${who} finds its connections to leader ${record.leader} closed`, NOTABLE, [record.leader]];
+    case 'appendRejected':
+      return [
+        `${who} rejects the new entries: it lacks the one before them, entry ${record.previous.index} of term ${record.previous.term}`,
+        TURN,
+        [record.leader],
+      ];
+    case 'truncated':
+      return [
+        `${who} replaces its log from entry ${record.from} on with the leader’s, which differs there`,
+        TURN,
+      ];
+    case 'probe':
+      return [`${who} tries the log of server ${record.peer} from entry ${record.nextIndex} on`, DETAIL];
+    case 'votesAskedAgain':
+    case 'quorum':
+      return [`${who} ${text}`, DETAIL];
+    case 'handOver':
+    case 'snapshotSent':
+    case 'snapshotInstalled':
+      return [`${who} ${text}`, TURN];
+  }
+}
+
+const refusals: Readonly<Record<string, string>> = {
+  votedForOther: 'it has voted already',
+  olderLog: 'the candidate’s log is behind its own',
+};
+
+function causeOf({ cause, silentTicks }: Extract<TraceRecord, { kind: 'campaign' }>): string {
+  if (cause === 'requested') return 'is made to time out';
+  if (cause === 'handOver') return 'is asked to take over';
+  if (cause === 'leaderLost') return 'has lost its leader';
+  if (silentTicks === null) return 'has heard no leader, and its timer has run out';
+  return `has heard no leader for ${seconds(silentTicks * TICK_MS)}`;
+}
+
+function quietLine(scene: Scene): VoiceLine | undefined {
+  const running = scene.views().filter(({ condition }) => condition === 'running');
+  const leader = running.find(({ role }) => role === 'leader');
+  // Of real servers neither logs nor heartbeats are seen.
+  if (leader === undefined || leader.log.length === 0 || running.length < 2) return undefined;
+  const isQuiet = running.every(
+    ({ id, leader: followed, waitingCalls }) =>
+      followed === leader.id && waitingCalls === 0 && !scene.isCut(leader.id, id),
+  );
+  if (!isQuiet) return undefined;
+  const text = `Server ${leader.id} leads term ${leader.term}. Its heartbeats restart the timers of the followers.`;
+  return { text, weight: DETAIL, atMs: scene.nowMs, servers: [leader.id], reason: reasons.heartbeat };
+}
+
+function appliedLine({ applied }: Scene): VoiceLine | undefined {
+  if (applied === undefined) return undefined;
+  const { server, index, atMs } = applied;
+  const text = `Server ${server} learns that entry ${index} is committed, and applies it.`;
+  return { text, weight: DETAIL, atMs, servers: [server], entry: index, reason: reasons.commit };
+}
+
+/** The messages that have left last. */
+function flightLine(flights: readonly Flight[]): VoiceLine | undefined {
+  const newest = flights.at(-1);
+  if (newest === undefined) return undefined;
+  const { message, leftMs: atMs } = newest;
+  const { from, type } = message;
+  const to = flights
+    .filter((other) => other.leftMs === atMs && other.message.from === from && other.message.type === type)
+    .map((other) => other.message.to);
+  const [words, reason, entry] = flightWords(message, named(to));
+  return { text: `Server ${from} ${words}.`, weight: DETAIL, atMs, servers: [from, ...to], entry, reason };
+}
+
+function flightWords(message: Message, to: string): readonly [string, Reason, number?] {
+  const votes = reasons.ballot;
+  if ('granted' in message) return [`sends its ${message.granted ? 'yes' : 'no'} to ${to}`, votes];
+  if ('lastLogIndex' in message)
+    return [`asks ${to} for a ${message.type === 'preVote' ? 'pre-' : ''}vote`, votes];
+  if (message.type === 'appendEntriesResponse' && message.success)
+    return [`tells ${to} that it has stored entry ${message.matchIndex}`, reasons.append, message.matchIndex];
+  const indexes = message.type === 'appendEntries' ? message.entries.map(({ index }) => index) : [];
+  const last = indexes.at(-1);
+  if (last !== undefined) {
+    const entries = indexes.length > 3 ? `${indexes[0] ?? last} to ${last}` : listed(indexes);
+    return [`sends ${indexes.length === 1 ? 'entry' : 'entries'} ${entries} to ${to}`, reasons.append, last];
+  }
+  if (message.type === 'heartbeat' || message.type === 'appendEntries')
+    return [`sends a heartbeat to ${to}: it still leads`, reasons.heartbeat];
+  if (message.type === 'heartbeatResponse') return [`answers the heartbeat of ${to}`, reasons.heartbeat];
+  const isSnapshot = message.type.startsWith('installSnapshot');
+  return [`sends ${messageWords(message)} to ${to}`, isSnapshot ? reasons.snapshotSent : reasons.append];
+}

@@ -1,0 +1,347 @@
+import type { Message, NodeId } from '../../src/raft/types.js';
+import { hashOf, Trace } from '../sim/trace.js';
+import { Prng } from '../sim/prng.js';
+import { bugOf } from '../sim/bugs.js';
+import { Safety, SafetyViolation, type Property } from '../sim/safety.js';
+import { SimDisk } from '../sim/simDisk.js';
+import { SimServer, type SimServerEvents } from '../sim/simServer.js';
+import { VirtualTime } from '../sim/simHost.js';
+import {
+  actionKinds,
+  subjectOf,
+  type Action,
+  type OnClient,
+  type OnLink,
+  type OnMessage,
+  type OnServer,
+} from './actions.js';
+import { contradictionIn, answerWords, CallBook, KEY, questionWords, type ObservedCall } from './calls.js';
+import { propertyBrokenBy } from './reasons.js';
+import { Chronicle } from './chronicle.js';
+import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith, type Start } from './setup.js';
+import {
+  messageWords,
+  type Flight,
+  type Happening,
+  type Scene,
+  type ServerPicture,
+  type BrokenRule,
+} from './view.js';
+import { Wire } from './wire.js';
+
+/**
+ * A cluster of the servers that ship, on the simulator's network and disks. Time passes from event to event, and the position in it is
+ * the number of events so far: the same setup and the same actions at the same positions give the same world.
+ */
+export class World implements Scene {
+  /** How many events have happened. */
+  position = 0;
+  readonly calls: CallBook;
+  /** The property that is broken, and how; undefined while all hold. */
+  violation: BrokenRule | undefined;
+  applied: Scene['applied'];
+  private readonly time = new VirtualTime();
+  private readonly trace = new Trace(() => this.time.nowMs, 1);
+  private readonly network: Wire;
+  private readonly servers: readonly SimServer[];
+  private readonly safety: Safety;
+  private readonly chronicle: Chronicle;
+  /** By entry, the outcome at the first server to apply it: its result, and the value under the key. */
+  private readonly outcomes: string[] = [];
+  /** By server, the last term that it has led. */
+  private readonly ledTerms: number[] = [];
+
+  constructor(readonly setup: WorldSetup) {
+    const random = new Prng(setup.seed);
+    this.network = new Wire(this.time, random.fork(1), {
+      sent: (message) => this.sent(message),
+      lost: (message) => this.lost(message),
+    });
+    this.calls = new CallBook(
+      () => this.time.nowMs,
+      (call) => this.callEnded(call),
+    );
+    const settings = settingsOf(setup, this.calls);
+    const events = this.events();
+    this.servers = Array.from({ length: setup.servers }, (_, id) => {
+      const own = new SimDisk(random.fork(100 + id), diskOf(setup));
+      const clockRate = 1 + CLOCK_SKEW * (2 * random.fork(200 + id).next() - 1);
+      return new SimServer(
+        id,
+        own,
+        this.time,
+        this.network,
+        random.fork(300 + id),
+        clockRate,
+        settings,
+        events,
+      );
+    });
+    this.safety = new Safety(this.servers);
+    for (const server of this.servers) {
+      server.disk.committed = () => this.safety.committedEntries;
+      server.disk.onHandedOver = (batch) => {
+        const core = server.process?.node.status.core;
+        if (batch.truncateFrom !== null && core?.role === 'leader')
+          throw new SafetyViolation('leader append-only', `leader ${server.id} truncates its log`);
+        // The entry that opens a term is handed over before the change of role is reported.
+        const opensTerm = batch.appended.some(({ kind, term }) => kind !== 'command' && term === core?.term);
+        if (core?.role === 'leader' && opensTerm) this.becameLeader(server.id, core.term);
+        this.safety.handedOver(server.id, batch);
+      };
+    }
+    this.chronicle = new Chronicle(this.servers, () => this);
+    this.safety.onCommitted = (id, entry) => this.chronicle.committed(id, entry);
+    if (setup.start === undefined) for (const server of this.servers) server.start();
+    else this.begin(setup.start);
+    this.beat();
+  }
+
+  private begin(start: Start): void {
+    const { time, network, safety, servers } = this;
+    beginWith(start, { time, network, safety, servers });
+    this.chronicle.beginWith(start.servers.map(({ commitIndex }) => commitIndex));
+  }
+
+  get nowMs(): number {
+    return this.time.nowMs;
+  }
+
+  /** How often something happened that can be seen: clocks tick without it. */
+  get changes(): number {
+    return this.chronicle.changes;
+  }
+
+  get happenings(): readonly Happening[] {
+    return this.chronicle.happenings;
+  }
+
+  /** The messages that are under way. */
+  get flights(): readonly Flight[] {
+    return this.network.flights;
+  }
+
+  /** How many messages have arrived. */
+  get delivered(): number {
+    return this.network.delivered;
+  }
+
+  get committedCount(): number {
+    return this.safety.committedEntries.length;
+  }
+
+  isCut(from: NodeId, to: NodeId): boolean {
+    return this.network.isCut(from, to);
+  }
+
+  isSlow(from: NodeId, to: NodeId): boolean {
+    return this.network.isSlow(from, to);
+  }
+
+  isLossy(from: NodeId, to: NodeId): boolean {
+    return this.network.isLossy(from, to);
+  }
+
+  views(): ServerPicture[] {
+    return this.chronicle
+      .pictures()
+      .map((view) =>
+        view.condition === 'halted' ? { ...view, hasLed: this.ledTerms[view.id] === view.term } : view,
+      );
+  }
+
+  /** Lets the next event happen. There always is one. */
+  next(): void {
+    const { changes } = this;
+    this.position += 1;
+    this.time.step(Number.POSITIVE_INFINITY);
+    if (this.changes !== changes) this.chronicle.explain();
+  }
+
+  /** Does it at this very moment; what makes no sense now has no effect, as a restore of a server that is up. */
+  perform(action: Action): void {
+    this.chronicle.changes += 1;
+    const numbers = Object.values(action).filter((value) => typeof value === 'number');
+    this.trace.note('action', null, [actionKinds.indexOf(action.kind), ...numbers], () => '');
+    switch (subjectOf(action.kind)) {
+      case 'server': {
+        const { kind, server } = action as OnServer;
+        this.actOn(kind, this.server(server));
+        break;
+      }
+      case 'client':
+        this.call(action as OnClient);
+        break;
+      case 'link': {
+        const { from, to } = action as OnLink;
+        const words = this.network.change(action as OnLink);
+        if (words !== undefined)
+          this.chronicle.note('fault', null, `the link from ${from} to ${to} ${words}`, {
+            link: action as OnLink,
+          });
+        break;
+      }
+      case 'message':
+        this.touch(action as OnMessage);
+        break;
+    }
+    this.chronicle.explain();
+  }
+
+  /** A hash of all events so far and of the present state. */
+  get hash(): string {
+    const state = JSON.stringify([
+      this.position,
+      this.nowMs,
+      this.chronicle.pictures(),
+      this.calls.all,
+      this.flights,
+    ]);
+    let mixed = 0x811c9dc5;
+    for (let at = 0; at < state.length; at += 1) mixed = Math.imul(mixed ^ state.charCodeAt(at), 0x01000193);
+    return this.trace.hash + (mixed >>> 0).toString(16).padStart(8, '0');
+  }
+
+  private touch(action: OnMessage): void {
+    const touched = this.network.touch(action);
+    if (touched === undefined) return;
+    const { message, words } = touched;
+    this.chronicle.note(
+      'fault',
+      null,
+      `${messageWords(message)} from ${message.from} to ${message.to} ${words}`,
+    );
+  }
+
+  private call(action: OnClient): void {
+    const { process, id } = this.server(action.server);
+    const call = this.calls.ask(action, process);
+    // An answer that came at once has said it all.
+    if (call?.outcome === 'waiting')
+      this.chronicle.note('call', id, `${questionWords(call)}${action.kind === 'retry' ? ' once more' : ''}`);
+  }
+
+  private actOn(kind: OnServer['kind'], server: SimServer): void {
+    const { id, process } = server;
+    switch (kind) {
+      case 'crash':
+        process?.host.perform(() => process.node.crash());
+        break;
+      case 'restore':
+        process?.host.perform(() => process.node.restore());
+        break;
+      case 'stop':
+        if (process === undefined) return;
+        this.chronicle.note('fault', id, 'is stopped: only the disk stays');
+        server.kill();
+        this.network.endOf(id);
+        this.calls.connectionLost(id);
+        break;
+      case 'start':
+        if (process !== undefined) return;
+        this.chronicle.note('fault', id, 'is started again, from the disk');
+        server.start();
+        break;
+      case 'pause':
+        if (process === undefined || process.host.isPaused) return;
+        this.chronicle.note('fault', id, 'is paused: no time passes there, and nothing is forgotten');
+        server.pause();
+        break;
+      case 'resume':
+        if (process?.host.isPaused !== true) return;
+        this.chronicle.note('fault', id, 'is running again, and catching up');
+        server.resume();
+        break;
+      case 'timeout':
+        process?.host.perform(() => process.node.campaign());
+        break;
+    }
+  }
+
+  private becameLeader(id: NodeId, term: number): void {
+    this.ledTerms[id] = term;
+    this.safety.becameLeader(id, term);
+  }
+
+  private sent(message: Message): void {
+    this.chronicle.changes += 1;
+    this.trace.note('send', message.from, [hashOf(message)], () => '');
+    this.safety.sent(message);
+  }
+
+  private lost(message: Message): void {
+    this.chronicle.changes += 1;
+    this.trace.note('lost', null, [hashOf(message)], () => '');
+    this.chronicle.lost(message);
+  }
+
+  private callEnded(call: ObservedCall): void {
+    this.chronicle.note('answer', call.server, answerWords(call));
+    if (call.kind !== 'read' || this.violation !== undefined) return;
+    const contradiction = contradictionIn(this.calls.all);
+    if (contradiction !== undefined) this.breaks('linearizability', contradiction);
+  }
+
+  private events(): SimServerEvents {
+    return {
+      role: (id, role, term) => {
+        this.trace.note('role', id, [term], () => role);
+        if (role === 'leader') this.becameLeader(id, term);
+      },
+      traced: (id, records) => this.chronicle.traced(id, records),
+      applying: (id, entry, term) => {
+        this.chronicle.changes += 1;
+        this.applied = { server: id, index: entry.index, atMs: this.nowMs };
+        this.trace.note('apply', id, [entry.index, entry.term], () => entry.command);
+        this.safety.appliedEntry(id, entry, term);
+      },
+      applied: (id, entry, result) => this.checkOutcome(id, entry.index, result),
+      installed: (id, index) => this.safety.installedSnapshot(id, index),
+      snapshotTaken: (id, index) => this.chronicle.snapshotTaken(id, index),
+      started: (id) => {
+        this.safety.startedAnew(id);
+        const { process } = this.server(id);
+        if (process !== undefined && this.setup.bug !== undefined) bugOf(this.setup.bug).plant(process, id);
+      },
+      lifecycle: (id, state) => {
+        this.trace.note('lifecycle', id, [], () => state);
+        this.chronicle.lifecycle(id, state);
+      },
+      changed: () => undefined,
+      broken: (error) => this.broken(error),
+    };
+  }
+
+  /** The log decides what comes of it: all servers must come to the same. */
+  private checkOutcome(id: NodeId, index: number, result: string): void {
+    const value = this.server(id).process?.state.keys.get(KEY);
+    const outcome = JSON.stringify([result, value]);
+    const known = (this.outcomes[index - 1] ??= outcome);
+    if (known === outcome) return;
+    throw new SafetyViolation(
+      'state machine safety',
+      `server ${id} makes ${JSON.stringify(value)} of entry ${index}, another one ${known}`,
+    );
+  }
+
+  private broken(error: Error): void {
+    if (this.violation === undefined) this.breaks(propertyBrokenBy(error), error.message);
+  }
+
+  private breaks(property: Property, text: string): void {
+    this.violation = { property, text };
+    this.chronicle.broken(text);
+  }
+
+  private server(id: NodeId): SimServer {
+    const server = this.servers[id];
+    if (server === undefined)
+      throw new Error(`there is no server ${id}: this world has ${this.setup.servers}`);
+    return server;
+  }
+
+  /** Time goes on, too, when no server runs. */
+  private beat(): void {
+    this.time.after(TICK_MS, () => this.beat());
+  }
+}

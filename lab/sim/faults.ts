@@ -1,0 +1,330 @@
+// The faults of the simulator. A new one is one entry of `definitions`; its type and the check of links follow from it.
+import type { NodeId } from '../../src/raft/types.js';
+import { either, isFlag, isNull, listOf, ms, objectWith, SERVERS_MAX, whole, type Check } from './checks.js';
+import {
+  cutLinks,
+  loseDisk,
+  moveServer,
+  moveWays,
+  onEach,
+  restartFailed,
+  slowLinks,
+  startDiskless,
+  startElsewhere,
+  type FaultScene,
+  type FaultTimes,
+  type Target,
+} from './faultScene.js';
+import type { Prng } from './prng.js';
+import { passesIn, shuffledIds, type Shape } from './shapes.js';
+
+/** Everything that the simulator knows about one kind of fault. */
+interface Definition<Members> {
+  /** Its members beside kind and times, each with the check for a plan from a link or a file. */
+  readonly members: { readonly [Name in keyof Members]: Check<Members[Name]> };
+  /** With this, any plan may have the fault. Without it, only a condition draws it: see conditions.ts. */
+  readonly draw?: (random: Prng, servers: number) => NoInfer<Members>;
+  /** Called before the run, for a fault that needs something from the time before it begins. */
+  readonly prepare?: (scene: FaultScene, fault: Members & FaultTimes) => void;
+  /**
+   * Begins the fault, and returns the function that ends it. Faults overlap freely: an end undoes only what its own
+   * beginning did, and nothing when that is already undone. `healAll` ends all faults without these functions.
+   */
+  readonly begin: (scene: FaultScene, fault: Members & FaultTimes) => () => void;
+  /** A few words for the Raft page. */
+  readonly words: (fault: Members) => string;
+}
+
+/** Lets the compiler find the type of the members from their checks. */
+function define<Members extends object>(definition: Definition<Members>): Definition<Members> {
+  return definition;
+}
+
+const serverId = whole(0, SERVERS_MAX - 1);
+const serverIds = listOf(serverId);
+const targets = listOf(either(serverId, (value) => value === 'leader'));
+const serverIdOrNull = either(serverId, isNull);
+const msOrNull = either(ms, isNull);
+const places = { order: serverIds, leaderAt: serverIdOrNull };
+/** A list that is not a pair closes no direction, and does no harm. */
+const directions = listOf(serverIds) as Check<readonly (readonly [from: number, to: number])[]>;
+
+const moveWay = (value: unknown): value is (typeof moveWays)[number] => moveWays.some((way) => way === value);
+
+/** Kinds with a `draw` are drawn in this order: one more, or another order, changes the plan of every seed. */
+const definitions = {
+  crash: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, (server) => {
+        server.process?.node.crash();
+        return () => server.process?.node.restore();
+      }),
+    words: ({ targets }) => `crash of ${namesOf(targets)}`,
+  }),
+
+  /** The connections from these servers break once, although both ends are healthy. */
+  reset: define({
+    members: { targets },
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, (server) => {
+        scene.network.closeConnections(server);
+        return () => undefined;
+      }),
+    words: ({ targets }) => `the connections of ${namesOf(targets)} break once`,
+  }),
+
+  kill: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, (server) => {
+        server.kill();
+        return () => server.start();
+      }),
+    words: ({ targets }) => `the process of ${namesOf(targets)} is killed`,
+  }),
+
+  pause: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, (server) => {
+        const { process } = server;
+        server.pause();
+        return () => {
+          if (server.process === process) server.resume();
+        };
+      }),
+    words: ({ targets }) => `the process of ${namesOf(targets)} is paused`,
+  }),
+
+  diskFailure: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, (server) => {
+        server.disk.breakDown();
+        return () => restartFailed(server);
+      }),
+    words: ({ targets }) => `the disk of ${namesOf(targets)} fails`,
+  }),
+
+  slowDisk: define({
+    members: { targets, extraMs: ms },
+    draw: (random, servers) => ({ ...drawTargets(random, servers), extraMs: random.between(10, 1000) }),
+    begin: (scene, { targets, extraMs }) =>
+      onEach(scene, targets, (server) => {
+        server.disk.slownessMs += extraMs;
+        return () => (server.disk.slownessMs -= extraMs);
+      }),
+    words: ({ targets, extraMs }) => `the disk of ${namesOf(targets)} is slower by ${extraMs} ms`,
+  }),
+
+  /** No message passes between a server of `side` and one that is not in it. */
+  partition: define({
+    members: { side: serverIds },
+    draw: (random, servers) => ({ side: drawSide(random, servers) }),
+    begin: (scene, { side }) => cutLinks(scene, (from, to) => side.includes(from) !== side.includes(to)),
+    words: ({ side }) => `${namesOf(side)} and the others do not reach each other`,
+  }),
+
+  /** Two sides that reach each other through one server only. */
+  bridge: define({
+    members: { side: serverIds, over: serverId },
+    draw: (random, servers) => ({ side: drawSide(random, servers), over: random.between(0, servers - 1) }),
+    begin: (scene, { side, over }) =>
+      cutLinks(
+        scene,
+        (from, to) => from !== over && to !== over && side.includes(from) !== side.includes(to),
+      ),
+    words: ({ side, over }) => `${namesOf(side)} and the others reach each other over server ${over} alone`,
+  }),
+
+  isolate: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) =>
+      onEach(scene, targets, ({ id }) => cutLinks(scene, (from, to) => from === id || to === id)),
+    words: ({ targets }) => `${namesOf(targets)} is cut off`,
+  }),
+
+  deafen: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) => onEach(scene, targets, ({ id }) => cutLinks(scene, (_, to) => to === id)),
+    words: ({ targets }) => `nothing reaches ${namesOf(targets)}`,
+  }),
+
+  mute: define({
+    members: { targets },
+    draw: drawTargets,
+    begin: (scene, { targets }) => onEach(scene, targets, ({ id }) => cutLinks(scene, (from) => from === id)),
+    words: ({ targets }) => `nothing comes from ${namesOf(targets)}`,
+  }),
+
+  slowLinks: define({
+    members: { targets, extraMs: ms },
+    draw: (random, servers) => ({ ...drawTargets(random, servers), extraMs: random.between(50, 3000) }),
+    begin: (scene, { targets, extraMs }) => onEach(scene, targets, ({ id }) => slowLinks(scene, id, extraMs)),
+    words: ({ targets, extraMs }) => `the links of ${namesOf(targets)} are slower by ${extraMs} ms`,
+  }),
+
+  // The next five are the shapes of shapes.ts.
+  chain: define({
+    members: places,
+    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'chain' }),
+    words: ({ order }) => `servers reach their neighbours alone, in a chain ${order.join('–')}`,
+  }),
+
+  ring: define({
+    members: places,
+    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'ring' }),
+    words: ({ order }) => `servers reach their neighbours alone, in a ring ${order.join('–')}`,
+  }),
+
+  star: define({
+    members: places,
+    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'star' }),
+    words: () => 'all servers reach one of them, and nobody else',
+  }),
+
+  bridges: define({
+    members: { ...places, group: serverId, over: serverId },
+    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'bridges' }),
+    words: ({ over }) => `two groups reach each other over ${over === 1 ? 'one server' : `${over} servers`}`,
+  }),
+
+  oneWay: define({
+    members: { ...places, closed: directions },
+    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'oneWay' }),
+    words: () => 'some links pass messages in one direction alone',
+  }),
+
+  /** The process is killed, and comes back on an empty disk. */
+  wipe: define({
+    members: { targets },
+    begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
+    words: ({ targets }) => `the disk of ${namesOf(targets)} is replaced by an empty one`,
+  }),
+
+  /** The process is killed, and runs without its data directory until the fault ends. */
+  diskless: define({
+    members: { targets },
+    begin: (scene, { targets }) => onEach(scene, targets, (server) => startDiskless(scene, server)),
+    words: ({ targets }) => `${namesOf(targets)} is restarted without its data directory`,
+  }),
+
+  /** The process is killed, and comes back on its disk as it was `agoMs` earlier. */
+  rollback: define({
+    members: { targets, agoMs: ms },
+    prepare: (scene, fault) => scene.copyDisksAt(fault.atMs - fault.agoMs, fault),
+    begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
+    words: ({ targets, agoMs }) =>
+      `the disk of ${namesOf(targets)} is put back to what it was ${agoMs} ms before`,
+  }),
+
+  /**
+   * The machine is out of reach, and the server is started elsewhere on an empty disk. After `awayMs` the old process is back,
+   * and the `misled` servers find it in place of the new one. In the end all find the new one again, or (`isOldKept`) the old
+   * process is started again and the new one is gone.
+   */
+  twin: define({
+    members: { targets, awayMs: ms, misled: serverIds, isOldKept: isFlag },
+    begin: (scene, fault) => onEach(scene, fault.targets, (server) => startElsewhere(scene, fault, server)),
+    words: ({ targets }) => `${namesOf(targets)} is out of reach, and started elsewhere on an empty disk`,
+  }),
+
+  /** Until they are started again, the others have another list of servers, and look for it at its old address. */
+  move: define({
+    members: { targets, way: moveWay, joins: isFlag, order: serverIds, everyMs: ms },
+    begin: (scene, fault) => onEach(scene, fault.targets, (server) => moveServer(scene, fault, server)),
+    words: ({ targets }) => `${namesOf(targets)} moves to another address, and the others are started again`,
+  }),
+
+  /** The leader is asked to hand over to the server `to`, or to any; its process may be killed a little later. */
+  handOver: define({
+    members: { to: serverIdOrNull, killAfterMs: msOrNull },
+    begin: (scene, { to, killAfterMs }) =>
+      onEach(scene, ['leader'], (server) => {
+        const { process } = server;
+        process?.host.perform(() => process.node.handOver(to ?? undefined));
+        if (killAfterMs === null) return () => undefined;
+        scene.after(killAfterMs, () => server.kill());
+        return () => server.start();
+      }),
+    words: ({ killAfterMs }) => `the leader hands over${killAfterMs === null ? '' : ', and is killed'}`,
+  }),
+
+  /** The process is killed, and comes back with the older program or the newer one. */
+  changeProgram: define({
+    members: { targets, isOlder: isFlag },
+    begin: (scene, { targets, isOlder }) =>
+      onEach(scene, targets, (server) => {
+        server.kill();
+        server.isOlder = isOlder;
+        return () => server.start();
+      }),
+    words: ({ targets, isOlder }) =>
+      `${namesOf(targets)} starts with the ${isOlder ? 'older' : 'newer'} version`,
+  }),
+};
+
+export type FaultKind = keyof typeof definitions;
+
+type MembersOf<Kind extends FaultKind> = Readonly<Parameters<(typeof definitions)[Kind]['words']>[0]>;
+
+export type Fault = {
+  [Kind in FaultKind]: FaultTimes & { readonly kind: Kind } & MembersOf<Kind>;
+}[FaultKind];
+
+const faultKinds = Object.keys(definitions) as readonly FaultKind[];
+
+/** The kinds that any plan may have. */
+export const drawnKinds = faultKinds.filter((kind) => definitions[kind].draw !== undefined);
+
+export function definitionOfFault({ kind }: Fault): Pick<Definition<Fault>, 'prepare' | 'begin' | 'words'> {
+  // The compiler cannot see that each definition is listed under the kind of its own faults.
+  return definitions[kind] as unknown as Definition<Fault>;
+}
+
+/** A fault in a few words, for display. */
+export function faultWords(fault: Fault): string {
+  return definitionOfFault(fault).words(fault);
+}
+
+/** @param kind one of {@link drawnKinds} */
+export function drawFault(random: Prng, servers: number, kind: FaultKind, times: FaultTimes): Fault {
+  const { draw } = definitions[kind];
+  if (draw === undefined) throw new Error(`the fault ${kind} has no draw of its own: a condition draws it`);
+  return { ...times, kind, ...draw(random, servers) } as Fault;
+}
+
+export function isFault(value: unknown): value is Fault {
+  const given = (value as { readonly kind?: unknown } | null | undefined)?.kind;
+  const kind = faultKinds.find((each) => each === given);
+  return kind !== undefined && objectWith({ atMs: ms, forMs: ms, ...definitions[kind].members })(value);
+}
+
+/** Mostly one server, often the leader; sometimes several at once, or all. */
+function drawTargets(random: Prng, servers: number): { targets: Target[] } {
+  if (random.chance(0.4)) return { targets: ['leader'] };
+  const count = random.chance(0.75) ? 1 : random.between(1, servers);
+  return { targets: shuffledIds(random, servers).slice(0, count) };
+}
+
+function drawSide(random: Prng, servers: number): NodeId[] {
+  return shuffledIds(random, servers).slice(0, random.between(1, Math.max(1, servers - 1)));
+}
+
+function cutToShape(scene: FaultScene, shape: Shape): () => void {
+  const passes = passesIn(shape, scene.currentLeader()?.id);
+  return cutLinks(scene, (from, to) => !passes(from, to));
+}
+
+function namesOf(targets: readonly Target[]): string {
+  if (targets.length === 1 && targets[0] === 'leader') return 'the leader';
+  const ids = targets.filter((target) => target !== 'leader');
+  return `${ids.length === 1 ? 'server' : 'servers'} ${ids.sort((a, b) => a - b).join(', ')}`;
+}

@@ -1,0 +1,163 @@
+import { Command, Option } from 'commander';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { raftPage } from '../../src/config/builtFiles.js';
+import { expandHomePaths } from '../../src/config/homePaths.js';
+import { shellWord, toolCommand } from '../../src/config/ownCommand.js';
+import { decodeText } from '../../src/config/savedText.js';
+import type { Condition } from './conditions.js';
+import { judgeHistory } from './judge.js';
+import { drawPlan } from './drawPlan.js';
+import { bugNamed, conditionsFlag, exitOnBadUsage, wholeNumber } from './flagValues.js';
+import { runPlan, type RunOptions, type RunResult } from './run.js';
+import { isPlan, linkToRun } from './runLink.js';
+import { shrinkPlan } from './shrink.js';
+import { Summary } from './summary.js';
+
+interface Flags {
+  readonly seeds: number;
+  readonly seed: number;
+  readonly hours?: number;
+  readonly servers?: number;
+  readonly with: readonly Condition[];
+  readonly bug?: string;
+  readonly plan?: string;
+  readonly trace?: boolean;
+  readonly hashes?: boolean;
+  readonly shrink: boolean;
+  readonly keepGoing?: boolean;
+}
+
+/** Every n-th run is made twice, and the traces are compared. */
+const TWICE_EVERY = 100;
+const PROGRESS_MS = 10_000;
+const SHRINK_RUNS = 400;
+const HOUR_MS = 3_600_000;
+
+// Refusals are errors by the thousand; the stack of each would cost more than the rest of the run.
+Error.stackTraceLimit = 1;
+
+const program = new Command('sim')
+  .description('run the production code in simulated clusters, under faults drawn from a seed')
+  .addHelpText('after', '\n`surfstore sim --open LINK` plays a link of raft.html.')
+  .option('--seeds <n>', 'how many seeds to run', wholeNumber, 1000)
+  .option('--seed <n>', 'the first seed', wholeNumber, 1)
+  .option('--hours <n>', 'stop after this many simulated cluster-hours', Number)
+  .option('--servers <n>', 'size of every cluster instead of a drawn one', wholeNumber)
+  .addOption(conditionsFlag())
+  .option('--bug <id>', 'plant one of the bugs of raft.html in every server', bugNamed)
+  .option('--plan <file>', 'run the plan in this file instead of drawing one')
+  .option('--trace', 'print every event')
+  .option('--hashes', 'print the hash over all events of each seed, to compare two builds')
+  .addOption(new Option('--shrink', 'the default').default(true).hideHelp())
+  .option('--no-shrink', 'when a run fails, do not look for a smaller plan that fails, too')
+  .option('--keep-going', 'continue after a run that failed')
+  .exitOverride(exitOnBadUsage);
+const flags = expandHomePaths(program).parse().opts<Flags>();
+
+const { bug } = flags;
+const watched: RunOptions = { judge: judgeHistory, bug };
+const self = toolCommand('sim', import.meta.filename);
+
+process.exitCode = flags.plan === undefined ? await runSeeds() : await replay(flags.plan);
+
+async function runSeeds(): Promise<number> {
+  const summary = new Summary();
+  let reportedAt = performance.now();
+  let failures = 0;
+  for (let seed = flags.seed; seed < flags.seed + flags.seeds; seed += 1) {
+    const result = await runSeed(seed);
+    summary.add(result);
+    if (flags.hashes === true) process.stdout.write(`seed ${seed} trace ${result.traceHash}\n`);
+    if (result.violation !== null) {
+      failures += 1;
+      await report(result);
+      if (flags.keepGoing !== true) break;
+    }
+    if (performance.now() - reportedAt > PROGRESS_MS) {
+      reportedAt = performance.now();
+      process.stderr.write(`seed ${seed}: ${summary.oneLine()}\n`);
+    }
+    if (flags.hours !== undefined && summary.simulatedMs >= flags.hours * HOUR_MS) break;
+  }
+  process.stdout.write(`${summary.text()}\n`);
+  return failures === 0 ? 0 : 1;
+}
+
+async function runSeed(seed: number): Promise<RunResult> {
+  const limits = flags.servers === undefined ? {} : { servers: flags.servers };
+  const plan = drawPlan(seed, { ...limits, conditions: flags.with });
+  const result = await runPlan(plan, withTrace());
+  if (result.violation !== null || seed % TWICE_EVERY !== 0) return result;
+  const again = await runPlan(plan, watched);
+  if (again.traceHash === result.traceHash) return result;
+  const message = `the same seed gave two traces: ${result.traceHash} and ${again.traceHash}`;
+  return { ...result, violation: { rule: 'determinism', message, lastEvents: [] } };
+}
+
+async function replay(file: string): Promise<number> {
+  let plan: unknown;
+  try {
+    plan = JSON.parse(decodeText(readFileSync(file)));
+  } catch (error) {
+    process.stderr.write(`${file} cannot be read as a plan: ${String(error)}\n`);
+    return 1;
+  }
+  if (!isPlan(plan)) {
+    process.stderr.write(`${file} holds no plan of a run\n`);
+    return 2;
+  }
+  const result = await runPlan(plan, withTrace());
+  if (result.violation === null) {
+    process.stdout.write(`no violation; trace ${result.traceHash}, ${result.traceEvents} events\n`);
+    return 0;
+  }
+  print(result);
+  await printLink(result);
+  return 1;
+}
+
+/** Says what broke, and how to see it again. */
+async function report(failed: RunResult): Promise<void> {
+  const { seed } = failed.plan;
+  const conditions = flags.with.length === 0 ? '' : ` --with ${flags.with.join(',')}`;
+  const servers = flags.servers === undefined ? '' : ` --servers ${flags.servers}`;
+  const planted = bug === undefined ? '' : ` --bug ${bug}`;
+  process.stdout.write(
+    `seed ${seed} failed; see it again with: ${self} --seed ${seed} --seeds 1${servers}${conditions}${planted} --trace\n`,
+  );
+  if (!flags.shrink) {
+    print(failed);
+    await printLink(failed);
+    return;
+  }
+  const smallest = await shrinkPlan(failed, (plan) => runPlan(plan, watched), SHRINK_RUNS);
+  const file = join(tmpdir(), `surfstore-sim-${seed}.json`);
+  writeFileSync(file, `${JSON.stringify(smallest.plan, null, 2)}\n`);
+  print(smallest);
+  const { faults, clients } = smallest.plan;
+  const operations = smallest.operations.length;
+  process.stdout.write(
+    `shrunk to ${faults.length} faults, ${clients.length} clients, ${operations} operations; see it again with: ${self} --plan ${shellWord(file)}${planted} --trace\n`,
+  );
+  await printLink(smallest);
+}
+
+function print({ violation }: RunResult): void {
+  if (violation === null) return;
+  process.stdout.write(
+    `${violation.lastEvents.join('\n')}\nVIOLATION of "${violation.rule}": ${violation.message}\n`,
+  );
+}
+
+/** The whole run is in the link. */
+async function printLink({ plan }: RunResult): Promise<void> {
+  const link = await linkToRun({ plan, bug });
+  process.stdout.write(`or look at it in a browser: ${raftPage.href}${link}\n`);
+}
+
+function withTrace(): RunOptions {
+  if (flags.trace !== true) return watched;
+  return { ...watched, onTraceLine: (line) => process.stdout.write(`${line}\n`) };
+}

@@ -1,0 +1,43 @@
+import type { AppendEntries, Message } from '../../src/raft/types.js';
+
+/**
+ * A follower that cannot be reached is tried again with every heartbeat, and these are sent at least this far apart.
+ */
+const WINDOW_MS = 200;
+const REPEATED_MAX = 5;
+
+interface Spell {
+  readonly content: string;
+  readonly sinceMs: number;
+  times: number;
+}
+
+/**
+ * Notices a leader that sends a follower the same append again and again, each as soon as the last is answered. Nothing
+ * is lost by it and clients notice nothing, but the two servers are busy for as long as it lasts.
+ */
+export class Repetition {
+  private readonly spells = new Map<number, Spell>();
+
+  /** Notes a message that is sent; returns what is wrong with it, if anything. */
+  note(message: Message, nowMs: number): string | undefined {
+    if (message.type !== 'appendEntries') return undefined;
+    const link = message.from * 1_000 + message.to;
+    const content = contentOf(message);
+    const spell = this.spells.get(link);
+    if (spell?.content !== content || nowMs - spell.sinceMs > WINDOW_MS) {
+      this.spells.set(link, { content, sinceMs: nowMs, times: 1 });
+      return undefined;
+    }
+    spell.times += 1;
+    if (spell.times <= REPEATED_MAX) return undefined;
+    const { from, to, term, prevLogIndex } = message;
+    return `leader ${from} of term ${term} sends server ${to} the same append after entry ${prevLogIndex} ${spell.times} times within ${WINDOW_MS} ms`;
+  }
+}
+
+function contentOf({ term, prevLogIndex, entries, leaderCommit, readRound, ...rest }: AppendEntries): string {
+  const { commitOnceStored = 0, acknowledgements = [], lives } = rest;
+  const numbers = [term, prevLogIndex, entries.length, leaderCommit, readRound, commitOnceStored];
+  return `${numbers.join(' ')} ${acknowledgements.join(' ')} ${lives === undefined ? '' : 'lives'}`;
+}

@@ -1,0 +1,405 @@
+import { readAdmission } from '../../src/raft/identity/promotions.js';
+import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
+import type { TraceRecord } from '../../src/raft/output.js';
+import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
+import { describeMessage, hashOf, type Trace } from './trace.js';
+import { checkSnapshot, Effects } from './effects.js';
+import { definitionOfFault, type Fault } from './faults.js';
+import { healAll, type FaultScene, type FaultTimes } from './faultScene.js';
+import type { Plan } from './plan.js';
+import { Prng } from './prng.js';
+import { LevelReports } from './programs.js';
+import { Repetition } from './repetition.js';
+import { Safety, SafetyViolation } from './safety.js';
+import { SimDisk, type DiskCopy } from './simDisk.js';
+import { SimNetwork } from './simNetwork.js';
+import { SimServer, type SimProcess, type SimServerEvents, type SimServerSettings } from './simServer.js';
+import type { VirtualTime } from './simHost.js';
+
+const TICK_MS = 10;
+const ELECTION_MIN_TICKS = 60;
+const RPC_TIMEOUT_MS = 500;
+const REPORT_MS_MAX = 10 * 60 * 1000;
+const NOTHING_COMMITTED: EntryId = { term: 0, index: 0 };
+
+/** Counts of a cluster's events, for the summary. */
+export interface ClusterCounts {
+  elections: number;
+  messages: number;
+  /** Snapshots taken, and state machines replaced by one. */
+  snapshots: number;
+  installed: number;
+  readonly faults: Map<string, number>;
+}
+
+/** A listener for the visible events of a cluster, for a picture of it. */
+interface ClusterWatch {
+  /** A message has been sent, and will arrive at that moment. */
+  travels(message: Message, arrivesMs: number): void;
+  lost(message: Message): void;
+  /** Why the core of a server did what it did. */
+  traced(id: NodeId, records: readonly TraceRecord[]): void;
+  committed(id: NodeId, entry: Entry): void;
+  snapshotTaken(id: NodeId, index: number): void;
+  lifecycle(id: NodeId, state: string): void;
+  faultBegins(fault: Fault): void;
+  faultEnds(fault: Fault): void;
+  /** All faults end. */
+  healed(): void;
+}
+
+/** The servers, the network between them, and the watch over their safety. */
+export class SimCluster implements FaultScene {
+  readonly servers: SimServer[];
+  /** By place: the servers, and after them the old processes of those that were started elsewhere. */
+  readonly places: SimServer[];
+  readonly network: SimNetwork;
+  readonly safety: Safety;
+  readonly effects: Effects;
+  /** The first broken rule, once there is one. */
+  violation: Error | undefined;
+  /** Called with every message that leaves a server. */
+  onSent: (message: Message) => void = () => undefined;
+  /** Called with every request that reaches one. */
+  onDelivered: (request: RequestMessage) => void = () => undefined;
+  /** Called with the snapshots that servers take themselves and get from the leader, by the last index in them. */
+  onSnapshot: (id: NodeId, kind: 'taken' | 'installed', index: number) => void = () => undefined;
+  /** Called with each process of a server before it runs. */
+  onStarted: (process: SimProcess, id: NodeId) => void = () => undefined;
+  /** @default none */
+  watch: ClusterWatch | undefined;
+  /** Called when a link, a disk or a server has changed. */
+  onChange: () => void = () => undefined;
+  readonly counts: ClusterCounts = {
+    elections: 0,
+    messages: 0,
+    snapshots: 0,
+    installed: 0,
+    faults: new Map(),
+  };
+  private readonly random: Prng;
+  private readonly settings: SimServerSettings;
+  private readonly repetition = new Repetition();
+  private readonly levelReports: LevelReports;
+  private readonly ends = new Set<() => void>();
+  /** Cancels the faults' pending events. */
+  private readonly awaited = new Set<() => void>();
+  private readonly copies = new Map<FaultTimes, readonly DiskCopy[]>();
+  /** When each server was last up; Infinity while it is. */
+  private readonly upUntilMs = new Map<NodeId, number>();
+
+  constructor(
+    private readonly plan: Plan,
+    private readonly time: VirtualTime,
+    private readonly trace: Trace,
+    /** In place of what the plan and the program have. */
+    own: Partial<SimServerSettings> = {},
+  ) {
+    this.random = new Prng(plan.seed);
+    this.levelReports = new LevelReports(plan.servers);
+    this.network = new SimNetwork(time, this.random.fork(1), plan.network, {
+      sent: (message, place) => {
+        this.safety.sent(message, place);
+        this.checkRepetition(message);
+        this.levelReports.sent(message);
+        this.onSent(message);
+        this.noteMessage('send', message.from, message);
+      },
+      delivered: (request) => {
+        this.onDelivered(request);
+        this.noteMessage('receive', request.to, request);
+      },
+      travels: (message, arrivesMs) => this.watch?.travels(message, arrivesMs),
+      lost: (message) => {
+        this.noteMessage('lost', null, message);
+        this.watch?.lost(message);
+      },
+      linksChanged: () => this.onChange(),
+    });
+    this.settings = { ...settingsOf(plan), ...own };
+    this.servers = Array.from({ length: plan.servers }, (_, id) => this.newServer(id));
+    this.places = [...this.servers];
+    this.safety = new Safety(this.places);
+    this.safety.onCommitted = (id, entry) => this.watch?.committed(id, entry);
+    this.effects = new Effects(plan.sessionsMax);
+  }
+
+  /** @param draws the number of its random stream: every server has its own */
+  private newServer(id: NodeId, draws: number = id): SimServer {
+    const { plan, random, time, network, settings } = this;
+    const disk = new SimDisk(random.fork(100 + draws), plan.disk, plan.syncMs?.[id]);
+    const clockRate = 1 + plan.clockSkew * (2 * random.fork(200 + draws).next() - 1);
+    const server = new SimServer(
+      id,
+      disk,
+      time,
+      network,
+      random.fork(300 + draws),
+      clockRate,
+      settings,
+      this.events(),
+    );
+    server.isOlder = plan.levels?.older.includes(id) === true;
+    disk.onHandedOver = (batch) => {
+      if (server.process?.node.isLeader === true)
+        this.violation ??= this.levelReports.appended(id, batch.appended);
+      this.trace.include(server.place, batch);
+      this.safety.handedOver(server.place, batch);
+    };
+    disk.committed = () => this.safety.committedEntries;
+    return server;
+  }
+
+  replace(old: SimServer): SimServer {
+    const { id } = old;
+    const fresh = this.newServer(id, this.places.length);
+    fresh.replaceDisk(undefined, this.lastCommitted);
+    this.settle(old, this.places.length);
+    this.settle(fresh, id);
+    return fresh;
+  }
+
+  takeBack(old: SimServer, fresh: SimServer): void {
+    const { id, place } = old;
+    fresh.kill();
+    old.kill();
+    this.settle(fresh, place);
+    this.settle(old, id);
+    old.hasMissed(this.lastCommitted);
+    old.start();
+  }
+
+  endTwins(mayLoseDisk: (server: SimServer) => boolean): void {
+    for (const old of this.places.slice(this.plan.servers)) {
+      const fresh = this.servers[old.id];
+      if (fresh === undefined || old.process === undefined) continue;
+      if (fresh.disk.durableStanding === 'voter') {
+        // The new one was replaced in its turn, and may have been restarted before the operator saw it say so.
+        if (lastAdmitted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
+      } else if (mayLoseDisk(fresh)) old.kill();
+      else this.takeBack(old, fresh);
+    }
+  }
+
+  isDisplaced({ id, directory }: SimServer): boolean {
+    const logs = [this.safety.committedEntries, ...this.places.map(({ log }) => log)];
+    return (lastAdmitted(id, logs) ?? directory) !== directory;
+  }
+
+  /** An operator stops a process that reports it was replaced; its number goes to the one that counts. */
+  private stopReplaced(server: SimServer): void {
+    if (!server.isReplaced || this.servers[server.id] !== server) return;
+    const old = this.places.find((other) => other.id === server.id && other.isAlive);
+    if (old !== undefined) this.takeBack(old, server);
+    else {
+      server.kill();
+      server.start();
+    }
+  }
+
+  /** The server is found at this place from now on. */
+  private settle(server: SimServer, place: number): void {
+    this.safety.moved(server.place, place);
+    server.moveTo(place);
+    this.places[place] = server;
+    if (place === server.id) this.servers[place] = server;
+  }
+
+  after(delayMs: number, run: () => void): () => void {
+    const cancel = this.time.after(delayMs, () => {
+      this.awaited.delete(cancel);
+      run();
+    });
+    this.awaited.add(cancel);
+    return cancel;
+  }
+
+  startAll(): void {
+    for (const server of this.servers) server.start();
+    this.noteWhoIsUp();
+  }
+
+  currentLeader(): SimServer | undefined {
+    return this.servers.find((server) => server.process?.node.isLeader === true);
+  }
+
+  get lastCommitted(): EntryId {
+    return this.safety.committedEntries.at(-1) ?? NOTHING_COMMITTED;
+  }
+
+  copyDisksAt(atMs: number, fault: FaultTimes): void {
+    this.time.after(atMs - this.time.nowMs, () => {
+      const copies = this.servers.map(({ disk }) => disk.copy());
+      this.copies.set(fault, copies);
+    });
+  }
+
+  copyFor(fault: FaultTimes, { id }: SimServer): DiskCopy | undefined {
+    return this.copies.get(fault)?.[id];
+  }
+
+  /** Schedules a fault and its end. */
+  schedule(fault: Fault): void {
+    const { prepare, begin } = definitionOfFault(fault);
+    prepare?.(this, fault);
+    this.after(fault.atMs - this.time.nowMs, () => {
+      this.counts.faults.set(fault.kind, (this.counts.faults.get(fault.kind) ?? 0) + 1);
+      this.trace.note('fault', null, [], () => JSON.stringify(fault));
+      this.watch?.faultBegins(fault);
+      const makeGood = begin(this, fault);
+      const end = (): void => {
+        if (!this.ends.delete(end)) return;
+        this.trace.note('repair', null, [], () => fault.kind);
+        this.watch?.faultEnds(fault);
+        makeGood();
+        this.noteWhoIsUp();
+      };
+      this.ends.add(end);
+      this.noteWhoIsUp();
+      this.time.after(fault.forMs, end);
+    });
+  }
+
+  /** Ends all faults, whatever their plan; the network is perfect from now on. */
+  heal(): void {
+    this.trace.note('heal', null, [], () => 'all faults end');
+    this.watch?.healed();
+    this.ends.clear();
+    for (const cancel of this.awaited) cancel();
+    this.network.setBehaviour({
+      ...this.plan.network,
+      loss: 0,
+      duplication: 0,
+      tail: 0,
+      latencyMaxMs: 2,
+      latencyMinMs: 0.1,
+    });
+    healAll(this);
+    this.noteWhoIsUp();
+  }
+
+  /**
+   * No client may get an answer in which no majority took part. These servers need not have been up together: a
+   * message waits for a server that is paused.
+   */
+  checkAnswer(server: number, arrivedMs: number): void {
+    const seen = [...this.upUntilMs.values()].filter((untilMs) => untilMs >= arrivedMs);
+    if (seen.length >= majorityOf(this.servers.length)) return;
+    this.violation ??= new SafetyViolation(
+      'no reply without a majority',
+      `server ${server} answers a call of ${arrivedMs.toFixed(3)} ms; only ${seen.length} servers have been up since`,
+    );
+  }
+
+  private checkRepetition(message: Message): void {
+    const detail = this.repetition.note(message, this.time.nowMs);
+    if (detail !== undefined)
+      this.violation ??= new SafetyViolation('a leader sends nothing again and again', detail);
+  }
+
+  private noteWhoIsUp(): void {
+    this.onChange();
+    const up = new Set(this.places.filter(({ isAlive }) => isAlive).map(({ id }) => id));
+    for (const { id } of this.servers)
+      if (up.has(id)) this.upUntilMs.set(id, Infinity);
+      else if (this.upUntilMs.get(id) === Infinity) this.upUntilMs.set(id, this.time.nowMs);
+  }
+
+  private noteMessage(kind: string, server: number | null, message: Message): void {
+    this.counts.messages += kind === 'send' ? 1 : 0;
+    this.trace.note(kind, server, [hashOf(message)], () => describeMessage(message));
+  }
+
+  /** Old processes are not seen. */
+  private watchOf(place: number): ClusterWatch | undefined {
+    return place < this.plan.servers ? this.watch : undefined;
+  }
+
+  private events(): SimServerEvents {
+    return {
+      role: (id, role, term) => {
+        this.trace.note('role', id, [term], () => `${role} in term ${term}`);
+        if (role !== 'leader') return;
+        this.counts.elections += 1;
+        this.safety.becameLeader(id, term);
+      },
+      traced: (id, records) => {
+        this.trace.include(id, records);
+        this.watchOf(id)?.traced(id, records);
+      },
+      applying: (id, entry, term) => {
+        this.trace.note(
+          'apply',
+          id,
+          [entry.index, entry.term],
+          () => `${entry.index}/${entry.term} ${entry.command}`,
+        );
+        this.safety.appliedEntry(id, entry, term);
+      },
+      applied: (id, entry, result) => this.effects.applied(id, entry, result),
+      installed: (id, index, state) => {
+        this.trace.note('install', id, [index], () => `snapshot up to ${index}`);
+        this.counts.installed += 1;
+        this.safety.installedSnapshot(id, index);
+        checkSnapshot(id, state, this.plan.sessionsMax, this.safety.committedEntries.slice(0, index));
+      },
+      snapshotTaken: (id, index) => {
+        this.trace.note('snapshot', id, [index], () => `up to ${index}`);
+        this.counts.snapshots += 1;
+        this.onSnapshot(id, 'taken', index);
+        this.watchOf(id)?.snapshotTaken(id, index);
+      },
+      snapshotReceived: (id, index) => this.onSnapshot(id, 'installed', index),
+      started: (id) => {
+        this.safety.startedAnew(id);
+        const { process } = this.places[id] ?? {};
+        if (process !== undefined) this.onStarted(process, id);
+      },
+      lifecycle: (id, state) => {
+        this.trace.note('lifecycle', id, [], () => state);
+        const server = this.places[id];
+        if (state === 'replaced' && server !== undefined)
+          this.time.after(REACTION_MS, () => this.stopReplaced(server));
+        this.watchOf(id)?.lifecycle(id, state);
+        this.noteWhoIsUp();
+      },
+      changed: () => this.noteWhoIsUp(),
+      broken: (error) => (this.violation ??= error),
+    };
+  }
+}
+
+function settingsOf(plan: Plan): SimServerSettings {
+  return {
+    serverCount: plan.servers,
+    raft: {
+      ...defaultRaftConfig,
+      // Lists are compared only where they can differ: every message carries its sender's.
+      roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',
+      voteDelayTicks: plan.voteDelayTicks ?? defaultRaftConfig.voteDelayTicks,
+      tailEntriesMax: plan.snapshots.tailEntriesMax,
+      // As in real servers: the network reports what became of a request, however long that takes.
+      inFlightTicksMax: REPORT_MS_MAX / TICK_MS,
+    },
+    tickMs: TICK_MS,
+    turnMs: 1,
+    electionMinTicks: ELECTION_MIN_TICKS,
+    exchange: { timeoutMs: RPC_TIMEOUT_MS },
+    waitingCallsMax: plan.waitingCallsMax,
+    snapshots: { ...plan.snapshots, bytesMax: Number.POSITIVE_INFINITY },
+    sessionsMax: plan.sessionsMax,
+    levelAfterMs: plan.levels?.afterMs,
+  };
+}
+
+/** How long it takes until a process that asks to be stopped is stopped. */
+const REACTION_MS = 1_000;
+
+/** The directory that the newest admission of this server in any of these logs names. */
+function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
+  const admissions = logs
+    .flat()
+    .filter(({ kind, command }) => kind === 'admit' && readAdmission(command)[0] === id);
+  const last = admissions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
+  return last && readAdmission(last.command)[1];
+}

@@ -1,0 +1,53 @@
+import type { Prng } from '../prng.js';
+import type { Profile } from '../../../src/sync/names.js';
+import type { DriveTraits } from './drive.js';
+
+/** The troubles that real folders, disks and machines bring; a run has any number of them. */
+export const hardshipKinds = [
+  'refusedNames',
+  'letterCase',
+  'accents',
+  'swaps',
+  'mounts',
+  'noLinks',
+  'fullDisk',
+  'lockedFiles',
+  'clockJumps',
+  'brokenCopies',
+  'privateFiles',
+  'ownIndex',
+  'hiddenEdits',
+  'ignoreRules',
+  'interruptedDownloads',
+] as const;
+
+export type Hardship = (typeof hardshipKinds)[number];
+
+export function drawHardships(random: Prng): Hardship[] {
+  const share = random.pick([0.1, 0.3, 0.3, 0.6]);
+  return hardshipKinds.filter(() => random.chance(share));
+}
+
+/** The disk of one folder. The first folder takes every name, and the second has every trait of the run. */
+export function drawDrive(
+  random: Prng,
+  id: number,
+  hardships: readonly Hardship[],
+  profile: Profile,
+): DriveTraits {
+  const has = (hardship: Hardship): boolean =>
+    (random.chance(0.5) || id === 1) && hardships.includes(hardship);
+  const hasNoLinks = has('noLinks');
+  const mounts =
+    profile === 'tree' ? random.pick([['one'], ['one/inner', 'two'], ['one', 'one/inner']]) : ['.surfstore'];
+  return {
+    ignoresCase: has('letterCase'),
+    decomposes: has('accents'),
+    refusesNames: has('refusedNames') && id !== 0,
+    hasNoLinks,
+    // In a tree it could never have the permissions of the others.
+    refusesAttributes: random.chance(0.5) && hasNoLinks && profile === 'classic',
+    hidesSpace: random.chance(0.5),
+    mounts: has('mounts') ? mounts : [],
+  };
+}

@@ -1,0 +1,71 @@
+import type { Prng } from '../prng.js';
+import type { VirtualTime } from '../simHost.js';
+import { OWN_FOLDER } from '../../../src/sync/names.js';
+import type { Hardship } from './faults.js';
+import type { SimFolder } from './simFolder.js';
+
+const WRONG_CLOCK_MS = 40 * 86_400_000;
+/** Longer than a tick of any file system: no clock comes back to a moment that it has shown for a file just now. */
+const JUMPS_APART_MS = 2_100;
+
+/** Things that happen to one machine while its user and its client work, and that end with all other faults. */
+export class Mishaps {
+  /** How far the clock is off now. */
+  skewMs = 0;
+  private isOver = false;
+
+  constructor(
+    private readonly time: VirtualTime,
+    private readonly folder: SimFolder,
+    private readonly random: Prng,
+    private readonly note: (what: string) => void,
+  ) {}
+
+  start(hardships: readonly Hardship[]): void {
+    const wrongMs = this.random.pick([WRONG_CLOCK_MS, -WRONG_CLOCK_MS]);
+    if (hardships.includes('clockJumps')) this.repeat(JUMPS_APART_MS, () => this.jump(wrongMs));
+    if (hardships.includes('fullDisk')) this.repeat(0, () => this.fill());
+    if (hardships.includes('lockedFiles')) this.repeat(0, () => this.lock());
+  }
+
+  end(): void {
+    this.isOver = true;
+    this.folder.drive.capacityBytes = Infinity;
+    this.folder.drive.locked.clear();
+  }
+
+  /** The clock is right again, and this much later. No file may be written after this. */
+  passTime(ms: number): void {
+    this.skewMs = ms;
+  }
+
+  private jump(wrongMs: number): string {
+    this.skewMs = this.skewMs === 0 ? wrongMs : 0;
+    return `the clock is off by ${this.skewMs} ms`;
+  }
+
+  /** Other programs take nearly all of the disk, or give it back. */
+  private fill(): string {
+    const { folder, random } = this;
+    const freeBytes = random.pick([Infinity, Infinity, 0, 300, 1_500, 6_000]) * (0.5 + random.next());
+    folder.drive.capacityBytes = folder.usedBytes + Math.floor(freeBytes);
+    return `the disk has ${Math.floor(freeBytes)} bytes free`;
+  }
+
+  private lock(): string {
+    const { folder, random } = this;
+    folder.drive.locked.clear();
+    if (random.chance(0.3)) return 'nothing is locked';
+    const path = random.pick([...(folder.hasFolder(OWN_FOLDER) ? [''] : []), ...folder.paths]);
+    folder.drive.locked.add(path);
+    return `"${path}" is locked`;
+  }
+
+  private repeat(pauseMinMs: number, happen: () => string): void {
+    this.time.after(pauseMinMs + 3_000 * this.random.next(), () => {
+      if (this.isOver) return;
+      this.note(happen());
+      this.repeat(pauseMinMs, happen);
+    });
+  }
+}

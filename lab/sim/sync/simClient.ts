@@ -1,0 +1,404 @@
+import type { Prng } from '../prng.js';
+import type { Trace } from '../trace.js';
+import { systemCodeOf } from '../../../src/sync/fileSystem.js';
+import { INDEX_FILE, isAttributesEntry, type LeftFile, type Profile } from '../../../src/sync/names.js';
+import type { SyncOperation } from '../../../src/sync/plan.js';
+import { syncFolder, type SyncResult } from '../../../src/sync/syncFolder.js';
+import { Drive } from './drive.js';
+import type { AttributeLedger } from './attributeLedger.js';
+import { ClientLife, type LastStep } from './clientLife.js';
+import { Mishaps } from './mishaps.js';
+import { SimFolder } from './simFolder.js';
+import { SimRules } from './simRules.js';
+import { SimStore, type StoreWorld } from './simStore.js';
+import { familyOf, KEPT_FILE, SimUser, type UserNames } from './simUser.js';
+import type { FolderPlan } from './syncPlan.js';
+
+/** The moment at which every run begins. */
+const BEGINNING_MS = Date.UTC(2026, 10, 28, 14, 3);
+const RESTART_MAX_MS = 1_500;
+const OWN_INDEX = 'Chapter 1\nChapter 2\n';
+
+/** The store gives up, as it does when the deadline of a sync passes. */
+class DeadlinePassed extends Error {}
+
+/** Counts for the summary. */
+export interface ClientCounts {
+  syncs: number;
+  kills: number;
+  powerLosses: number;
+  dryRuns: number;
+  conflicts: number;
+  steps: number;
+  operations: number;
+  left: number;
+  /** Syncs that could not begin, for lack of space for their base. */
+  unbegun: number;
+  brokenCopies: number;
+  /** Files that users have deleted while they were ignored. */
+  ignoredDeletions: number;
+  /** Syncs whose deadline has passed during a download. */
+  deadlines: number;
+}
+
+interface ClientWorld extends StoreWorld {
+  readonly trace: Trace;
+  readonly names: UserNames;
+  readonly profile: Profile;
+  readonly attributes: AttributeLedger;
+  readonly counts: ClientCounts;
+}
+
+/** One machine: a folder, its user, and a client that syncs it again and again, and is killed now and then. */
+export class SimClient {
+  readonly folder: SimFolder;
+  readonly user: SimUser;
+  readonly mishaps: Mishaps;
+  private readonly hasOwnIndex: boolean;
+  private readonly rules: SimRules;
+  /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
+  private readonly lost = new Set<string>();
+  private life: ClientLife | undefined;
+  private lives = 0;
+  private isChaos = true;
+  /** When the last sync began. */
+  private beganMs = 0;
+  /** Records may be gone, so that it may meet its own changes again. */
+  hasLostRecords = false;
+  /** Called when the running sync ends. */
+  private onEnd: (result: SyncResult) => void = () => undefined;
+
+  constructor(
+    readonly id: number,
+    private readonly plan: FolderPlan,
+    private readonly world: ClientWorld,
+    private readonly random: Prng,
+  ) {
+    const { ledger, attributes } = world;
+    this.folder = new SimFolder(
+      () => this.now(plan.tickMs),
+      () => world.time.nowMs,
+      new Drive(plan.drive),
+      plan.tickMs,
+      {
+        authored: (name, text, atMs) => {
+          this.lost.delete(name);
+          ledger.wrote(id, name, text);
+          attributes.wrote(text, atMs);
+        },
+        released: (name, text) => ledger.released(name, text),
+        missed: (name, text) => ledger.missed(name, text),
+        missedMode: (name) => attributes.missed(name),
+        dropped: (name, text) => ledger.dropped(id, name, text),
+        modeReplaced: (name) => {
+          if (world.profile === 'classic' && plan.drive.refusesAttributes !== true)
+            ledger.fail('a file that is replaced keeps its permissions', `${name} of folder ${id}`);
+        },
+        baseWritten: (text) => this.checkBase(text),
+      },
+    );
+    this.user = new SimUser(id, this.folder, world.names, ledger, attributes, random.fork(1));
+    this.mishaps = new Mishaps(world.time, this.folder, random.fork(2), (what) => this.note('mishap', what));
+    this.rules = new SimRules(world.names, random.fork(3));
+    this.hasOwnIndex = id === 1 && world.names.hardships.includes('ownIndex');
+  }
+
+  start(): void {
+    this.folder.save(KEPT_FILE, 'kept by everybody');
+    // Each has one of its own, with permissions of its own.
+    this.world.attributes.missed(KEPT_FILE);
+    if (this.hasOwnIndex) this.folder.write(INDEX_FILE, OWN_INDEX);
+    this.mishaps.start(this.world.names.hardships);
+    this.thenAct();
+    this.thenSync();
+  }
+
+  /** The user goes home, and the client is not killed any more. */
+  stop(): void {
+    this.isChaos = false;
+    this.mishaps.end();
+  }
+
+  /** Those of the files that a sync has left alone which could have been synced. */
+  syncable(left: readonly LeftFile[]): LeftFile[] {
+    return left.filter(
+      ({ name }) => this.folder.drive.takes(name) && !(this.hasOwnIndex && name === INDEX_FILE),
+    );
+  }
+
+  get isSyncing(): boolean {
+    return this.life !== undefined;
+  }
+
+  /** One undisturbed sync. */
+  sync(): Promise<SyncResult> {
+    return new Promise((resolve) => {
+      this.onEnd = resolve;
+      this.rules.remove();
+      this.begin(false);
+    });
+  }
+
+  private thenAct(): void {
+    this.world.time.after(this.plan.userMaxMs * this.random.next(), () => {
+      if (!this.isChaos) return;
+      const what = this.user.act();
+      this.note('user', what);
+      this.thenAct();
+    });
+  }
+
+  private thenSync(): void {
+    this.world.time.after(this.plan.syncMaxMs * this.random.next(), () => {
+      if (!this.isChaos) return;
+      if (this.world.names.hardships.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
+      if (this.world.names.hardships.includes('ignoreRules')) this.changeRules();
+      this.onEnd = () => this.thenSync();
+      this.begin(this.random.chance(this.plan.dryRuns));
+    });
+  }
+
+  private changeRules(): void {
+    this.deleteIgnored();
+    const change = this.rules.mayChange(this.committedNames());
+    if (change !== undefined) this.note('user', change);
+  }
+
+  private committedNames(): string[] {
+    const { folder, world } = this;
+    return folder.userNames.filter((name) => world.ledger.wasCommitted(name, folder.textOf(name)));
+  }
+
+  /** The user frees disk space by deleting ignored files that the store has. */
+  private deleteIgnored(): void {
+    const { folder, world } = this;
+    for (const name of this.committedNames()) {
+      if (!this.rules.isLocalOnly(name) || this.random.chance(0.2)) continue;
+      folder.damage(name, undefined);
+      this.lost.add(name);
+      world.attributes.missed(name);
+      world.counts.ignoredDeletions += 1;
+      this.note('user', `delete ${name}, which is ignored`);
+    }
+  }
+
+  /** The folder moves to another machine, and the copy is interrupted. It loses only what the store can give back. */
+  breakCopy(): void {
+    const { random, folder, world } = this;
+    folder.becomeCopy();
+    for (const name of folder.userNames) {
+      const text = folder.textOf(name);
+      if (name === KEPT_FILE || !world.ledger.wasCommitted(name, text) || random.chance(0.5)) continue;
+      folder.damage(name, random.chance(0.3) ? random.between(0, text.length - 1) : undefined);
+      if (!folder.has(name)) this.lost.add(name);
+    }
+    world.counts.brokenCopies += 1;
+    this.hasLostRecords = true;
+    world.attributes.isExcused = true;
+    this.note('mishap', 'a copy has broken off');
+  }
+
+  private begin(isDryRun: boolean): void {
+    const { random, plan, world, folder } = this;
+    const isKilled = this.isChaos && random.chance(plan.kills);
+    const isInterrupted =
+      this.isChaos && world.names.hardships.includes('interruptedDownloads') && random.chance(0.5);
+    const killedInDownload =
+      isInterrupted && random.chance(0.5)
+        ? { kind: 'write .surfstore/tmp/', count: random.between(2, 6) }
+        : undefined;
+    this.lives += 1;
+    const name = `${this.id}.${this.lives}`;
+    const life = new ClientLife(world.time, random.fork(10 + this.lives), {
+      name,
+      stepMaxMs: plan.stepMaxMs,
+      lastStep: isKilled ? drawLastStep(random, plan.lastStepMax) : killedInDownload,
+      isDryRun,
+      onStep: (step) => this.note('step', step),
+      onForbidden: (step) => world.ledger.fail('a dry run changes nothing', step),
+      onLastStep: () =>
+        world.time.after(plan.stepMaxMs * random.next(), () => {
+          if (this.life === life) this.kill(life);
+        }),
+    });
+    this.life = life;
+    this.beganMs = Math.floor(world.time.nowMs / plan.tickMs) * plan.tickMs;
+    let hasPlan = false;
+    this.note('begin', isDryRun ? 'dry run' : name);
+    folder.onStep = (step) => life.step(step);
+    const store = new SimStore(life, world, random.fork(1_000_000 + this.lives));
+    if (isInterrupted && killedInDownload === undefined) giveUpAfter(store, random.between(1, 6));
+    syncFolder({
+      files: folder,
+      store,
+      profile: world.profile,
+      blockSize: plan.blockSize,
+      host: plan.host,
+      allowed: new Set(['mass-deletion']),
+      isDryRun,
+      isIgnored: this.rules.isIgnored,
+      trashDays: 30,
+      servers: [],
+      registry: undefined,
+      nowMs: () => this.now(1),
+      sleep: (ms) => new Promise((resolve) => void life.host.after(ms, resolve)),
+      newId: () => life.newId(),
+      emit: (event) => {
+        hasPlan ||= event.kind === 'planned';
+        if (event.kind === 'done' && 'version' in event.operation) this.checkDone(event.operation);
+      },
+      isStopping: () => false,
+    }).then(
+      (result) => this.ended(life, isDryRun, result),
+      (error: unknown) => this.failed(life, error, hasPlan),
+    );
+  }
+
+  private checkDone(operation: SyncOperation): void {
+    const { ledger, attributes, counts } = this.world;
+    const { kind, name } = operation;
+    const where = `${name} by client ${this.id}`;
+    if (this.rules.isIgnored(name)) ledger.fail('an ignored file is not synced', where);
+    if (kind === 'deleteRemote' && this.lost.has(name))
+      ledger.fail('what was lost by a copy, or deleted while ignored, stays in the store', where);
+    if (kind !== 'download' && kind !== 'conflict') return;
+    // A file that was deleted while ignored comes back, although its time may never have been published. A new file of
+    // that name conflicts with it, whoever wrote it.
+    const mayReturn = this.rules.wasEverIgnored(name);
+    if (mayReturn) attributes.cameBack(ledger.textOf(operation.content) ?? '');
+    if (kind !== 'conflict') return;
+    counts.conflicts += 1;
+    // Its permissions went with the copy.
+    attributes.missed(name);
+    // Another folder that was copied may have brought back an old text of this one.
+    if (!mayReturn && !this.hasLostRecords && counts.brokenCopies === 0 && familyOf(name) === undefined)
+      ledger.checkConflict(this.id, name, operation.content);
+  }
+
+  private ended(life: ClientLife, isDryRun: boolean, result: SyncResult): void {
+    if (this.life !== life) return;
+    const { counts, ledger } = this.world;
+    this.life = undefined;
+    counts.steps += life.steps;
+    if (isDryRun) counts.dryRuns += 1;
+    else {
+      counts.syncs += 1;
+      this.rules.synced();
+      counts.operations += result.operations.length;
+      counts.left += result.left.length;
+      if (this.syncable(result.left).length === 0) {
+        this.folder.told(this.beganMs);
+        this.folder.repaired(this.rules.isIgnored);
+      }
+      this.checkTidy();
+    }
+    this.note('end', `${result.operations.length} operations, ${result.left.length} left`);
+    for (const { kind, reason } of result.brakes)
+      ledger.fail('no brake without a reason', `client ${this.id}: ${kind}: ${reason}`);
+    this.onEnd(result);
+  }
+
+  /** Temporary files may stay only where a locked folder may have kept the client from removing them. */
+  private checkTidy(): void {
+    const { names, ledger } = this.world;
+    const mayBeLocked = (path: string): boolean =>
+      names.hardships.includes('lockedFiles') && !path.startsWith('.surfstore/');
+    // Those of a killed client's base are written over when it is written next.
+    const stayed = this.folder.temporaries.filter((path) => !mayBeLocked(path) && !path.endsWith('.new'));
+    if (stayed.length > 0)
+      ledger.fail('no temporary file outlasts a sync', `folder ${this.id}: ${stayed.join()}`);
+  }
+
+  private failed(life: ClientLife, error: unknown, hasPlan: boolean): void {
+    if (this.life !== life) return;
+    if (error instanceof DeadlinePassed) {
+      this.world.counts.deadlines += 1;
+      this.kill(life);
+      return;
+    }
+    if (systemCodeOf(error) === 'ENOSPC' && !hasPlan) {
+      this.life = undefined;
+      this.world.counts.unbegun += 1;
+      this.note('end', 'no room for the base');
+      this.onEnd({ operations: [], left: [], brakes: [], isStopped: true });
+      return;
+    }
+    const { message } = error instanceof Error ? error : new Error(String(error));
+    this.world.ledger.fail(
+      'a sync does not fail by itself',
+      `client ${this.id}: ${message} ${systemCodeOf(error)}`,
+    );
+  }
+
+  private kill(life: ClientLife): void {
+    const { random, plan, world, folder } = this;
+    life.kill();
+    this.life = undefined;
+    world.counts.kills += 1;
+    world.counts.steps += life.steps;
+    this.note('kill', `after ${life.steps} steps`);
+    // A change that the client does not know yet is followed by another one.
+    const { lastUpdated = KEPT_FILE } = life;
+    const isFile =
+      lastUpdated !== KEPT_FILE && !isAttributesEntry(lastUpdated) && familyOf(lastUpdated) === undefined;
+    if (isFile && random.chance(0.5))
+      world.time.after(RESTART_MAX_MS * random.next(), () => {
+        if (this.isChaos) this.note('user', this.user.save(lastUpdated));
+      });
+    world.time.after(RESTART_MAX_MS * random.next(), () => {
+      if (this.isChaos) this.onEnd({ operations: [], left: [], brakes: [], isStopped: true });
+    });
+    if (!random.chance(plan.powerLosses)) return;
+    // A torn write comes to its end first.
+    world.time.after(0, () => {
+      world.counts.powerLosses += 1;
+      this.hasLostRecords = true;
+      world.attributes.isExcused = true;
+      this.note('power', 'lost');
+      folder.failPower(random);
+      this.checkKept();
+    });
+  }
+
+  /** Everything that the client removed from the user's view is in the trash. */
+  checkKept(): void {
+    if (this.hasOwnIndex && this.folder.all().get(INDEX_FILE) !== OWN_INDEX)
+      this.world.ledger.fail('nothing is lost', `${INDEX_FILE} of the user of folder ${this.id}`);
+    for (const text of this.folder.missing())
+      this.world.ledger.fail('the trash keeps what was put there', `folder ${this.id}: "${text}"`);
+  }
+
+  private checkBase(text: string): void {
+    for (const line of text.split('\n')) {
+      if (!line.startsWith('{"name"')) continue;
+      const { name, entry } = JSON.parse(line) as {
+        name: string;
+        entry?: { version: number; content: readonly string[] | null };
+      };
+      if (this.folder.has(name) || line.includes('"placing"')) this.lost.delete(name);
+      if (entry !== undefined) this.world.ledger.checkBase(this.id, name, entry.version, entry.content);
+    }
+  }
+
+  private now(tickMs: number): number {
+    const nowMs = BEGINNING_MS + this.plan.clockAheadMs + this.mishaps.skewMs + this.world.time.nowMs;
+    return Math.floor(nowMs / tickMs) * tickMs;
+  }
+
+  private note(kind: string, what: string): void {
+    this.world.trace.note(kind, null, [this.id, ...Buffer.from(what)], () => `folder ${this.id} ${what}`);
+  }
+}
+
+/** Makes the store fail once it has been asked for this many blocks. */
+function giveUpAfter(store: SimStore, blocks: number): void {
+  const getBlock = store.getBlock.bind(store);
+  let asked = 0;
+  store.getBlock = (hash) => ((asked += 1) > blocks ? Promise.reject(new DeadlinePassed()) : getBlock(hash));
+}
+
+/** Any of the steps, or one of a kind after which much depends on what was recorded. */
+function drawLastStep(random: Prng, lastStepMax: number): LastStep {
+  const kind = random.pick(['', '', 'update ', 'update ', 'rename ', 'link ', 'append ']);
+  return { kind, count: random.between(1, kind === '' ? lastStepMax : 4) };
+}

@@ -1,0 +1,403 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { hashOf } from '../../../src/sync/fileSystem.js';
+import { contentIn } from '../../../src/sync/store.js';
+import { Prng } from '../prng.js';
+import type { RunResult } from '../run.js';
+import { SafetyViolation } from '../safety.js';
+import { SimCluster } from '../simCluster.js';
+import { SimHost, VirtualTime } from '../simHost.js';
+import { Trace } from '../trace.js';
+import { isAttributesEntry, type LeftFile } from '../../../src/sync/names.js';
+import { DAY_MS } from '../../../src/sync/trashClock.js';
+import { AttributeLedger } from './attributeLedger.js';
+import { Collector } from './collector.js';
+import { Ledger, type LedgerCounts } from './ledger.js';
+import { SimBlocks } from './simBlocks.js';
+import type { SimFolder } from './simFolder.js';
+import { SimClient, type ClientCounts } from './simClient.js';
+import { familyOf, type UserNames } from './simUser.js';
+import type { SyncPlan } from './syncPlan.js';
+import { Wire } from './wire.js';
+
+/** The result of a run. */
+export interface SyncRunResult {
+  /** Null: nothing wrong was seen. */
+  readonly violation: RunResult['violation'];
+  readonly traceHash: string;
+  readonly traceEvents: number;
+  readonly simulatedMs: number;
+  readonly counts: Readonly<Record<string, number>>;
+}
+
+const LAST_EVENTS = 80;
+const WIRE_FORK = 1;
+const BLOCKS_FORK = 2;
+const LOSSES_FORK = 3;
+const COLLECTORS_FORK = 10;
+const CLIENTS_FORK = 100;
+/** After all faults have ended: what is under way comes to its end, and a sync takes no longer than this. */
+const QUIET_MS = 60_000;
+/** The most syncs of every folder, one after another, until nothing is left to do. */
+const PASSES_MAX = 6;
+/** Between two of them, if clocks have jumped: long enough for a client to trust its clock. */
+const PASS_MS = 2 * 3_600_000;
+const COLLECTIONS_MAX = 5;
+
+/** Runs a plan: first with faults, then without, and finally everything is checked. */
+export async function runSyncPlan(
+  plan: SyncPlan,
+  onTraceLine?: (line: string) => void,
+): Promise<SyncRunResult> {
+  const run = new SyncRun(plan, onTraceLine);
+  let violation: RunResult['violation'] = null;
+  try {
+    await run.chaos();
+    await run.healing();
+    await run.judgement();
+  } catch (error) {
+    if (!(error instanceof Error)) throw error;
+    const rule = error instanceof SafetyViolation ? error.rule : error.name;
+    violation = { rule, message: error.message, lastEvents: run.trace.lastLines() };
+  }
+  return { violation, ...run.summary };
+}
+
+class SyncRun {
+  readonly trace: Trace;
+  private readonly time = new VirtualTime();
+  private readonly cluster: SimCluster;
+  private readonly wire: Wire;
+  private readonly blocks: SimBlocks;
+  private readonly ledger: Ledger;
+  private readonly attributes: AttributeLedger;
+  private readonly clients: readonly SimClient[];
+  private readonly collectors: readonly Collector[];
+  private readonly lastCollector: Collector;
+  private readonly losses: Prng;
+  private readonly clientCounts: ClientCounts = {
+    syncs: 0,
+    kills: 0,
+    powerLosses: 0,
+    dryRuns: 0,
+    conflicts: 0,
+    steps: 0,
+    operations: 0,
+    left: 0,
+    unbegun: 0,
+    brokenCopies: 0,
+    ignoredDeletions: 0,
+    deadlines: 0,
+  };
+  private isChaos = true;
+  /** How often users had to rename files that were in each other's way. */
+  private renamings = 0;
+
+  constructor(
+    private readonly plan: SyncPlan,
+    onTraceLine?: (line: string) => void,
+  ) {
+    const { time } = this;
+    const random = new Prng(plan.cluster.seed).fork(41);
+    this.trace = new Trace(() => time.nowMs, LAST_EVENTS, onTraceLine);
+    this.cluster = new SimCluster(plan.cluster, time, this.trace);
+    const { servers } = this.cluster;
+    this.wire = new Wire(time, servers, random.fork(WIRE_FORK), plan.wire);
+    this.blocks = new SimBlocks(this.cluster, time, random.fork(BLOCKS_FORK), plan.blocks);
+    this.ledger = new Ledger({
+      committed: () => this.cluster.safety.committedEntries,
+      isStored: (hash) => this.blocks.isStored(hash),
+      blockSizes: [...new Set(plan.folders.map(({ blockSize }) => blockSize))],
+    });
+    this.blocks.onRemoved = (hash, server) => this.ledger.checkRemoved(hash, server);
+    this.blocks.onMisnamed = (hash, server) =>
+      this.ledger.fail('a block is stored under its own name', `not ${hash} on server ${server}`);
+    this.losses = random.fork(LOSSES_FORK);
+    this.attributes = new AttributeLedger(this.ledger);
+    const world = {
+      ...{ time, trace: this.trace, wire: this.wire, blocks: this.blocks, ledger: this.ledger },
+      servers: servers.length,
+      attributes: this.attributes,
+      profile: plan.profile,
+      names: namesFor(plan),
+      counts: this.clientCounts,
+    };
+    this.clients = plan.folders.map(
+      (folder, id) => new SimClient(id, folder, world, random.fork(CLIENTS_FORK + id)),
+    );
+    const collector = (id: number): Collector =>
+      new Collector(time, this.wire, this.blocks, random.fork(COLLECTORS_FORK + id), {
+        pauseMaxMs: plan.collectMaxMs,
+        kills: plan.collectorKills,
+        servers: servers.length,
+      });
+    this.lastCollector = collector(0);
+    this.collectors = Array.from({ length: plan.collectors }, (_, id) => collector(id + 1));
+  }
+
+  get summary(): Omit<SyncRunResult, 'violation'> {
+    const { trace, time, clientCounts, ledger, blocks, wire } = this;
+    const ofCollectors = this.collectors.map(({ counts }) => counts);
+    const sum = (pick: (counts: Collector['counts']) => number): number =>
+      ofCollectors.reduce((total, counts) => total + pick(counts), 0);
+    const ledgerCounts: LedgerCounts = ledger.counts;
+    return {
+      traceHash: trace.hash,
+      traceEvents: trace.events,
+      simulatedMs: time.nowMs,
+      counts: {
+        ...clientCounts,
+        ...ledgerCounts,
+        ...blocks.counts,
+        resumed: this.clients.reduce((total, { folder }) => total + folder.resumed, 0),
+        renamings: this.renamings,
+        unknown: wire.unknown,
+        collections: sum((counts) => counts.collections),
+        collectionsFailed: sum((counts) => counts.failed),
+        collectionsKilled: sum((counts) => counts.killed),
+        elections: this.cluster.counts.elections,
+        faults: [...this.cluster.counts.faults.values()].reduce((total, times) => total + times, 0),
+      },
+    };
+  }
+
+  async chaos(): Promise<void> {
+    this.cluster.startAll();
+    for (const fault of this.plan.cluster.faults) this.cluster.schedule(fault);
+    for (const client of this.clients) client.start();
+    for (const collector of this.collectors) collector.start();
+    if (this.plan.lossMaxMs !== null) this.thenLose(this.plan.lossMaxMs);
+    await this.advance(this.plan.cluster.chaosMs);
+  }
+
+  /** All faults end, and all clients sync until nothing is left to do. */
+  async healing(): Promise<void> {
+    this.isChaos = false;
+    this.cluster.heal();
+    this.wire.heal();
+    this.blocks.heal();
+    for (const client of this.clients) client.stop();
+    for (const collector of this.collectors) collector.stop();
+    await this.until('what is under way comes to an end', () =>
+      [
+        ...this.clients.map(({ isSyncing }) => isSyncing),
+        ...this.collectors.map(({ isAtWork }) => isAtWork),
+      ].every((isBusy) => !isBusy),
+    );
+    await this.settle(0);
+    if (!this.plan.hardships.includes('brokenCopies')) return;
+    // Now the store has every file, so the copy can lose any of them.
+    this.clients.at(-1)?.breakCopy();
+    await this.settle(DAY_MS);
+  }
+
+  /** @param laterMs how much later it is by then, if clocks have jumped */
+  private async settle(laterMs: number): Promise<void> {
+    // A client may have nothing to do but to learn what became of an update of its last life: others see that later.
+    for (let pass = 1, quiet = 0, lastPass = PASSES_MAX; quiet < 2; pass += 1) {
+      const left: LeftFile[] = [];
+      const open: unknown[] = [];
+      for (const client of this.clients) {
+        if (this.plan.hardships.includes('clockJumps')) client.mishaps.passTime(laterMs + pass * PASS_MS);
+        const result = await this.completed(client.sync());
+        left.push(...client.syncable(result.left));
+        open.push(...result.operations, ...client.syncable(result.left));
+      }
+      quiet = open.length === 0 ? quiet + 1 : 0;
+      if (open.length === left.length && lastPass < 4 * PASSES_MAX && this.followAdvice(left))
+        lastPass = pass + PASSES_MAX;
+      if (pass >= lastPass && quiet === 0)
+        throw new SafetyViolation(
+          'every file that can be synced is synced',
+          `after ${pass} syncs of each: ${JSON.stringify(open)}`,
+        );
+    }
+  }
+
+  /**
+   * Names that two users have put into each other's way are for them to rename, once the client has said so. What one
+   * user alone has done needs no help.
+   *
+   * @returns whether there were any
+   */
+  private followAdvice(left: readonly LeftFile[]): boolean {
+    const advised = left.filter(({ reason }) =>
+      /only by case|for one: rename|is (?:also )?a file in the|no folder here/.test(reason),
+    );
+    const families = new Set(advised.flatMap(({ name }) => familyOf(name) ?? []));
+    // A folder that has lost its records brings back what the others have renamed or deleted.
+    const isForgetful = this.clients.some(({ hasLostRecords }) => hasLostRecords);
+    const contested = [...families].filter(
+      (family) => isForgetful || !/\d/.test(family) || this.hasTwoForms(family),
+    );
+    for (const family of contested) for (const { user } of this.clients) user.giveUp(family);
+    this.renamings += contested.length;
+    return contested.length > 0;
+  }
+
+  /** Whether the store, and the disks that keep names as they are, have had a name of the family in both Unicode forms. */
+  private hasTwoForms(family: string): boolean {
+    const exact = this.clients.filter(({ folder }) => folder.drive.traits.decomposes !== true);
+    const names = [
+      ...this.ledger.files.map(([name]) => name),
+      ...exact.flatMap(({ folder }) => [...folder.paths]),
+    ];
+    return (
+      new Set(names.filter((name) => familyOf(name) === family).map((name) => name === name.normalize()))
+        .size > 1
+    );
+  }
+
+  /** Nothing is lost, all are equal, and every block can be read from every server, also after a collection. */
+  async judgement(): Promise<void> {
+    for (const { id, folder } of this.clients)
+      this.ledger.checkFolder(id, folder.visible(), (name) => folder.drive.takes(name));
+    this.checkEqual('folders become equal', (folder) => folder.visible());
+    this.checkAttributes();
+    for (const client of this.clients) client.checkKept();
+    this.throwIfBroken();
+    await this.collected();
+    await this.checkMap(this.clients[0]?.folder.visible() ?? {});
+    await this.until('servers become equal', () => this.areServersEqual());
+  }
+
+  /** Each folder has what the first one has, as far as its disk takes the names. */
+  private checkEqual(rule: string, look: (folder: SimFolder) => Record<string, string>): void {
+    const [first = {}] = this.clients.map(({ folder }) => look(folder));
+    for (const { folder } of this.clients) {
+      const wanted = canonical(Object.entries(first).filter(([name]) => folder.drive.takes(name)));
+      const found = canonical(Object.entries(look(folder)));
+      if (found !== wanted) this.ledger.fail(rule, `${wanted} and ${found}`);
+    }
+  }
+
+  /** In a tree the folders are equal in everything that a user sees of them. */
+  private checkAttributes(): void {
+    if (this.plan.profile === 'classic') return;
+    const tickMs = Math.max(...this.plan.folders.map((folder) => folder.tickMs));
+    this.checkEqual('folders have the same permissions, times and subfolders', (folder) =>
+      folder.attributes(tickMs),
+    );
+    for (const { id, folder } of this.clients) {
+      this.attributes.check(id, (path) => {
+        const here = [...folder.paths].find((each) => each.normalize() === path);
+        return here === undefined ? undefined : folder.modeOf(here);
+      });
+      // A file that its receiver renames before its time has come keeps that of the download.
+      for (const name of folder.userNames.filter((path) => familyOf(path) !== 'case'))
+        this.attributes.checkTime(id, name, folder.textOf(name), { ms: folder.timeOf(name), tickMs });
+    }
+  }
+
+  private async collected(): Promise<void> {
+    for (let attempt = 1; attempt <= COLLECTIONS_MAX; attempt += 1) {
+      this.blocks.passHours();
+      if (!(await this.completed(this.lastCollector.collect(false)))) continue;
+      if (this.blocks.aside === 0) return;
+      throw new SafetyViolation(
+        'a collection finishes earlier ones',
+        `${this.blocks.aside} blocks are still aside`,
+      );
+    }
+    throw new SafetyViolation('garbage is collected when all is well', `not in ${COLLECTIONS_MAX} attempts`);
+  }
+
+  /** The map is what the folders have, block by block. */
+  private async checkMap(files: Readonly<Record<string, string>>): Promise<void> {
+    this.ledger.look();
+    const live = new Map<string, string>();
+    for (const [name, { hashList }] of this.ledger.files) {
+      if (isAttributesEntry(name)) continue;
+      const content = contentIn(hashList);
+      if (content === null || 'reason' in content) continue;
+      for (const { id } of this.cluster.servers) {
+        const blocks: Buffer[] = [];
+        for (const hash of content) blocks.push(await this.read(id, name, hash));
+        live.set(name, Buffer.concat(blocks).toString());
+      }
+      if (content.length === 0) live.set(name, '');
+    }
+    if (canonical([...live]) !== canonical(Object.entries(files)))
+      throw new SafetyViolation('folders are what the store has', JSON.stringify([[...live], files]));
+  }
+
+  private async read(server: number, name: string, hash: string): Promise<Buffer> {
+    const request = { method: 'GET', url: `/blocks/${hash}` } as const;
+    const answer = await this.completed(
+      this.wire.ask(new SimHost(this.time, 1), server, (process) =>
+        this.blocks.serve(server, process, request),
+      ),
+    );
+    const body =
+      answer !== undefined && 'value' in answer && answer.value.status === 200
+        ? answer.value.body
+        : undefined;
+    if (body !== undefined && hashOf(body) === hash) return body;
+    throw new SafetyViolation(
+      'every block of the map can be read',
+      `${hash} of ${name} from server ${server}`,
+    );
+  }
+
+  private areServersEqual(): boolean {
+    const { servers, effects } = this.cluster;
+    return servers.every(({ process }) => process !== undefined && effects.isHeldBy(process.state));
+  }
+
+  private thenLose(maxMs: number): void {
+    this.time.after(maxMs * this.losses.next(), () => {
+      if (!this.isChaos) return;
+      void this.blocks.loseCopy();
+      this.thenLose(maxMs);
+    });
+  }
+
+  /** The result of something that needs nothing but time. */
+  private async completed<T>(promise: Promise<T>): Promise<T> {
+    let isOver = false;
+    const end = (): void => void (isOver = true);
+    promise.then(end, end);
+    await this.until('what is under way comes to an end', () => isOver);
+    return promise;
+  }
+
+  private async until(rule: string, holds: () => boolean): Promise<void> {
+    const endsAt = this.time.nowMs + QUIET_MS;
+    await turn();
+    while (!holds()) {
+      if (this.time.nowMs >= endsAt) throw new SafetyViolation(rule, `not so ${QUIET_MS} ms later`);
+      await this.advance(Math.min(endsAt, this.time.nowMs + 20));
+    }
+  }
+
+  /** Between two events everything happens that waits for nothing but promises, as in a process. */
+  private async advance(untilMs: number): Promise<void> {
+    while (this.time.step(untilMs)) {
+      do await turn();
+      while (this.blocks.isMarking);
+      this.ledger.look();
+      this.throwIfBroken();
+    }
+  }
+
+  private throwIfBroken(): void {
+    const violation = this.ledger.violation ?? this.cluster.violation;
+    if (violation !== undefined) throw violation;
+  }
+}
+
+/** One text for equal files, whatever their order and the Unicode form of their names. */
+function canonical(files: readonly (readonly [name: string, value: string])[]): string {
+  return JSON.stringify(files.map(([name, value]) => `${name.normalize()}: ${value}`).sort());
+}
+
+/** In a tree some files are in subfolders, and there are folders without files. */
+function namesFor({ names, profile, hardships }: SyncPlan): UserNames {
+  const files = Array.from({ length: names }, (_, index) => `file${index}.txt`);
+  if (profile === 'classic') return { files, folders: [], hardships };
+  const folders = ['one', 'one/inner', 'two'];
+  return {
+    files: files.map((name, index) => (index % 2 === 0 ? name : `${folders[index % 3] ?? ''}/${name}`)),
+    folders,
+    hardships,
+  };
+}

@@ -1,0 +1,292 @@
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
+import type { Prng } from '../sim/prng.js';
+import { damages } from './backupCorruptions.js';
+import { atEnd, Cluster, PATIENCE_MS, patientElections, temporaryFolder } from '../cluster/cluster.js';
+import { type ExitStatus, surfstore } from '../cluster/program.js';
+import { timed, until, within } from '../cluster/waiting.js';
+
+const COMMAND_MS = 10 * 60_000;
+const MEGABYTE = 1_000_000;
+const LOAD = 'load ';
+
+export interface BackupOptions {
+  readonly clients: number;
+  /** Of keys that are stored before the load begins. */
+  readonly megabytes: number;
+  /** How many of the damaged copies of the backup are tried. */
+  readonly damaged: number;
+  /** Whether one server is restored and the others join it, or all are restored. */
+  readonly joins: boolean;
+  readonly prng: Prng;
+  readonly main?: string | undefined;
+}
+
+export interface BackupFigures {
+  fileBytes: number;
+  saveMs: number;
+  restoreMs: number;
+  /** Of the old cluster, while the backup was saved. */
+  termsPassed: number;
+  /** Writes that were acknowledged when the save began, that the backup has, and that had been sent when it ended. */
+  writes: [before: number, restored: number, sent: number];
+  damagedRefused: number;
+  syncedFiles: number;
+}
+
+/** Saves three servers under load, and restores the backup as five. */
+export class BackupRun {
+  private readonly figures: Partial<BackupFigures> = {};
+  private readonly problems: string[] = [];
+
+  private constructor(
+    private readonly options: BackupOptions,
+    private readonly old: Cluster,
+    private readonly restored: Cluster,
+  ) {}
+
+  static async run(options: BackupOptions): Promise<{ figures: Partial<BackupFigures>; problems: string[] }> {
+    const common = { durable: true, main: options.main, startMs: PATIENCE_MS };
+    const old = await Cluster.start(3, { ...common, flags: patientElections });
+    const run = new BackupRun(options, old, await Cluster.prepare(5, patientElections, common));
+    await run.play().catch((error: unknown) => run.problems.push(String(error)));
+    return { figures: run.figures, problems: run.problems };
+  }
+
+  private async play(): Promise<void> {
+    const { old, restored, options } = this;
+    const folder = folderOf(options.prng);
+    await this.must('sync', old.addresses[0] ?? '', folder, '--tree');
+    const keys = await this.storeKeys();
+    const load = new Load(clientsOf(old).files, options.clients);
+    const { file, before, sent } = await this.saveUnder(load);
+    await load.progress();
+    await load.end();
+    const history = namesOfLoad(await clientsOf(old).files.getFileInfoMap());
+    await old.kill(...old.ids);
+
+    await this.tryDamaged(file);
+    await this.restore(file);
+    const clients = clientsOf(restored);
+    const names = namesOfLoad(await clients.files.getFileInfoMap());
+    this.figures.writes = [before.length, names.length, sent];
+    this.demand(
+      isDeepStrictEqual(names, history.slice(0, names.length)),
+      'the state is a prefix of the history',
+    );
+    const kept = new Set(names);
+    this.demand(
+      before.every((name) => kept.has(name)),
+      'it has all that was acknowledged before the save',
+    );
+    this.demand(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
+    for (const [key, value] of keys)
+      this.demand((await clients.keys.get(key)) === value, `${key} is restored`);
+
+    await this.withoutTwoServers(folder);
+    await this.tryOldServers(file);
+  }
+
+  private async storeKeys(): Promise<Map<string, string>> {
+    const { keys } = clientsOf(this.old);
+    const stored = new Map<string, string>();
+    for (let number = 0; number < 4 * this.options.megabytes; number += 1) {
+      const [key, value] = [`key ${number}`, String(number).padEnd(MEGABYTE / 4, 'v')];
+      await keys.put(key, value);
+      stored.set(key, value);
+    }
+    return stored;
+  }
+
+  /** The leader is asked first, since it is the server that must not fall silent. */
+  private async saveUnder(load: Load): Promise<{ file: string; before: string[]; sent: number }> {
+    const { old } = this;
+    await load.progress();
+    const leader = await old.leader(PATIENCE_MS);
+    const config = join(temporaryFolder(), 'leader-first.txt');
+    const lines = [leader, ...old.others(leader)].map((id, at) => `metadata${at}: ${old.addresses[id]}\n`);
+    writeFileSync(config, `M: 3\n${lines.join('')}`);
+    const termOf = async (): Promise<number> => Number((await old.status(leader))['term']);
+    const [term, before] = [await termOf(), [...load.acknowledged]];
+    const { value, tookMs } = await timed(() => this.must('backup', 'save', config, temporaryFolder()));
+    const { sent } = load;
+    const file = value.slice(0, value.indexOf('.jsonl') + '.jsonl'.length);
+    const termsPassed = (await termOf()) - term;
+    Object.assign(this.figures, { saveMs: Math.round(tookMs), termsPassed, fileBytes: statSync(file).size });
+    await this.must('backup', 'check', file);
+    return { file, before, sent };
+  }
+
+  private async tryDamaged(file: string): Promise<void> {
+    const { restored, options } = this;
+    const whole = readFileSync(file);
+    const copy = join(dirname(file), 'damaged.jsonl');
+    const target = temporaryFolder();
+    this.figures.damagedRefused = 0;
+    for (const [what, damage] of options.prng.shuffle(Object.entries(damages)).slice(0, options.damaged)) {
+      writeFileSync(copy, damage(whole));
+      const outcomes = [
+        await this.command('backup', 'check', copy),
+        await this.command('backup', 'restore', copy, restored.configFile, 'all', '--data-dir', target),
+      ];
+      const isRefused =
+        outcomes.every(({ status, stderr }) => status === 1 && /^.*damaged\.jsonl is .*\n$/.test(stderr)) &&
+        readdirSync(target).length === 0;
+      this.demand(isRefused, `a backup that ${what} is refused in one line`);
+      if (isRefused) this.figures.damagedRefused += 1;
+    }
+  }
+
+  private async restore(file: string): Promise<void> {
+    const { restored, options } = this;
+    const target = options.joins
+      ? ['0', '--data-dir', restored.dataDir(0)]
+      : ['all', '--data-dir', dirname(restored.dataDir(0))];
+    const { tookMs } = await timed(() =>
+      this.must('backup', 'restore', file, restored.configFile, ...target),
+    );
+    this.figures.restoreMs = Math.round(tookMs);
+    const flags = [...patientElections, ...(options.joins ? ['--join'] : [])];
+    await Promise.all(restored.ids.map((id) => restored.startServer(id, flags)));
+    await restored.founded();
+    const isWhole = async (): Promise<boolean> =>
+      (await this.command('blocks', 'verify', restored.configFile)).status === 0;
+    await until('every server has its blocks', isWhole, COMMAND_MS);
+  }
+
+  /** Five servers survive what three did not, the loss of the restored one included. */
+  private async withoutTwoServers(folder: string): Promise<void> {
+    const { restored } = this;
+    await restored.kill(0, 1);
+    this.demand(
+      await clientsOf(restored).files.updateFile('.gone', 1, ['0']),
+      'three of five accept a write',
+    );
+    const copy = temporaryFolder();
+    await this.must('sync', restored.addresses[2] ?? '', copy, '--tree');
+    const [original, synced] = [contentOf(folder), contentOf(copy)];
+    this.demand(isDeepStrictEqual(original, synced), 'the synced folder comes back byte for byte');
+    this.figures.syncedFiles = synced.size;
+  }
+
+  /** An old directory cannot be started among the five; one of the same size is refused by its id. */
+  private async tryOldServers(file: string): Promise<void> {
+    const { old, restored } = this;
+    const { status, stderr } = await this.command(
+      'server',
+      restored.configFile,
+      '0',
+      '--data-dir',
+      old.dataDir(0),
+    );
+    this.demand(status === 2 && stderr.includes('belongs to a cluster of'), 'five servers refuse an old one');
+    await restored.kill(...restored.running);
+    old.wipe(0);
+    old.wipe(1);
+    await this.must('backup', 'restore', file, old.configFile, '0', '--data-dir', old.dataDir(0));
+    await Promise.all([0, 1].map((id) => old.startServer(id, [...patientElections, '--join'])));
+    await old.founded();
+    await old.restart(2);
+    await until(
+      'the old server is refused',
+      () => old.process(2).stderr.includes('another cluster'),
+      PATIENCE_MS,
+    );
+    const { files } = clientsOf(old);
+    await files.updateFile('.new', 1, ['0']);
+    const [, count] = this.figures.writes ?? [];
+    this.demand(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
+    this.demand((await old.version(2, '.new')) === 0, 'the old server gets nothing');
+  }
+
+  private demand(holds: boolean, what: string): void {
+    if (!holds) this.problems.push(`not true: ${what}`);
+  }
+
+  private async command(...args: string[]): Promise<{ status: ExitStatus; stdout: string; stderr: string }> {
+    const env = { XDG_STATE_HOME: temporaryFolder() };
+    const program = surfstore(args, { main: this.options.main, env });
+    const status = await within(program.closed, COMMAND_MS, `the end of ${args.join(' ')}`);
+    return { status, stdout: program.stdout, stderr: program.stderr };
+  }
+
+  /** The output of a command that must succeed. */
+  private async must(...args: string[]): Promise<string> {
+    const { status, stdout, stderr } = await this.command(...args);
+    if (status !== 0) throw new Error(`${args.join(' ')} ended with ${status}: ${stderr}`);
+    return stdout;
+  }
+}
+
+/** Clients that each create one name after another. They are names of deleted files, which `sync` leaves alone. */
+class Load {
+  readonly acknowledged: string[] = [];
+  sent = 0;
+  private isEnding = false;
+  private readonly work: Promise<unknown>;
+
+  constructor(
+    client: SurfStoreClient,
+    private readonly clients: number,
+  ) {
+    this.work = Promise.all(Array.from({ length: clients }, () => this.write(client)));
+    // `progress` and `end` report it.
+    this.work.catch(() => undefined);
+  }
+
+  async progress(): Promise<void> {
+    const goal = this.acknowledged.length + 10 * this.clients;
+    await Promise.race([
+      this.work,
+      until('writes go on', () => this.acknowledged.length >= goal, PATIENCE_MS),
+    ]);
+  }
+
+  async end(): Promise<void> {
+    this.isEnding = true;
+    await this.work;
+  }
+
+  private async write(client: SurfStoreClient): Promise<void> {
+    while (!this.isEnding) {
+      const name = `${LOAD}${(this.sent += 1)}`;
+      if (!(await client.updateFile(name, 1, ['0']))) throw new Error(`"${name}" was refused`);
+      this.acknowledged.push(name);
+    }
+  }
+}
+
+/** A map lists its files in the order of their first update, which is that of the log. */
+function namesOfLoad(files: ReadonlyMap<string, unknown>): string[] {
+  return [...files.keys()].filter((name) => name.startsWith(LOAD));
+}
+
+function clientsOf({ ports }: Cluster): { files: SurfStoreClient; keys: KeyValueClient } {
+  const servers = ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
+  const options = { servers, deadlineMs: PATIENCE_MS };
+  const clients = { files: new SurfStoreClient(options), keys: new KeyValueClient(options) };
+  atEnd(() => Object.values(clients).forEach((client) => client.close()));
+  return clients;
+}
+
+function folderOf(prng: Prng): string {
+  const folder = temporaryFolder();
+  mkdirSync(join(folder, 'sub'));
+  const sizes = { empty: 0, 'one block': 4096, 'é 🌊.txt': 10, 'sub/large': 200_000 };
+  for (const [name, length] of Object.entries(sizes))
+    writeFileSync(
+      join(folder, name),
+      Uint8Array.from({ length }, () => prng.between(0, 255)),
+    );
+  return folder;
+}
+
+/** The files of a synced folder, without the client's own. */
+function contentOf(folder: string): Map<string, Buffer> {
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+    (name) => !/^(?:\.surfstore|index\.txt)/.test(name) && statSync(join(folder, name)).isFile(),
+  );
+  return new Map(names.map((name) => [name, readFileSync(join(folder, name))]));
+}

@@ -1,0 +1,234 @@
+import { copyFileSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClientError, SurfStoreClient, type SurfStoreClientOptions } from '../../src/client/index.js';
+import { readClusterFile } from '../../src/config/clusterFile.js';
+import type { Prng } from '../sim/prng.js';
+import { ClientHistory, type Figures } from '../cluster/clientHistory.js';
+import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { ClusterSecrets, newToken } from '../cluster/secrets.js';
+import { until } from '../cluster/waiting.js';
+
+/** Then a client is replaced by a new one: a connection that stays open would hide a certificate that nobody trusts. */
+const CALLS_PER_CLIENT = 20;
+const PAUSE_MS_MAX = 30;
+
+interface RotationOptions {
+  readonly servers: number;
+  readonly clients: number;
+  /** Whether each server has read its new files before the next one gets them. */
+  readonly isOneAtATime: boolean;
+  readonly prng: Prng;
+  readonly main?: string | undefined;
+}
+
+/** One step of the operator, and the calls since the step before. */
+export interface RotationStep {
+  readonly step: string;
+  readonly tookMs: number;
+  readonly answered: number;
+  readonly failed: number;
+  readonly longestSilenceMs: number;
+}
+
+/**
+ * Under load, a plain cluster goes over to tokens and TLS as the manual says; then it gets a new authority, key,
+ * certificate and tokens without a restart.
+ */
+export class Rotation {
+  private readonly history = new ClientHistory();
+  private readonly secrets: ClusterSecrets;
+  /** The clients' copy of ca.crt. */
+  private readonly clientsCa: string;
+  private credentials = { token: '', ca: '' };
+  /** The credentials of each client that is at work. */
+  private readonly inUse = new Map<number, object>();
+  private failure: Error | undefined;
+  private isEnding = false;
+
+  private constructor(
+    private readonly cluster: Cluster,
+    private readonly options: RotationOptions,
+    private readonly report: (step: RotationStep) => void,
+  ) {
+    this.secrets = new ClusterSecrets(cluster);
+    this.clientsCa = join(this.secrets.folder, 'clients.crt');
+    atEnd(() => (this.isEnding = true));
+  }
+
+  /** @throws Error when the history is not linearizable, or an old secret still works at the end */
+  static async run(options: RotationOptions, report: (step: RotationStep) => void): Promise<Figures> {
+    const { servers, clients, main } = options;
+    const cluster = await Cluster.start(servers, { durable: true, main, startMs: PATIENCE_MS });
+    const rotation = new Rotation(cluster, options, report);
+    const work = Array.from({ length: clients }, (_, client) => rotation.work(client));
+    const [peer, writer] = [newToken(), newToken()];
+    await rotation.goOver(peer, writer);
+    await rotation.replaceSecrets(peer, writer);
+    rotation.isEnding = true;
+    await Promise.all(work);
+    const verdict = rotation.history.verdict();
+    if (!verdict.ok) throw new Error(`the history is not linearizable: ${JSON.stringify(verdict)}`);
+    return rotation.history.figures;
+  }
+
+  private async goOver(peer: string, writer: string): Promise<void> {
+    const { cluster, secrets } = this;
+    const tokens = [`peer ${peer}`, `write ${writer}`];
+    await this.step('plain', () => secrets.certs());
+    await this.step('restarts with --tls and --tokens', async () => {
+      for (const id of cluster.ids) {
+        secrets.copyTo(id, [...tokens, 'peer *']);
+        await this.restart(id, false);
+      }
+      await this.giveClients(writer);
+    });
+    await this.step('restarts with --tls-only', async () => {
+      for (const id of cluster.ids) {
+        secrets.copyTo(id, tokens);
+        await this.restart(id, true);
+      }
+    });
+  }
+
+  private async replaceSecrets(oldPeer: string, oldWriter: string): Promise<void> {
+    const { secrets } = this;
+    const [peer, writer, oldCa] = [newToken(), newToken(), join(secrets.folder, 'old.crt')];
+    const [before, after] = [
+      [`peer ${oldPeer}`, `write ${oldWriter}`],
+      [`peer ${peer}`, `write ${writer}`],
+    ];
+    copyFileSync(secrets.ca, oldCa);
+    await this.step('new authority and tokens accepted', async () => {
+      await secrets.certs('--new-ca');
+      await this.giveServers([...before, ...after]);
+      await this.giveClients(writer);
+    });
+    await this.step('new key, certificate and tokens used', async () => {
+      rmSync(join(secrets.tls, 'tls.key'));
+      await secrets.certs('--renew');
+      await this.giveServers([...after, ...before]);
+    });
+    await this.step('old authority and tokens dropped', async () => {
+      await secrets.certs('--drop-old-ca');
+      await this.giveServers(after);
+      await this.giveClients(writer);
+    });
+    // The servers that were not restarted must trust the new authority to connect to it again.
+    await this.step('the leader restarted', async () => {
+      const { id } = await this.withClient({}, (client) => client.findLeader());
+      await this.restart(id, true);
+    });
+    for (const old of [{ ca: oldCa }, { token: oldWriter }, { token: oldPeer }, { ca: '' }])
+      for (const id of this.cluster.ids) {
+        const outcome = await this.withClient(old, (client) => client.status(id)).catch(
+          (error: unknown) => error,
+        );
+        if (!(outcome instanceof ClientError) || outcome.code !== 'denied')
+          throw new Error(
+            `server ${id} is still reached with an old ${Object.keys(old).join()}: ${String(outcome)}`,
+          );
+      }
+  }
+
+  private async step(step: string, action: () => Promise<unknown>): Promise<void> {
+    const { figures } = this.history;
+    const counts = (): [number, number] => [
+      figures.acknowledged + figures.reads,
+      figures.failed + figures.unknown,
+    ];
+    const [beganAt, [answeredBefore, failedBefore]] = [performance.now(), counts()];
+    await action();
+    const goal = figures.acknowledged + CALLS_PER_CLIENT * this.options.clients;
+    await this.until(`writes go on after "${step}"`, () => figures.acknowledged >= goal);
+    const [endedAt, [answered, failed]] = [performance.now(), counts()];
+    this.report({
+      step,
+      tookMs: Math.round(endedAt - beganAt),
+      answered: answered - answeredBefore,
+      failed: failed - failedBefore,
+      longestSilenceMs: Math.round(this.history.longestSilenceMs(beganAt, endedAt)),
+    });
+  }
+
+  private async restart(id: number, isTlsOnly: boolean): Promise<void> {
+    const { cluster, secrets } = this;
+    cluster.process(id).signal('SIGTERM');
+    await cluster.process(id).closed;
+    await cluster.startServer(id, secrets.flagsOf(id, isTlsOnly));
+    await this.withClient({}, async (client) => {
+      const { commitIndex } = await client.status(id);
+      await this.until(
+        `server ${id} follows again`,
+        async () => (await client.status(id)).commitIndex > commitIndex,
+      );
+    });
+  }
+
+  private async giveServers(tokens: readonly string[]): Promise<void> {
+    const give = async (id: number): Promise<void> => {
+      const program = this.cluster.process(id);
+      const from = program.stderr.length;
+      this.secrets.copyTo(id, tokens);
+      const hasRead = (): boolean =>
+        ['files of --tls have changed', 'file of tokens has changed'].every((line) =>
+          program.stderr.includes(line, from),
+        );
+      await this.until(`server ${id} has read its new files`, hasRead);
+    };
+    if (this.options.isOneAtATime) for (const id of this.cluster.ids) await give(id);
+    else await Promise.all(this.cluster.ids.map(give));
+  }
+
+  private async giveClients(token: string): Promise<void> {
+    copyFileSync(this.secrets.ca, `${this.clientsCa}.new`);
+    renameSync(`${this.clientsCa}.new`, this.clientsCa);
+    this.credentials = { token, ca: this.clientsCa };
+    await this.until('all clients have changed', () =>
+      [...this.inUse.values()].every((one) => one === this.credentials),
+    );
+  }
+
+  private async until(what: string, probe: () => boolean | Promise<boolean>): Promise<void> {
+    const checked = (): boolean | Promise<boolean> => {
+      if (this.failure !== undefined) throw this.failure;
+      return probe();
+    };
+    await until(what, checked, 2 * PATIENCE_MS);
+  }
+
+  private async work(number: number): Promise<void> {
+    const [name, prng] = [`client ${number}`, this.options.prng.fork(number)];
+    const calls = async (client: SurfStoreClient): Promise<void> => {
+      for (let call = 0; call < CALLS_PER_CLIENT && !this.isEnding; call += 1) {
+        if (prng.chance(0.1)) await this.history.read(name, () => client.getFileInfoMap());
+        else
+          await this.history.update(name, name, '', (version, hashes) =>
+            client.updateFile(name, version, hashes),
+          );
+        await sleep(prng.between(0, PAUSE_MS_MAX));
+      }
+    };
+    try {
+      while (!this.isEnding) {
+        this.inUse.set(number, this.credentials);
+        await this.withClient({}, calls);
+      }
+    } catch (error) {
+      this.failure ??= error instanceof Error ? error : new Error(String(error));
+    }
+  }
+
+  private async withClient<T>(
+    options: Partial<SurfStoreClientOptions>,
+    action: (client: SurfStoreClient) => Promise<T>,
+  ): Promise<T> {
+    const { servers } = readClusterFile(this.cluster.configFile);
+    const client = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, ...this.credentials, ...options });
+    try {
+      return await action(client);
+    } finally {
+      client.close();
+    }
+  }
+}

@@ -1,0 +1,123 @@
+import { expect } from 'chai';
+import type { Prng } from '../sim/prng.js';
+import type { Figures } from '../cluster/clientHistory.js';
+import { Cluster, PATIENCE_MS, patientElections } from '../cluster/cluster.js';
+import { DurableLoad } from '../cluster/durableLoad.js';
+import { KeyLoad } from '../cluster/keyLoad.js';
+import { surfstore } from '../cluster/program.js';
+import { until } from '../cluster/waiting.js';
+
+interface UpgradeOptions {
+  /** The program to begin with, and the one to end with: this tree's by default. */
+  readonly older: string;
+  readonly newer: string | undefined;
+  readonly servers: number;
+  /** Half of them write files, and half keys. */
+  readonly clients: number;
+  readonly durable: boolean;
+  readonly prng: Prng;
+  readonly say: (line: string) => void;
+}
+
+/** Often enough for each program to load snapshots of the other, as well as to replay its log. */
+const flags = [...patientElections, '--snapshot-entries', '300'];
+
+/** Writes of each kind between two restarts. */
+const WRITES = 10;
+
+/** Servers change their program one at a time while clients work: up, back, and up again until the level rises. */
+export class Upgrade {
+  private constructor(
+    private readonly options: UpgradeOptions,
+    private readonly cluster: Cluster,
+    private readonly files: DurableLoad,
+    private readonly keys: KeyLoad,
+  ) {}
+
+  /** @throws when anything is lost, differs, or does not happen */
+  static async run(options: UpgradeOptions): Promise<Figures & { readonly appends: number }> {
+    const { older, servers, clients, durable, prng } = options;
+    const cluster = await Cluster.start(servers, { flags, durable, main: older, startMs: PATIENCE_MS });
+    await cluster.leader(PATIENCE_MS);
+    const half = Math.ceil(clients / 2);
+    const load = { clients: half, files: 2 * half, patienceMs: PATIENCE_MS, pauseMsMax: 20 };
+    const files = await DurableLoad.start(cluster, prng.fork(0), load);
+    const keys = new KeyLoad(cluster, prng.fork(1), half);
+    await new Upgrade(options, cluster, files, keys).play();
+    return { ...files.figures, appends: keys.writes };
+  }
+
+  private async play(): Promise<void> {
+    const { cluster, files, keys } = this;
+    const { older, newer, say } = this.options;
+    // A release that reports a feature level has this version's level, so it neither holds the level back nor is fenced.
+    const hasLowerLevel = !('clusterLevel' in (await cluster.status(0)));
+    await this.progress();
+    for (const id of cluster.ids) await this.change(id, newer);
+    say('all servers run the newer version');
+    for (const id of cluster.ids) await this.change(id, older);
+    say('all servers run the older version again');
+    const [last = 0, ...others] = cluster.ids;
+    const impatient = ['--level-after', '0'];
+    for (const id of others) await this.change(id, newer, impatient);
+    if (hasLowerLevel)
+      await this.statusSays(`server ${last}: runs an older version, and holds the cluster at level 0`);
+    await this.change(last, newer, impatient);
+    for (const id of cluster.ids) {
+      const hasRisen = async (): Promise<boolean> => (await cluster.status(id))['clusterLevel'] === 1;
+      await until(`server ${id} is at level 1`, hasRisen, PATIENCE_MS);
+    }
+    say('the level has risen');
+    await (hasLowerLevel ? this.shutOut(last) : this.change(last, older));
+    await this.change(last, newer);
+    await keys.end();
+    await files.judge();
+    for (const id of cluster.ids) await keys.isHeldBy(id);
+  }
+
+  /** Restarts a server with this program, and waits until it counts and has all that clients were told. */
+  private async change(id: number, main: string | undefined, more: readonly string[] = []): Promise<void> {
+    const { cluster } = this;
+    await cluster.stop(id);
+    await this.progress();
+    cluster.main = main;
+    await cluster.startServer(id, [...flags, ...more]);
+    await cluster.founded([id]);
+    await this.progress();
+    await this.keys.isHeldBy(id);
+  }
+
+  private async shutOut(id: number): Promise<void> {
+    const { cluster } = this;
+    const { older, durable, say } = this.options;
+    await cluster.stop(id);
+    cluster.main = older;
+    if (durable) {
+      const refused = cluster.launch(id);
+      expect(await refused.closed, refused.stderr).to.equal(2);
+      expect(refused.stderr).to.include('format 4');
+      say(refused.stderr.trim());
+      cluster.wipe(id);
+    }
+    await cluster.startServer(id);
+    const warning = `server ${id} runs an older version, of level 0, and is shut out`;
+    await until('the leader warns of it', () => cluster.stderr.includes(warning), PATIENCE_MS);
+    await this.statusSays(`server ${id}: runs an older version, and is shut out at level 1`);
+    await this.progress();
+    expect((await cluster.status(id))['lastIndex'], 'the log of the older program').to.equal(0);
+  }
+
+  private async progress(): Promise<void> {
+    await Promise.all([this.files.progress(WRITES, PATIENCE_MS), this.keys.progress(WRITES)]);
+  }
+
+  private async statusSays(line: string): Promise<void> {
+    const says = async (): Promise<boolean> => {
+      const status = surfstore(['status', this.cluster.configFile], { main: this.options.newer });
+      await status.closed;
+      return status.stdout.includes(line);
+    };
+    await until(`status says: ${line}`, says, PATIENCE_MS);
+    this.options.say(line);
+  }
+}

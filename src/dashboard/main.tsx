@@ -1,0 +1,134 @@
+import { type JSX, render } from 'preact';
+import 'uplot/dist/uPlot.min.css';
+import { Charts, Figures } from './charts.js';
+import { Faults } from './faults.js';
+import { clockTime, duration } from './format.js';
+import { Names, followNames } from './names.js';
+import { Ring } from './ring.js';
+import { ServerTable, VerdictBanner } from './serverTable.js';
+import { follow, sample, stream } from './store.js';
+import './style.css';
+
+function App(): JSX.Element {
+  return (
+    <>
+      <header>
+        <a class="brand" href="/">
+          <img src="icon.svg" alt="" width="24" height="24" />
+          SurfStore
+        </a>
+        <Connection />
+      </header>
+      <main>
+        <VerdictBanner />
+        {sample.value !== null && (
+          <>
+            <div class="top">
+              <Ring />
+              <div class="beside">
+                <Figures />
+                <Elections />
+                <Faults />
+              </div>
+            </div>
+            <ServerTable />
+            <Charts />
+            <Names />
+          </>
+        )}
+      </main>
+      <footer>
+        <Costs />
+      </footer>
+    </>
+  );
+}
+
+/** Where this page looks from, and whether it still hears anything. */
+function Connection(): JSX.Element {
+  const { kind } = stream.value;
+  const told = sample.value;
+  const words = { connecting: 'connecting', open: 'live', resting: 'paused', lost: 'lost' } as const;
+  return (
+    <span class="connection">
+      {told === null
+        ? ''
+        : `as server ${told.self} of ${told.servers.length} sees it, ${clockTime(told.atMs)} `}
+      <span class={`dot ${kind}`} />
+      {words[kind]}
+    </span>
+  );
+}
+
+/** The page must not disturb what it shows, and says what it costs. */
+function Costs(): JSX.Element | null {
+  const told = sample.value;
+  if (told === null) return null;
+  const viewers = told.viewers === 1 ? 'one browser looks' : `${told.viewers} browsers look`;
+  return (
+    <p>
+      {`${viewers} at server ${told.self}, which asks the others ${told.asksPerSecond.toFixed(1)} times a second for all of them together.`}{' '}
+      <a href="/metrics">Metrics</a>, <a href="/admin/status">status as JSON</a>,{' '}
+      <a href="/">all that lives here</a>.
+    </p>
+  );
+}
+
+const place = document.getElementById('app');
+if (place === null) throw new Error('the page has no place for the dashboard');
+const { username, password } = new URL(document.baseURI);
+if (username === '' && password === '') {
+  follow();
+  followNames();
+  render(<App />, place);
+} else {
+  // Every relative link would repeat the token in this page's address. The browser remembers it, and sends it by itself.
+  location.replace(location.origin + location.pathname + location.search + location.hash);
+}
+
+/** Those that are shown without being asked for. */
+const SHOWN = 8;
+
+/** The elections of this cluster that servers remember, the newest first. */
+function Elections(): JSX.Element {
+  const elections = sample.value?.elections ?? [];
+  return (
+    <section class="card elections" aria-labelledby="elections-title">
+      <h2 id="elections-title">Elections</h2>
+      {elections.length === 0 ? (
+        <p class="muted">None since these servers started.</p>
+      ) : (
+        <div class="scroll" tabIndex={0} role="group" aria-label="The newest first">
+          <table>
+            <thead>
+              <tr>
+                <th scope="col">Term</th>
+                <th scope="col">Won by</th>
+                <th scope="col">At</th>
+                <th scope="col">Without a leader</th>
+                <th scope="col">Why</th>
+              </tr>
+            </thead>
+            <tbody>
+              {elections.map(({ term, leader, previous, atMs, leaderlessMs, reason }) => (
+                <tr key={term}>
+                  <td>{term}</td>
+                  <td>server {leader}</td>
+                  <td>{clockTime(atMs)}</td>
+                  <td>{leaderlessMs === null ? gapUnseen(previous) : duration(leaderlessMs)}</td>
+                  <td>{reason}</td>
+                </tr>
+              ))}
+            </tbody>
+          </table>
+        </div>
+      )}
+      {elections.length > SHOWN && <p class="muted">{`${elections.length} in all`}</p>}
+    </section>
+  );
+}
+
+/** A server that was down itself has not seen when the leader before was lost. */
+function gapUnseen(previous: number | null): string {
+  return previous === null ? 'from the start' : 'not known';
+}

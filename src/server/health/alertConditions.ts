@@ -1,0 +1,48 @@
+import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
+import { isLoopbackOnly } from '../listener/listener.js';
+import type { BlockService } from '../blockService.js';
+import type { Concerns } from './sample.js';
+import type { Replica } from '../replica.js';
+import type { RestartCheck } from './restartCheck.js';
+import type { ServerSetup } from '../setup.js';
+
+/** Looks at what may need an operator's attention; tokens and certificates change while the server runs. */
+export function concernsOf(
+  setup: ServerSetup,
+  { state, levels, elections, checksums }: Replica,
+  blocks: BlockService,
+  restart: RestartCheck,
+): Concerns {
+  const { tokens, tls, options } = setup;
+  return {
+    ...blocks.concerns(),
+    restartProblems: restart.problems,
+    hasOpenHooks: hasOpenHooks(setup),
+    isOpenToWrites: isOpenToWrites(setup),
+    acceptsPlainTokens: tokens !== undefined && !options.tlsOnly && isOnNetwork(setup),
+    guessableTokenLines: tokens?.current.guessableLines ?? [],
+    certificateEndsAtMs: tls?.current.endsAt ?? null,
+    checksums: state.results.sums,
+    differingPeers: checksums.differing,
+    recentLeadersLost: elections.recent().filter(({ isHandedOver }) => !isHandedOver).length,
+    clusterLevel: state.level.current,
+    fencedPeers: levels.fencedPeers,
+  };
+}
+
+export function hasOpenHooks(setup: ServerSetup): boolean {
+  return setup.options.chaosHooks && mayAnybody(setup, 'operate');
+}
+
+export function isOpenToWrites(setup: ServerSetup): boolean {
+  return mayAnybody(setup, 'write');
+}
+
+/** Whether another machine has this level without a token. */
+function mayAnybody(setup: ServerSetup, level: AccessLevel): boolean {
+  return isAtLeast(setup.tokens?.current.everybody.level ?? 'peer', level) && isOnNetwork(setup);
+}
+
+function isOnNetwork({ server, options }: ServerSetup): boolean {
+  return !isLoopbackOnly(server.host, options.bind);
+}

@@ -1,0 +1,238 @@
+import {
+  censusOf,
+  hasLost,
+  ignoredBy,
+  isFull,
+  isLow,
+  serverNames,
+  type Census,
+  type Sample,
+} from './clusterSummary.js';
+import { notesOf, warningsOf } from './notes.js';
+import type { ClusterElection, HealthVerdict, ServerView } from './sample.js';
+
+/** An election takes less than this, unless something is wrong. */
+const ELECTION_MS = 5_000;
+
+/** The part of a `ClusterSample` that a verdict is made from. */
+export interface Evidence {
+  readonly servers: readonly ServerView[];
+  readonly elections: readonly ClusterElection[];
+  /** How long there has been no leader, as far as the collector has seen; null while there is one. */
+  readonly leaderlessMs: number | null;
+}
+
+type Summary = Pick<HealthVerdict, 'level' | 'headline' | 'next'>;
+
+/** How the cluster is and what to do next, in words. */
+export function verdictOf({ servers, elections, leaderlessMs }: Evidence): HealthVerdict {
+  const census = censusOf(servers);
+  const notes = notesOf(census).map(({ text }) => text);
+  const summary = summaryOf(census, leaderlessMs, notes.length > 0);
+  const mayNotStart =
+    summary.next !== null && census.gone.some((view) => hasEnded(view) && !isFull(view.sample));
+  const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
+  return { ...summary, next, notes, warnings: warningsOf(census, elections) };
+}
+
+/** The verdict on one server: while the cluster has a leader, the troubles of the others do not count. */
+export function verdictOnServer(evidence: Evidence, id: number): HealthVerdict {
+  const whole = verdictOf(evidence);
+  const census = censusOf(evidence.servers);
+  const { leader } = census;
+  if (leader === undefined || whole.level === 'unknown') return whole;
+  const notes = notesOf(census).flatMap(({ about, text }) => (about.includes(id) ? text : []));
+  if (notes.length > 0)
+    return { ...whole, level: 'degraded', headline: `degraded: server ${id} needs time or help`, notes };
+  const role = leader.id === id ? 'leads' : `follows server ${leader.id}`;
+  const headline = `healthy: server ${id} ${role} in term ${leader.term}`;
+  return { ...whole, level: 'healthy', headline, next: null, notes };
+}
+
+function summaryOf(census: Census, leaderlessMs: number | null, hasNotes: boolean): Summary {
+  const unasked = census.all.filter(({ sample, failure }) => sample === null && failure === null);
+  if (census.leader !== undefined) return led(census, census.leader, unasked, hasNotes);
+  const denied = deniedOf(census);
+  if (denied.length > 0 && census.inTouch.length + denied.length >= census.majority)
+    return notJudged(census, denied);
+  if (census.inTouch.length >= census.majority) return noLeader(census, leaderlessMs);
+  if (unasked.length > 0) return { level: 'unknown', headline: asking(unasked), next: null };
+  return noMajority(census);
+}
+
+/** Whether there is a leader, and a majority has answered it a short while ago. */
+export function isLed(servers: readonly ServerView[]): boolean {
+  return censusOf(servers).leader !== undefined;
+}
+
+function led(census: Census, leader: Sample, unasked: readonly ServerView[], hasNotes: boolean): Summary {
+  const { all, up, inTouch, majority } = census;
+  const leads = `server ${leader.id} leads in term ${leader.term}`;
+  if (unasked.length > 0) return { level: 'unknown', headline: `${leads}; ${asking(unasked)}`, next: null };
+  const present = inTouch.length;
+  const verb = present < up.length ? 'in touch' : present === 1 ? 'answers' : 'answer';
+  // A server whose disk is full is as good as lost.
+  const full = inTouch.filter(isFull).length;
+  const fullText = full === 0 ? '' : `${numberWord(full)} with a full disk, `;
+  const counting = inTouch.filter((one) => !isFull(one) && mayVote(one) && !hasLost(leader, one.id));
+  const spare = Math.max(0, counting.length - majority);
+  const level = present === all.length && !hasNotes ? 'healthy' : 'degraded';
+  const denied = deniedOf(census).length;
+  const reserve = denied === 0 ? mayFail(spare, all.length) : `${numberWord(denied)} cannot be judged`;
+  const headline = `${level}: ${leads}, ${present} of ${all.length} ${verb}, ${fullText}${reserve}`;
+  return { level, headline, next: sentence(repairs(census)) };
+}
+
+/** No server that can be asked leads, but one that cannot may. */
+function notJudged(census: Census, denied: readonly ServerView[]): Summary {
+  const named = denied.find(({ id }) => census.up.some(({ leader }) => leader === id));
+  const headline =
+    named === undefined
+      ? `not judged: the leader may be ${serverNames(denied.map(({ id }) => id))}, which cannot be asked`
+      : `not judged: server ${named.id} is said to lead, but cannot be asked`;
+  return { level: 'unknown', headline, next: sentence(repairs(census)) };
+}
+
+function deniedOf({ gone }: Census): ServerView[] {
+  return gone.filter(({ isDenied }) => isDenied === true);
+}
+
+function hasEnded({ failure, isDenied }: ServerView): boolean {
+  return isDenied !== true && failure?.includes('refused') === true;
+}
+
+function noMajority(census: Census): Summary {
+  const { all, up, inTouch, gone, majority } = census;
+  const present = inTouch.filter(mayVote).length;
+  const calls = callsOf(up);
+  const headline = `no majority: ${calls === 0 ? 'nothing can be written or read' : waitingText(calls)}`;
+  const loss = afterLoss(census);
+  if (loss !== undefined) return { level: 'down', headline, next: loss };
+  const missing = missingOf(census);
+  const needed = majority - present;
+  const step =
+    needed < missing.ids.length && !gone.some(({ sample, isDenied }) => isFull(sample) || isDenied === true)
+      ? `${missing.verb} ${numberWord(needed)} of ${missing.ids.join(', ')}`
+      : repairs(census).join('; ');
+  const next = `${step} (${majority} of ${all.length} are needed, ${numberWord(present)} ${present === 1 ? 'is' : 'are'} there)`;
+  return { level: 'down', headline, next };
+}
+
+function noLeader(census: Census, leaderlessMs: number | null): Summary {
+  const { up, inTouch, all } = census;
+  const since = leaderlessMs === null ? '' : ` for ${(leaderlessMs / 1000).toFixed(1)} s`;
+  const headline = `no leader${since}: ${inTouch.length} of ${all.length} answer, ${waitingText(callsOf(up))}`;
+  if (inTouch.filter(mayVote).length < census.majority)
+    return { level: 'down', headline, next: afterLoss(census) ?? sentence(repairs(census)) };
+  const wait = 'wait: a majority answers, and an election takes about a second';
+  const stuck = 'look at the logs of the servers: a majority answers, so an election should be over';
+  const isLong = (leaderlessMs ?? 0) > ELECTION_MS;
+  return { level: 'down', headline, next: isLong ? (sentence(repairs(census)) ?? stuck) : wait };
+}
+
+/** The advice for when so many directories are new that all others together are no majority; otherwise undefined. */
+function afterLoss(census: Census): string | undefined {
+  const { all, up, majority } = census;
+  const fresh = up.filter((sample) => !mayVote(sample));
+  if (all.length - fresh.length >= majority) return undefined;
+  const learners = fresh.filter(({ isLearner }) => isLearner).length;
+  if (fresh.length === all.length && learners === 0)
+    return 'all servers wait with --join: start a new cluster without it; an old one has lost all its directories: check --data-dir, or use surfstore backup restore';
+  const lost = `a majority of the directories is lost (new on ${serverNames(fresh.map(({ id }) => id))}): use surfstore backup restore, or surfstore recover`;
+  if (all.length - learners < majority) return lost;
+  // Unlike a learner, a server that waits with --join votes for one that was restored or recovered.
+  return `${lost}; if that is done, ${sentence(repairs(census)) ?? 'wait'}; only a new cluster starts without --join`;
+}
+
+function mayVote({ isLearner, isJoining }: Sample): boolean {
+  return !isLearner && isJoining !== true;
+}
+
+/** The servers that do not count, and what brings any of them back. */
+function missingOf({ up, crashed, gone, isolated }: Census): {
+  readonly ids: readonly number[];
+  readonly verb: string;
+} {
+  const deaf = up.flatMap(({ id }) => (isolated.includes(id) ? id : []));
+  const verbs = [
+    ...(crashed.length > 0 ? ['restore'] : []),
+    ...(gone.length > 0 ? ['start'] : []),
+    ...(deaf.length > 0 ? ['heal'] : []),
+  ];
+  const ids = [...crashed, ...gone.map(({ id }) => id), ...deaf].sort((a, b) => a - b);
+  return { ids, verb: verbs.join(' or ') };
+}
+
+/** All that would make the cluster whole. */
+function repairs(census: Census): string[] {
+  const { up, crashed } = census;
+  const steps: string[] = [];
+  const full = census.gone.flatMap(({ sample }) => (sample !== null && isFull(sample) ? sample : []));
+  const gone = census.gone.filter(({ sample, isDenied }) => !isFull(sample) && isDenied !== true);
+  const failed = gone.filter(
+    ({ sample, failure }) =>
+      failure === null && (sample?.lifecycle === 'failed' || sample?.lifecycle === 'replaced'),
+  );
+  const ended = gone.filter(hasEnded);
+  const silent = gone.filter((view) => !failed.includes(view) && !ended.includes(view));
+  for (const { id, failure } of deniedOf(census)) steps.push(`get access to server ${id}: ${failure ?? ''}`);
+  if (crashed.length > 0) steps.push(`restore ${serverNames(crashed)}`);
+  for (const { id, disk } of full)
+    steps.push(`make room in ${disk?.directory ?? ''}, then start server ${id}`);
+  if (ended.length > 0) steps.push(`start ${serverNames(ended.map(({ id }) => id))}`);
+  if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
+  if (failed.length > 0)
+    steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and start it anew`);
+  const cut = serversToHeal(census.all);
+  if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
+  for (const { id, disk } of up.filter(isLow))
+    steps.push(`make room in ${disk?.directory ?? ''} for server ${id}`);
+  const namesOf = (applies: (sample: Sample) => boolean): string[] => {
+    const ids = up.filter(applies).map(({ id }) => id);
+    return ids.length === 0 ? [] : [serverNames(ids)];
+  };
+  for (const names of namesOf(({ concerns }) => (concerns?.restartProblems ?? []).length > 0))
+    steps.push(`correct the files of ${names}`);
+  for (const names of namesOf(({ concerns }) => (concerns?.blockStoreProblem ?? null) !== null))
+    steps.push(`repair the block store of ${names}`);
+  for (const names of namesOf(({ failedCalls = [] }) =>
+    failedCalls.some((call) => up.some(({ id }) => id === call.id)),
+  ))
+    steps.push(`check the network, clock, certificates and tokens of ${names}`);
+  return steps;
+}
+
+/** The servers that are cut off or have a cut link of their own. Those that only ignore an isolated one are healed with it. */
+export function serversToHeal(servers: readonly ServerView[]): number[] {
+  const { up, isolated } = censusOf(servers);
+  return [...isolated, ...up.filter((sample) => ignoredBy(sample, isolated).length > 0).map(({ id }) => id)];
+}
+
+function callsOf(up: readonly Sample[]): number {
+  return up.reduce((sum, { waiting }) => sum + waiting.calls, 0);
+}
+
+function waitingText(calls: number): string {
+  if (calls === 0) return 'no call waits';
+  return calls === 1 ? '1 call waits' : `${calls.toLocaleString('en-US')} calls wait`;
+}
+
+function mayFail(spare: number, size: number): string {
+  if (size === 1) return 'and it is alone: it must not fail';
+  if (spare === 0) return 'no more may fail';
+  return `${numberWord(spare)} more may fail`;
+}
+
+function asking(views: readonly ServerView[]): string {
+  return `asking ${serverNames(views.map(({ id }) => id))} ...`;
+}
+
+function sentence(steps: readonly string[]): string | null {
+  return steps.length === 0 ? null : steps.join('; ');
+}
+
+const words = ['none', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight', 'nine', 'ten'];
+
+function numberWord(value: number): string {
+  return words[value] ?? String(value);
+}

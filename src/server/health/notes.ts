@@ -1,0 +1,225 @@
+import {
+  hasLost,
+  hearEachOther,
+  ignoredBy,
+  isFull,
+  isLow,
+  serverNames,
+  type Census,
+  type Sample,
+} from './clusterSummary.js';
+import { RECENT_MINUTES } from './electionLog.js';
+import type { ClusterElection, ServerView } from './sample.js';
+
+/** A server counts as behind from here on. */
+const LAG_ENTRIES = 1_000;
+const LAG_SECONDS = 5;
+/** A stall of the event loop is reported from here on: the heartbeats of a leader come more often. */
+const STALL_MS = 250;
+/** A part of the memory for files and keys that deserves a word. */
+const NEARLY_FULL = 0.9;
+const CERTIFICATE_DAYS = 14;
+const DAY_MS = 24 * 60 * 60 * 1000;
+/** More unplanned elections than this within `RECENT_MINUTES` have a cause worth finding. */
+const ELECTIONS_MAX = 3;
+
+/** A trouble, and the servers that have it. */
+interface Note {
+  readonly about: readonly number[];
+  readonly text: string;
+}
+
+/** All that speaks against stopping a server now. */
+export function notesOf(census: Census): Note[] {
+  const { all, up, crashed, gone, isolated, leader } = census;
+  const on = (id: number, texts: readonly string[]): Note[] => texts.map((text) => ({ about: [id], text }));
+  return [
+    ...crashed.flatMap((id) => on(id, [`server ${id} is held down by its crash hook`])),
+    ...gone.flatMap((view) => on(view.id, notesOfGone(view))),
+    ...isolated.flatMap((id) => on(id, [`server ${id} is cut off: it was told to ignore everybody else`])),
+    ...up.flatMap((sample) => on(sample.id, notesOfMembership(sample, isolated))),
+    ...(leader === undefined ? [] : all.flatMap((view) => on(view.id, notesOfFollower(view, leader)))),
+    ...up.flatMap((sample) => on(sample.id, notesOfResources(sample))),
+    ...up.flatMap((sample) => on(sample.id, notesOfRestart(sample, up))),
+    ...notesOfResults(up),
+  ];
+}
+
+function notesOfGone({ id, failure, isDenied, sample }: ServerView): string[] {
+  if (isDenied === true) return [`server ${id} cannot be judged: this command has no access to it`];
+  const notes = [`server ${id} does not answer: ${failure ?? `it is ${sample?.lifecycle ?? 'gone'}`}`];
+  if (sample !== null && isLow(sample))
+    notes.push(
+      `server ${id} had ${isFull(sample) ? 'a full disk' : 'little room'} when it last answered: ${roomText(sample)}`,
+    );
+  return notes;
+}
+
+function notesOfMembership(sample: Sample, isolated: readonly number[]): string[] {
+  const { id, estranged, isLearner, isJoining, concerns } = sample;
+  const notes: string[] = [];
+  const ignored = ignoredBy(sample, isolated);
+  if (ignored.length > 0) notes.push(`server ${id} ignores ${ignored.join(', ')}: it was told to`);
+  for (const { reason } of estranged) notes.push(`server ${id}: ${reason}`);
+  if (isJoining === true) notes.push(`server ${id} waits for its cluster (--join)`);
+  if (isLearner) notes.push(`server ${id} has a new directory and does not count yet`);
+  else if (concerns?.isFetchingBlocks === true)
+    notes.push(`server ${id} has not finished fetching the blocks that it lacks`);
+  return notes;
+}
+
+/** The first reason why this server does not keep up with the leader. */
+function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sample): string[] {
+  if (failure !== null || sample?.lifecycle !== 'running' || id === leader.id) return [];
+  if (sample.role === 'leader' && sample.term < leader.term)
+    return [`server ${id} still takes itself for the leader of term ${sample.term}; it reaches no majority`];
+  const { fencedPeers, clusterLevel = 0 } = leader.concerns ?? {};
+  if (fencedPeers?.includes(id) === true)
+    return [
+      `server ${id} runs an older version, and is shut out at level ${clusterLevel}: start the newer version there`,
+    ];
+  // A link that was cut on purpose has a note of its own.
+  if (hearEachOther(leader, sample)) {
+    if (hasLost(leader, id)) return [`server ${id} runs, but the leader does not hear from it`];
+    if (sample.leader === null) return [`server ${id} knows no leader yet`];
+  }
+  if (lag !== null && lag.entries > 0 && (lag.entries >= LAG_ENTRIES || lag.seconds >= LAG_SECONDS))
+    return [`server ${id} is ${entriesText(lag.entries)} behind (${lag.seconds.toFixed(0)} s)`];
+  return [];
+}
+
+function notesOfResources(sample: Sample): string[] {
+  const { id, eventLoopMs, stateBytes, stateBytesMax } = sample;
+  const notes: string[] = [];
+  if (isFull(sample))
+    notes.push(`server ${id} has a full disk, and ends when a write fails: ${roomText(sample)}`);
+  else if (isLow(sample)) notes.push(`server ${id} has ${roomText(sample)}`);
+  if (eventLoopMs !== null && eventLoopMs >= STALL_MS)
+    notes.push(`server ${id} stalls: its event loop was late by ${Math.round(eventLoopMs)} ms`);
+  if (stateBytes >= stateBytesMax * NEARLY_FULL)
+    notes.push(`server ${id} is nearly full: files and keys take ${percent(stateBytes, stateBytesMax)}`);
+  // Open connections outlive a certificate, so the cluster works until a server is restarted.
+  if (certificateDays(sample) <= 0)
+    notes.push(`the certificate of server ${id} has expired: renew it before any server is restarted`);
+  return notes;
+}
+
+/** What would fail at the next start or election. A server that is not up has a note of its own. */
+function notesOfRestart(
+  { id, concerns, failedCalls = [], checkFailure }: Sample,
+  up: readonly Sample[],
+): string[] {
+  const { restartProblems = [], blockStoreProblem = null } = concerns ?? {};
+  return [
+    ...restartProblems.map((problem) => `server ${id} cannot be restarted safely: ${problem}`),
+    ...(blockStoreProblem === null ? [] : [`server ${id} cannot use its block store: ${blockStoreProblem}`]),
+    ...failedCalls
+      .filter((call) => up.some((peer) => peer.id === call.id))
+      .map((call) => `server ${id} cannot call server ${call.id} over a new connection: ${call.reason}`),
+    ...(checkFailure === undefined ? [] : [`server ${id} did not finish its restart check: ${checkFailure}`]),
+  ];
+}
+
+/** All servers compute the same results from the same entries, unless a program or a machine is faulty. */
+function notesOfResults(up: readonly Sample[]): Note[] {
+  const byIndex = new Map<number, Map<string, number[]>>();
+  for (const { id, concerns } of up)
+    for (const { index, crc } of concerns?.checksums ?? []) {
+      const byCrc = byIndex.get(index) ?? new Map<string, number[]>();
+      byIndex.set(index, byCrc.set(crc, [...(byCrc.get(crc) ?? []), id]));
+    }
+  const [first] = [...byIndex].filter(([, byCrc]) => byCrc.size > 1).sort(([a], [b]) => a - b);
+  if (first === undefined) return [];
+  const [index, byCrc] = first;
+  const sides = [...byCrc.values()].sort((a, b) => a.length - b.length);
+  const text =
+    `results differ by entry ${count(index)}, ${sides.map(serverNames).join(' against ')}: ` +
+    'save a backup, then replace the directories of the minority';
+  return [{ about: sides.flat(), text }];
+}
+
+/** Findings that deserve a look but hold up no restart, since one mends most of them. */
+export function warningsOf({ up }: Census, elections: readonly ClusterElection[]): string[] {
+  const warnings: string[] = [];
+  const warn = (
+    applies: (sample: Sample) => boolean,
+    text: (names: string, all: Sample[]) => string,
+  ): void => {
+    const all = up.filter(applies);
+    if (all.length > 0) warnings.push(text(serverNames(all.map(({ id }) => id)), all));
+  };
+  warn(
+    (sample) => certificateDays(sample) > 0 && certificateDays(sample) <= CERTIFICATE_DAYS,
+    (names, all) =>
+      `a certificate of ${names} expires ${daysText(Math.min(...all.map(certificateDays)))}: renew it`,
+  );
+  warn(
+    ({ concerns }) => concerns?.hasOpenHooks === true,
+    (names) => `anybody on the network can crash ${names}: use --no-chaos-hooks or --tokens`,
+  );
+  warn(
+    ({ concerns }) => concerns?.isOpenToWrites === true,
+    (names) => `anybody on the network can write to ${names}: use --tokens, without a * above level read`,
+  );
+  warn(
+    ({ concerns }) => concerns?.acceptsPlainTokens === true,
+    (names) => `tokens may cross the network in plain text to ${names}: use --tls-only, then rotate them`,
+  );
+  warn(
+    (sample) => guessableLines(sample).length > 0,
+    (names, all) =>
+      `a token of ${names} can be guessed: replace it in line ${[...new Set(all.flatMap(guessableLines))].join(', ')} of the tokens file`,
+  );
+  warn(
+    ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
+    (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
+  );
+  // A server's own list of elections begins with its start.
+  const unplanned = Math.max(
+    recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs))),
+    ...up.map(({ concerns }) => concerns?.recentLeadersLost ?? 0),
+  );
+  if (up.length > 0 && unplanned > ELECTIONS_MAX)
+    warnings.push(
+      `${unplanned} leaders were lost within ${RECENT_MINUTES} minutes: surfstore status --trace ID says why`,
+    );
+  const versions = [...new Set(up.map(({ version }) => version))];
+  if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
+  return warnings;
+}
+
+/** A server that starts finds a leader without knowing an earlier one, which says nothing of when that was elected. */
+function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): number {
+  return elections.filter(
+    ({ previous, isHandedOver, atMs }) =>
+      previous !== null && isHandedOver !== true && nowMs - atMs <= RECENT_MINUTES * 60_000,
+  ).length;
+}
+
+function guessableLines({ concerns }: Sample): readonly number[] {
+  return concerns?.guessableTokenLines ?? [];
+}
+
+function certificateDays({ concerns, atMs }: Sample): number {
+  return ((concerns?.certificateEndsAtMs ?? Infinity) - atMs) / DAY_MS;
+}
+
+function daysText(days: number): string {
+  return days <= 1 ? 'within a day' : `within ${Math.ceil(days)} days`;
+}
+
+function roomText({ disk }: Sample): string {
+  return `${Math.floor((disk?.freeBytes ?? 0) / 1024 / 1024)} MiB left in ${disk?.directory ?? ''}`;
+}
+
+function entriesText(entries: number): string {
+  return entries === 1 ? '1 entry' : `${count(entries)} entries`;
+}
+
+function count(value: number): string {
+  return value.toLocaleString('en-US');
+}
+
+function percent(part: number, whole: number): string {
+  return `${Math.round((100 * part) / whole)} % of what they may`;
+}

@@ -1,0 +1,141 @@
+import { statSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { areSameServers, ConfigError, parseClusterFile, type ClusterConfig } from '../../config/clusterFile.js';
+import { decodeText } from '../../config/savedText.js';
+import { WatchedFiles } from '../../config/watchedFiles.js';
+import type { PeerProbes } from '../peers/peerProbes.js';
+import { addressOf } from '../../wire/net/connections.js';
+import type { FailedCall } from './sample.js';
+import { ownerOf } from '../dataDirectory.js';
+import { RetriedCheck } from './retriedCheck.js';
+import type { ServerSetup } from '../setup.js';
+import { acknowledgedPathOf } from '../storage/directory.js';
+import { LogStorage } from '../storage/writeAheadLog.js';
+import type { Storage } from '../storage/storage.js';
+
+/** How often the server looks whether its data directory is still in place. */
+const PERIOD_MS = 5_000;
+
+/** Finds out whether this server could be restarted now, by reading its files with the loaders that a start uses. */
+export class RestartCheck {
+  private readonly clusterFile: WatchedFiles<ClusterConfig> | undefined;
+  private readonly directory: RetriedCheck | undefined;
+  private readonly stopWatching: (() => void) | undefined;
+  private timer: NodeJS.Timeout | undefined;
+  private running: Promise<FailedCall[]> | undefined;
+
+  constructor(
+    private readonly setup: ServerSetup,
+    storage: Storage | undefined,
+    private readonly probes: Pick<PeerProbes, 'probeAll'>,
+  ) {
+    const { options, log } = setup;
+    if (options.dataDir !== undefined && storage instanceof LogStorage)
+      this.directory = this.watchDirectory(options.dataDir, storage);
+    this.clusterFile = watchClusterFile(setup);
+    this.stopWatching = this.clusterFile?.watch({
+      changed: () => {
+        log.info('the cluster file has changed: the next start will use it');
+        this.directory?.suspect();
+      },
+      unusable: (reason) => log.error({ reason }, 'the cluster file is not usable: a restart would fail'),
+    });
+  }
+
+  /** The problems that were found last. */
+  get problems(): string[] {
+    const { tokens, tls } = this.setup;
+    const findings = [
+      ['the cluster file on disk is not usable', this.clusterFile],
+      ['the tokens in use are not those on disk', tokens],
+      ['the TLS files in use are not those on disk', tls],
+      ['the data directory on disk is not usable', this.directory],
+    ] as const;
+    return findings.flatMap(([what, check]) =>
+      check?.problem === undefined ? [] : `${what}: ${check.problem}`,
+    );
+  }
+
+  /** Updates {@link problems}, and probes the peers. Concurrent callers share one run. Never rejects. */
+  run(): Promise<FailedCall[]> {
+    return (this.running ??= this.runNow().finally(() => (this.running = undefined)));
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    this.stopWatching?.();
+    this.directory?.close();
+  }
+
+  private get clusterOnDisk(): ClusterConfig {
+    return this.clusterFile?.current ?? this.setup.cluster;
+  }
+
+  private async runNow(): Promise<FailedCall[]> {
+    const { cluster, tokens, tls } = this.setup;
+    await Promise.all([this.clusterFile?.refresh(), tokens?.refresh(), tls?.refresh()]);
+    const inUse = cluster.servers.map(addressOf);
+    const moved = this.clusterOnDisk.servers.filter(
+      (server) => !areSameServers([addressOf(server)], [inUse[server.id] ?? '']),
+    );
+    const [failedCalls] = await Promise.all([this.probes.probeAll(moved), this.directory?.run()]);
+    return failedCalls;
+  }
+
+  /**
+   * A server keeps writing to its open files when their directory is removed or replaced, even by an exact copy. The
+   * file `acknowledged` stays open while the server runs, so its inode identifies the directory.
+   */
+  private watchDirectory(path: string, storage: LogStorage): RetriedCheck {
+    const { server, options, log } = this.setup;
+    const opened = statSync(acknowledgedPathOf(path), { bigint: true });
+    const requireInPlace = async (): Promise<void> => {
+      const found = await stat(acknowledgedPathOf(path), { bigint: true }).catch(() => undefined);
+      if (found?.dev !== opened.dev || found.ino !== opened.ino)
+        throw new Error(
+          `the files that this server writes are no longer in ${path}: put them back, or restart it on an empty ` +
+            'directory while all other servers are up',
+        );
+    };
+    const check = new RetriedCheck(
+      async () => {
+        await requireInPlace();
+        await storage.verify(ownerOf(this.clusterOnDisk, server, options.clusterName));
+      },
+      log,
+      {
+        failed: 'the data directory is not usable: a restart would fail, or lose its contents',
+        recovered: 'the data directory is usable again',
+      },
+    );
+    // A disk that hangs must not take all threads.
+    let looking: Promise<void> | undefined;
+    this.timer = setInterval(() => {
+      looking ??= requireInPlace()
+        .catch(check.suspect)
+        .finally(() => (looking = undefined));
+    }, PERIOD_MS).unref();
+    return check;
+  }
+}
+
+/** Undefined when the list of servers came from something that cannot be read again, such as a pipe. */
+function watchClusterFile({
+  clusterFile: path,
+  cluster,
+}: ServerSetup): WatchedFiles<ClusterConfig> | undefined {
+  if (path === undefined) return undefined;
+  try {
+    return new WatchedFiles([path], ([bytes = Buffer.alloc(0)]) => {
+      const onDisk = parseClusterFile(decodeText(bytes), path);
+      const [size, sizeInUse] = [onDisk.servers.length, cluster.servers.length];
+      if (size === sizeInUse) return onDisk;
+      throw new ConfigError(
+        `${path} lists ${size} servers, but the cluster has ${sizeInUse}: a rolling restart cannot resize a cluster`,
+      );
+    });
+  } catch (error) {
+    if (error instanceof ConfigError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,117 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { isAtLeast, type AccessLevel, type Holder, type Tokens } from '../../config/tokensFile.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
+import { addHeaders } from './addedHeaders.js';
+
+/** The name under which requests with a token that is not in the file are counted. */
+const WRONG = '(wrong)';
+const HOW = 'send it as the password of Basic, or as Bearer';
+const CHALLENGE = { 'WWW-Authenticate': 'Basic realm="surfstore"', Connection: 'close' };
+
+/**
+ * Decides what a caller may do, by the token of each request and the tokens that are valid at that moment. A server
+ * without `--tokens` has none, so that its calls cost nothing more.
+ */
+export class Access {
+  /** The calls whose answer has not ended, with the highest level that each has needed. */
+  private readonly underWay = new Map<HttpCall, AccessLevel>();
+  private readonly followers: (() => void)[] = [];
+
+  /** @param counted receives the name of the token of each request */
+  constructor(
+    private readonly tokens: { readonly current: Tokens },
+    private readonly counted: (name: string) => void,
+  ) {}
+
+  /** @param headers none for a connection of lines */
+  allows(headers: IncomingHttpHeaders | undefined, needs: AccessLevel): boolean {
+    const holder = this.holderOf(headers);
+    return holder !== undefined && isAtLeast(holder.level, needs);
+  }
+
+  /**
+   * Lets a call go on, for as long as its token keeps this level.
+   *
+   * @param what the call, for the message
+   * @returns the error of a call that may not
+   */
+  check(call: Caller, needs: AccessLevel, what: string): ServiceError | undefined {
+    const isHttp = call instanceof HttpCall;
+    const headers = isHttp ? call.request.headers : undefined;
+    if (!this.allows(headers, needs)) return new ServiceError('notAllowed', this.lack(headers, needs, what));
+    if (isHttp && !call.isGone) this.follow(call, needs);
+    return undefined;
+  }
+
+  /** Counts a request, or a connection of lines, under the name of its token. */
+  count(headers: IncomingHttpHeaders | undefined): void {
+    this.counted(this.holderOf(headers)?.name ?? WRONG);
+  }
+
+  /** Answers a call that {@link check} has refused with a line of text. */
+  refuse(call: HttpCall, message: string): void {
+    this.markRefused(call, message);
+    call.text(this.statusFor(call), message);
+  }
+
+  /** Gives the answer that will follow the status of a refusal, and ends the connection after it. */
+  markRefused(call: HttpCall, message: string): void {
+    const { reply } = call;
+    const status = this.statusFor(call);
+    // Clients such as Python's `xmlrpc.client` show only the status line.
+    reply.statusMessage = message.replace(/[^\x20-\x7e]/g, '?');
+    addHeaders(reply, status === 401 ? CHALLENGE : { Connection: 'close' }, status);
+  }
+
+  /** 401 makes a browser ask for a token, and some libraries send theirs only then. */
+  statusFor({ request: { headers } }: HttpCall): 401 | 403 {
+    return headers.authorization === undefined || this.holderOf(headers) === undefined ? 401 : 403;
+  }
+
+  /** Adds a function that is called when the tokens have changed. */
+  onChange(follow: () => void): void {
+    this.followers.push(follow);
+  }
+
+  /** To be called when the tokens have changed: cuts off the streams and the waiting calls that may not go on. */
+  reconsider(): void {
+    for (const [{ request, connection }, needs] of this.underWay)
+      if (!this.allows(request.headers, needs)) connection.destroy();
+    for (const follow of this.followers) follow();
+  }
+
+  private follow(call: HttpCall, needs: AccessLevel): void {
+    const before = this.underWay.get(call);
+    if (before === undefined) call.reply.once('close', () => this.underWay.delete(call));
+    if (before === undefined || isAtLeast(needs, before)) this.underWay.set(call, needs);
+  }
+
+  /** Undefined for a wrong token, which never counts as none: its sender should learn of it while `*` is still there. */
+  private holderOf(headers: IncomingHttpHeaders | undefined): Holder | undefined {
+    const { current } = this.tokens;
+    const token = headers === undefined ? undefined : tokenIn(headers);
+    return token === undefined ? current.everybody : current.holderOf(token);
+  }
+
+  private lack(headers: IncomingHttpHeaders | undefined, needs: AccessLevel, what: string): string {
+    const holder = this.holderOf(headers);
+    if (holder === undefined) return `this server does not know the token; check it, and ${HOW}`;
+    const need = `${what} needs a token of level ${needs}`;
+    return headers?.authorization === undefined
+      ? `${need}; ${HOW}`
+      : `${need}; ${holder.name} has ${holder.level}`;
+  }
+}
+
+/** The token of a request; undefined without `Authorization`, and empty when that holds none. */
+export function tokenIn({ authorization }: IncomingHttpHeaders): string | undefined {
+  if (authorization === undefined) return undefined;
+  const [, scheme = '', credentials = ''] = /^(\w+) +(\S+)$/.exec(authorization) ?? [];
+  if (scheme.toLowerCase() === 'bearer') return credentials;
+  if (scheme.toLowerCase() !== 'basic') return '';
+  // RFC 7617: a user name holds no colon, but a password may.
+  const userAndPassword = Buffer.from(credentials, 'base64').toString();
+  const colon = userAndPassword.indexOf(':');
+  return colon < 0 ? '' : userAndPassword.slice(colon + 1);
+}

@@ -1,0 +1,252 @@
+import { createServer, isIP, type Server, type Socket } from 'node:net';
+import { ignore } from '../../wire/net/connections.js';
+import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
+import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
+import { FastPath } from '../../wire/http/fastPath.js';
+import { handleXmlRpc } from '../../wire/xmlrpc/index.js';
+import {
+  answersPreflight,
+  ConnectionLimit,
+  misdirected,
+  NO_CONNECTION_LIMITS,
+  PageOrigins,
+  ProtocolSwitch,
+  unsupportedPrecondition,
+  type ConnectionCounts,
+  type ConnectionLimits,
+  type SwitchTimeouts,
+} from './connectionLimit.js';
+import { AllowedHosts } from './allowedHosts.js';
+import { ConnectionBatch } from './connectionBatch.js';
+import { BeyondLimit } from './beyondLimit.js';
+import { Gate } from './authorization.js';
+import { pageLevels, servePage } from '../api/pages.js';
+import type { Surfaces } from '../api/surfaces.js';
+import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
+
+/** An idle connection is kept this long: peers and clients come back to it. */
+const KEEP_ALIVE_MS = 300_000;
+/** The idle time after which the operating system starts to send TCP keep-alive probes. */
+const PROBE_AFTER_MS = 30_000;
+/** On closing, answers to waiting calls get this long to be sent before connections are cut. */
+const CLOSE_GRACE_MS = 1_000;
+const NOTHING_HERE =
+  'Nothing lives here. GET / tells what does: the dashboard at /ui/, XML-RPC calls by POST at /RPC2 (or /), keys at /keys/KEY, ' +
+  'JSON messages by POST at /messages, the status at /admin/status.';
+const SWITCH_TIMEOUTS: SwitchTimeouts & TlsTimeouts = {
+  // A person may be typing.
+  firstByteMs: 60_000,
+  handshakeMs: 10_000,
+  headMs: 10_000,
+  pauseMs: 30_000,
+  lineIdleMs: KEEP_ALIVE_MS,
+  quietMs: 100,
+  unreadMs: 60_000,
+  discardMs: 5_000,
+};
+
+/** The port cannot be listened on; the message is for the operator. */
+export class ListenError extends Error {
+  override readonly name = 'ListenError';
+}
+
+/** One listener for all surfaces: routes requests by path, and holds the limits that every surface shares. */
+export class HttpFront {
+  private readonly servers: Server[] = [];
+  private readonly batch = new ConnectionBatch((socket) =>
+    (this.tlsSwitch ?? this.protocolSwitch).accept(socket),
+  );
+  private readonly protocolSwitch: ProtocolSwitch;
+  private readonly tlsSwitch: TlsSwitch | undefined;
+  private readonly connections: ConnectionLimit;
+  private readonly beyondLimit: BeyondLimit;
+  private readonly fastPath: FastPath;
+  private readonly origins: PageOrigins;
+  private readonly hosts: AllowedHosts | undefined;
+  private readonly gate: Gate | undefined;
+
+  /**
+   * @param surfaces what it serves; POSTs to `/` are XML-RPC calls even when there is a page
+   * @param timeouts for tests
+   * @param limits how many connections it may have; without limits unless said otherwise
+   * @param tls without it, all connections are plain
+   */
+  constructor(
+    private readonly surfaces: Surfaces,
+    timeouts: Partial<SwitchTimeouts & TlsTimeouts> = {},
+    limits: ConnectionLimits = NO_CONNECTION_LIMITS,
+    tls?: TlsOffer,
+  ) {
+    this.origins = new PageOrigins(surfaces.allowedOrigins);
+    this.hosts = surfaces.allowedHosts && new AllowedHosts(surfaces.allowedHosts);
+    const { access } = surfaces;
+    this.gate = access && new Gate(access, limits.peerHeader);
+    this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
+    this.beyondLimit = new BeyondLimit(this.connections, surfaces.xmlrpc);
+    const times = { ...SWITCH_TIMEOUTS, ...timeouts };
+    this.fastPath = new FastPath({ ...times, serve: this.route, keepAliveMs: KEEP_ALIVE_MS });
+    this.protocolSwitch = new ProtocolSwitch(
+      surfaces.lines,
+      times,
+      this.fastPath,
+      this.connections,
+      surfaces.events,
+      access,
+    );
+    this.tlsSwitch = tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections);
+  }
+
+  get connectionCounts(): ConnectionCounts {
+    return this.connections.counts;
+  }
+
+  /**
+   * Listens on every address that `host` stands for.
+   *
+   * @param bind the address to listen on instead
+   * @throws ListenError when the port is in use or the address is not this machine's
+   */
+  async listen(host: string, port: number, bind?: string): Promise<void> {
+    const addresses = bind === undefined ? addressesFor(host) : addressesOf(bind);
+    for (const { address, optional } of addresses) {
+      try {
+        this.servers.push(await this.listenOn(address, port));
+      } catch (error) {
+        const code = (error as NodeJS.ErrnoException).code ?? '';
+        if (optional && (code === 'EADDRNOTAVAIL' || code === 'EAFNOSUPPORT')) continue;
+        await this.close();
+        throw new ListenError(`cannot listen on ${address} port ${port}: ${reasons[code] ?? String(error)}`);
+      }
+    }
+    if (this.servers.length === 0) throw new ListenError(`cannot listen on ${host} port ${port}`);
+  }
+
+  /** Refuses new connections, lets answers be sent, and cuts the remaining connections after `CLOSE_GRACE_MS`. */
+  async close(): Promise<void> {
+    const cut = setTimeout(() => {
+      this.protocolSwitch.cut();
+      this.fastPath.cut();
+    }, CLOSE_GRACE_MS);
+    this.batch.flush();
+    this.tlsSwitch?.close();
+    this.protocolSwitch.close();
+    this.fastPath.close();
+    await Promise.all(this.servers.map(closed));
+    clearTimeout(cut);
+  }
+
+  private listenOn(address: string, port: number): Promise<Server> {
+    const server = createServer(
+      {
+        allowHalfOpen: true,
+        noDelay: true,
+        keepAlive: true,
+        keepAliveInitialDelay: PROBE_AFTER_MS,
+        pauseOnConnect: true,
+      },
+      this.accept,
+    );
+    return new Promise((resolve, reject) => {
+      server.once('error', reject);
+      server.listen({ host: address, port, ipv6Only: true }, () => {
+        server.off('error', reject);
+        server.on('error', ignore);
+        resolve(server);
+      });
+    });
+  }
+
+  private readonly accept = (socket: Socket): void => {
+    this.connections.enter(socket);
+    this.batch.add(socket);
+    // Holding must not drive the count to the limit: clients that come for one call leave again once they are served.
+    const { open, max } = this.connections.counts;
+    if (2 * open > max) this.batch.flush();
+  };
+
+  private readonly route = (request: ServerRequest, response: ServerReply): void => {
+    request.url = withoutAuthority(request.url ?? '/');
+    const { routes, pages, events = noCallEvents } = this.surfaces;
+    const call = new HttpCall(request, response, events);
+    const { path } = call;
+    const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);
+    const isAdmitted = this.connections.admitsRequest(request);
+    if (!isAdmitted && !this.beyondLimit.admits(call, isXmlRpc)) return;
+    const refusal =
+      this.hosts?.check(request) ??
+      this.origins.check(request, response) ??
+      misdirected(request, path) ??
+      unsupportedPrecondition(request);
+    if (refusal !== undefined) {
+      call.refuse(refusal);
+      return;
+    }
+    if (answersPreflight(call)) return;
+    if (isXmlRpc) {
+      const xmlrpc = isAdmitted ? this.surfaces.xmlrpc : this.beyondLimit.xmlrpcFor(call);
+      const gated = this.gate === undefined ? xmlrpc : this.gate.xmlrpcFor(call, xmlrpc);
+      if (gated !== undefined) handleXmlRpc(call, gated);
+      return;
+    }
+    const route = routes?.find((candidate) => candidate.matches(path));
+    const page = pages?.get(path);
+    if (this.gate?.admits(call, route ?? (page && { needs: pageLevels })) === false) return;
+    if (route !== undefined) route.handle(call);
+    else if (page !== undefined) servePage(call, page);
+    else if (path === '/') handleXmlRpc(call, this.surfaces.xmlrpc);
+    else call.text(404, NOTHING_HERE, { Connection: 'close' });
+  };
+}
+
+const reasons: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'the port is in use; is this server running already?',
+  EADDRNOTAVAIL: 'the address does not belong to this machine; see --bind',
+  EACCES: 'no permission; ports below 1024 need special rights',
+  ENOTFOUND: 'the name is not known; see --bind',
+};
+
+/**
+ * A loopback name is served on both loopback addresses, since clients resolve it to either. Any other host is served on
+ * all interfaces: behind a cloud's address translation its address is not one of this machine's.
+ */
+function addressesFor(host: string): { address: string; optional: boolean }[] {
+  if (host === 'localhost' || host === '127.0.0.1' || host === '::1') {
+    return [
+      { address: '127.0.0.1', optional: host === '::1' },
+      { address: '::1', optional: host !== '::1' },
+    ];
+  }
+  if (isIP(host) === 4 && host.startsWith('127.')) return [{ address: host, optional: false }];
+  return [
+    { address: '0.0.0.0', optional: false },
+    { address: '::', optional: true },
+  ];
+}
+
+/** `[::1]` is `::1`; `localhost` means both loopback addresses, and `::` every interface, as for most programs. */
+function addressesOf(bind: string): { address: string; optional: boolean }[] {
+  const address = /^\[(.*)\]$/.exec(bind)?.[1] ?? bind;
+  if (address === '::' || address === 'localhost') return addressesFor(address);
+  return [{ address, optional: false }];
+}
+
+/** Whether a server with this host and this `--bind` can be reached from its own machine only. */
+export function isLoopbackOnly(host: string, bind?: string): boolean {
+  const addresses = bind === undefined ? addressesFor(host) : addressesOf(bind);
+  return addresses.every(({ address }) => address === '::1' || /^127(?:\.\d+){3}$/.test(address));
+}
+
+/** `http://HOST:PORT/PATH`, as it is sent to a proxy, means `/PATH` (RFC 9112, section 3.2.2). */
+function withoutAuthority(target: string): string {
+  if (target.startsWith('/')) return target;
+  const found = /^https?:\/\/[^/?#]*(.*)$/i.exec(target);
+  if (found === null) return target;
+  const [, path = ''] = found;
+  return path.startsWith('/') ? path : `/${path}`;
+}
+
+function closed(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+  });
+}

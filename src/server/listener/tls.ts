@@ -1,0 +1,42 @@
+import { flawOf, type TlsFiles } from '../../config/tlsFiles.js';
+import { DenialLog } from '../peers/denialLog.js';
+import type { Credentials } from '../../wire/net/credentials.js';
+import type { TlsOffer } from './tlsSwitch.js';
+import type { ServerSetup } from '../setup.js';
+
+/** How this server offers TLS; undefined without `--tls`. */
+export function tlsOfferOf({ tls, options }: ServerSetup): TlsOffer | undefined {
+  return tls && { context: () => tls.current.context, isRequired: options.tlsOnly };
+}
+
+/**
+ * Whom this server trusts when it calls its peers. Until `--tls-only` it also calls those that have no TLS, so that a
+ * running cluster can go over to it, or back, one server at a time.
+ */
+export function trustOf({ tls, tokens, options, log }: ServerSetup): Pick<Credentials, 'ca' | 'onPlain'> {
+  if (tls === undefined) return {};
+  const denials = new DenialLog(log);
+  const onPlain = (address: string): void =>
+    denials.calledPlainly(address, tokens?.current.peerToken !== undefined);
+  return {
+    ca: () => tls.current.ca,
+    onPlain: options.tlsOnly ? undefined : onPlain,
+  };
+}
+
+/** Follows the files of `--tls`, and logs what is in use; returns the function that ends this. */
+export function followTlsFiles({ tls, server, log }: ServerSetup): () => void {
+  if (tls === undefined) return () => undefined;
+  const report = async (files: TlsFiles, text: string): Promise<void> => {
+    log.info({ serial: files.serial, endsAt: new Date(files.endsAt).toISOString() }, text);
+    const flaw = await flawOf(files, server.host);
+    if (flaw !== undefined)
+      log.warn({ reason: flaw.reason }, 'peers and clients will probably refuse the certificate');
+  };
+  void report(tls.current, 'TLS is offered');
+  return tls.watch({
+    changed: (files) => void report(files, 'the files of --tls have changed: new connections use them'),
+    unusable: (reason) =>
+      log.error({ reason }, 'the files of --tls cannot be used: the earlier ones stay in use'),
+  });
+}

@@ -1,0 +1,117 @@
+import {
+  type XmlRpcClient,
+  XmlRpcFault,
+  XmlRpcTransportError,
+  type ParsedValue,
+} from '../../wire/xmlrpc/index.js';
+import type { ServerSample, ShownLog } from '../health/sample.js';
+import type { PeerClients } from './peerClient.js';
+
+/** A server that takes longer counts as not answering. */
+export const ANSWER_MS = 1_000;
+
+/** There is no answer; the message says in a few words why. */
+export class NoAnswerError extends Error {
+  override readonly name = 'NoAnswerError';
+
+  /** @param isSilent nothing came back in time, which may be chance; otherwise something says that there will be no answer */
+  constructor(
+    message: string,
+    readonly isSilent: boolean,
+    options?: ErrorOptions,
+  ) {
+    super(message, options);
+  }
+}
+
+/** Calls the other servers for the dashboard, over the same XML-RPC as clients use. */
+export class DashboardCalls {
+  constructor(private readonly peers: PeerClients) {}
+
+  /** @throws NoAnswerError */
+  async call(
+    server: number,
+    method: string,
+    params: readonly (readonly number[])[] = [],
+  ): Promise<ParsedValue> {
+    try {
+      return await this.clientOf(server).call(
+        `surfstore.${method}`,
+        params.map((list) => [...list]),
+        { timeoutMs: ANSWER_MS },
+      );
+    } catch (error) {
+      const isSilent = error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT';
+      throw new NoAnswerError(reasonOf(error), isSilent, { cause: error });
+    }
+  }
+
+  async sampleOf(server: number): Promise<ServerSample> {
+    return readSample(await this.call(server, 'sample'), server);
+  }
+
+  async logOf(server: number): Promise<ShownLog> {
+    return readLog(await this.call(server, 'logTail'), server);
+  }
+
+  private clientOf(server: number): XmlRpcClient {
+    const peer = this.peers.get(server);
+    if (peer === undefined) throw new Error(`there is no server ${server}`);
+    return peer.dashboard;
+  }
+}
+
+/** Messages for the error codes of the operating system. */
+const reasons: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'the connection broke',
+  ENOTFOUND: 'its name is not known',
+};
+
+/** The address appears beside the reason wherever it is shown. */
+export function reasonOf(error: unknown, timeoutMs = ANSWER_MS): string {
+  if (error instanceof XmlRpcFault) return error.faultString;
+  if (error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT')
+    return `no answer within ${timeoutMs} ms`;
+  const known = error instanceof XmlRpcTransportError ? reasons[error.code] : undefined;
+  if (known !== undefined) return known;
+  return error instanceof Error ? error.message.replace(/^\S+:\d+: /, '') : String(error);
+}
+
+const numbers = ['id', 'atMs', 'term', 'lastIndex', 'commitIndex', 'lastApplied', 'uptimeSeconds'] as const;
+const lists = ['unreachableFrom', 'estranged', 'peers', 'elections'] as const;
+const objects = ['waiting', 'readings'] as const;
+
+/** @throws Error when it is not a log of this server */
+function readLog(value: ParsedValue, server: number): ShownLog {
+  const log: Partial<Record<keyof ShownLog, unknown>> =
+    typeof value === 'string' ? (JSON.parse(value) as ShownLog) : {};
+  const { id, term, commitIndex, entries, base, unreachableFrom } = log;
+  const isLog =
+    id === server &&
+    [term, commitIndex].every(Number.isSafeInteger) &&
+    Array.isArray(entries) &&
+    Array.isArray(unreachableFrom) &&
+    typeof base === 'object' &&
+    base !== null;
+  if (!isLog) throw new Error('its answer is no log: is it another version?');
+  return log as unknown as ShownLog;
+}
+
+/**
+ * @param server undefined accepts the sample of any server
+ * @throws Error when it is not a sample of this server: another program or another version listens there
+ */
+export function readSample(value: ParsedValue, server: number | undefined): ServerSample {
+  const sample: Partial<Record<keyof ServerSample, unknown>> =
+    typeof value === 'string' ? (JSON.parse(value) as ServerSample) : {};
+  const isSample =
+    numbers.every((name) => Number.isFinite(sample[name])) &&
+    lists.every((name) => Array.isArray(sample[name])) &&
+    objects.every((name) => typeof sample[name] === 'object' && sample[name] !== null) &&
+    typeof sample.role === 'string' &&
+    typeof sample.lifecycle === 'string' &&
+    (server === undefined || sample.id === server);
+  if (!isSample) throw new Error('its answer is no sample: is it another version?');
+  return sample as unknown as ServerSample;
+}

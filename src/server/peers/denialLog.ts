@@ -1,0 +1,51 @@
+import type { Logger } from 'pino';
+import type { NodeId } from '../../raft/types.js';
+
+/** The same warning is given no more often than this. */
+const REMINDER_MS = 600_000;
+
+/** The meaning of a call to a peer that fails with these words. */
+const MEANINGS: readonly (readonly [RegExp, string])[] = [
+  [
+    /certificate is not trusted: .*clock/,
+    "a peer's certificate is not valid at this time: check the clock of this machine, and the dates of the certificate",
+  ],
+  [
+    /certificate is not trusted/,
+    "a peer's certificate is not trusted: give all servers the same files of --tls",
+  ],
+  [/does not speak TLS/, 'a peer has no TLS, and --tls-only forbids calling it: start it with --tls'],
+  [/notAllowed: .*only TLS/, 'a peer accepts only TLS: start this server with --tls'],
+  [/notAllowed: /, "a peer does not accept this server's token: give all servers the same file of --tokens"],
+];
+
+/**
+ * Warns of peers with other tokens or certificates. Unlike a peer that is merely unreachable, as at every start of a
+ * cluster, they stay so until the operator acts.
+ */
+export class DenialLog {
+  private readonly warnedAt = new Map<string, number>();
+
+  constructor(private readonly log: Pick<Logger, 'warn'>) {}
+
+  /** A message to a peer has had no answer, for this reason. @returns whether that is a denial */
+  failed(peer: NodeId, reason: string): boolean {
+    const [, meaning] = MEANINGS.find(([words]) => words.test(reason)) ?? [];
+    if (meaning !== undefined) this.warn(String(peer), { peer, reason }, meaning);
+    return meaning !== undefined;
+  }
+
+  calledPlainly(address: string, hasToken: boolean): void {
+    const text =
+      'a peer has no TLS, and is called in plain text: start it with --tls, then all with --tls-only';
+    const exposure = '; the peer token is exposed: rotate it once all servers have --tls-only';
+    this.warn(address, { address }, hasToken ? `${text}${exposure}` : text);
+  }
+
+  private warn(subject: string, fields: object, text: string): void {
+    const [key, now] = [`${subject} ${text}`, performance.now()];
+    if (now - (this.warnedAt.get(key) ?? -Infinity) < REMINDER_MS) return;
+    this.warnedAt.set(key, now);
+    this.log.warn(fields, text);
+  }
+}

@@ -1,0 +1,136 @@
+import { inSlices } from '../../wire/http/inSlices.js';
+import { errorKindOf, errorTable, ServiceError } from '../../protocol/errors.js';
+import type { LeaderCalls } from '../../node/leaderRouter.js';
+import type { PendingCall } from '../../node/pendingRequests.js';
+import { partsOfText, SLICE_CHARS } from '../../wire/slices/sliced.js';
+import { isCommandResult, type CommandResult } from '../../protocol/command.js';
+import {
+  carriedByXml,
+  FAULT_CODES,
+  jsonAsXml,
+  stringOfParts,
+  XmlRpcFault,
+  XmlRpcTransportError,
+  type ParsedValue,
+  type XmlRpcValue,
+} from '../../wire/xmlrpc/index.js';
+import { InputError } from '../api/commands.js';
+import { LinkCutError, type PeerClients } from './peerClient.js';
+import type { PeerState } from './peerWatch.js';
+
+const PING_MS = 300;
+
+/** The leader may be cut off from the others without knowing it; after this long the call is routed again. */
+const ATTEMPT_MS = 3_000;
+/** A long command has more time: sent again while a busy leader still works on it, it would double that work. */
+const CHARS_PER_MS = 256;
+
+/** Asks other servers, mostly the leader, over the same XML-RPC as clients, on connections that stay open. */
+export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
+  /**
+   * @param self the number of this server, which it gives with each call
+   * @param pingMs a peer that takes longer to answer a ping counts as absent
+   */
+  constructor(
+    private readonly self: number,
+    private readonly peers: PeerClients,
+    private readonly pingMs = PING_MS,
+  ) {}
+
+  propose(leader: number, command: string): PendingCall<CommandResult> {
+    if (command.length <= SLICE_CHARS) return this.passOn(leader, carriedByXml(command), ATTEMPT_MS);
+    let isCancelled = false;
+    let cancel = (): void => void (isCancelled = true);
+    const promise = Promise.resolve(inSlices(jsonAsXml(partsOfText(command)))).then((parts) => {
+      if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
+      const call = this.passOn(
+        leader,
+        stringOfParts(parts),
+        ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS),
+      );
+      ({ cancel } = call);
+      return call.promise;
+    });
+    return { promise, cancel: () => cancel() };
+  }
+
+  readIndex(leader: number): PendingCall<number> {
+    return this.call(leader, 'surfstore.readIndex', [this.self], ATTEMPT_MS, (value) => {
+      const index = typeof value === 'bigint' ? Number(value) : value;
+      if (typeof index !== 'number') throw new ServiceError('noLeader', `server ${leader} gave no index`);
+      return index;
+    });
+  }
+
+  /**
+   * Asks a peer, over a new connection, whether it is there. A number that is not a peer's has an unknown state:
+   * clients may send any number.
+   */
+  async stateOf(peer: number): Promise<PeerState> {
+    const client = this.peers.get(peer);
+    if (client === undefined) return 'silent';
+    try {
+      const isCrashed = await client.call('probe', 'surfstore.isCrashed', [], this.pingMs).promise;
+      return isCrashed === true ? 'down' : 'up';
+    } catch (error) {
+      if (error instanceof XmlRpcFault) return 'up';
+      return isRefusal(error) ? 'down' : 'silent';
+    }
+  }
+
+  /** Whether a peer answers, and is not crashed by its hook. */
+  pingPeer(peer: number): Promise<boolean> {
+    const isUp = (isCrashed: ParsedValue): boolean => isCrashed === false;
+    return this.call(peer, 'surfstore.isCrashed', [], this.pingMs, isUp).promise.catch(() => false);
+  }
+
+  /** The servers that a peer reaches under the numbers of its cluster file, as JSON. */
+  reachedBy(peer: number, isInDoubt: boolean): Promise<string> {
+    return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
+  }
+
+  private passOn(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {
+    return this.call(leader, 'surfstore.propose', [command, this.self], timeoutMs, (value) => {
+      if (!isCommandResult(value)) throw new ServiceError('timedOut', `server ${leader} gave no result`);
+      return value;
+    });
+  }
+
+  private call<T>(
+    server: number,
+    methodName: string,
+    params: readonly XmlRpcValue[],
+    timeoutMs: number,
+    read: (value: ParsedValue) => T,
+  ): PendingCall<T> {
+    const client = this.peers.get(server);
+    if (client === undefined) throw new Error(`server ${server} is not a peer`);
+    const { promise, cancel } = client.call('passedOn', methodName, params, timeoutMs);
+    return {
+      promise: promise.then(read, (error: unknown) => Promise.reject(errorOf(server, error as Error))),
+      cancel,
+    };
+  }
+}
+
+/** Whether the peer's system refused the connection, since no process listens there, or reset it. */
+function isRefusal(error: unknown): boolean {
+  return error instanceof XmlRpcTransportError && ['ECONNREFUSED', 'ECONNRESET'].includes(error.code);
+}
+
+/**
+ * The error of a call that the leader refused or did not answer. A fault outside the table is kept: it would come
+ * again.
+ */
+function errorOf(leader: number, error: Error): Error {
+  if (error instanceof LinkCutError) return new ServiceError('timedOut', error.message);
+  if (error instanceof XmlRpcFault) {
+    if (error.faultCode === FAULT_CODES.INVALID_PARAMS) return new InputError(error.faultString);
+    const kind = errorKindOf(error.faultCode);
+    if (kind === undefined) return error;
+    return new ServiceError(kind, error.faultString.replace(`${errorTable[kind].word}: `, ''));
+  }
+  const wasSent = !(error instanceof XmlRpcTransportError) || error.sent;
+  const explanation = `server ${leader} does not answer: ${error.message}`;
+  return new ServiceError(wasSent ? 'timedOut' : 'noLeader', explanation);
+}

@@ -1,0 +1,419 @@
+import type {
+  Admission,
+  AppendEntries,
+  AppendEntriesResponse,
+  ConflictHint,
+  Entry,
+  EntryId,
+  Heartbeat,
+  HeartbeatResponse,
+  InstallSnapshot,
+  InstallSnapshotResponse,
+  Life,
+  Message,
+  RefusalReason,
+  RequestMessage,
+  ResponseMessage,
+  Sender,
+  Standing,
+} from '../../raft/types.js';
+import type { RecentElection, ResultChecksum } from '../health/sample.js';
+import { levelIn } from '../../protocol/command.js';
+import { parseJson } from '../../wire/slices/parseJson.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import { carriedByXml } from '../../wire/xmlrpc/index.js';
+
+/** The error of a text that is not a valid message; its message names the fault. */
+export class MessageError extends Error {
+  override readonly name = 'MessageError';
+}
+
+/** A message as one line of JSON that XML can carry. */
+export function encodeMessage(message: Message): string {
+  return carriedByXml(JSON.stringify(message));
+}
+
+/** @throws MessageError for a text that no correct server would send as a request */
+export function decodeRequest(text: string): RequestMessage {
+  return requestOf(parseFields(text));
+}
+
+/** {@link decodeRequest} in slices. */
+export function* decodeLongRequest(text: string): Sliced<RequestMessage> {
+  let value: unknown;
+  try {
+    value = yield* parseJson(text);
+  } catch {
+    throw new MessageError('not JSON');
+  }
+  return requestOf(fieldsOf(value, 'message'));
+}
+
+function requestOf(fields: Fields): RequestMessage {
+  switch (fields['type']) {
+    case 'preVote':
+    case 'requestVote':
+      return {
+        type: fields['type'],
+        ...address(fields),
+        lastLogIndex: count(fields, 'lastLogIndex'),
+        lastLogTerm: count(fields, 'lastLogTerm'),
+        ...(isSet(fields, 'isHandedOver') ? { isHandedOver: true } : {}),
+      };
+    case 'appendEntries':
+      return appendEntries(fields);
+    case 'heartbeat':
+      return heartbeat(fields);
+    case 'installSnapshot':
+      return installSnapshot(fields);
+    default:
+      throw new MessageError('type is not that of a request');
+  }
+}
+
+/** @throws MessageError for a text that no correct server would send as a response */
+export function decodeResponse(text: string): ResponseMessage {
+  const fields = parseFields(text);
+  switch (fields['type']) {
+    case 'refusal':
+      return { type: 'refusal', ...address(fields), reason: reasonOf(fields['reason']) };
+    case 'preVoteResponse':
+    case 'requestVoteResponse':
+      return { type: fields['type'], ...address(fields), granted: flag(fields, 'granted') };
+    case 'appendEntriesResponse':
+      return appendEntriesResponse(fields);
+    case 'heartbeatResponse':
+      return heartbeatResponse(fields);
+    case 'installSnapshotResponse':
+      return installSnapshotResponse(fields);
+    default:
+      throw new MessageError('type is not that of a response');
+  }
+}
+
+const reasons: readonly RefusalReason[] = ['roster', 'cluster', 'history'];
+
+function reasonOf(value: unknown): RefusalReason {
+  const known = reasons.find((each) => each === value);
+  if (known === undefined) throw new MessageError('reason is unknown');
+  return known;
+}
+
+type Fields = Readonly<Record<string, unknown>>;
+
+function parseFields(text: string): Fields {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    throw new MessageError('not JSON');
+  }
+  return fieldsOf(value, 'message');
+}
+
+function fieldsOf(value: unknown, what: string): Fields {
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw new MessageError(`${what} is not an object`);
+  return value as Fields;
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
+}
+
+function count(fields: Fields, name: string): number {
+  const value = fields[name];
+  if (!isCount(value)) {
+    throw new MessageError(`${name} is not a whole number from 0 to 2^53 - 1`);
+  }
+  return value;
+}
+
+function flag(fields: Fields, name: string): boolean {
+  const value = fields[name];
+  if (typeof value !== 'boolean') throw new MessageError(`${name} is not a boolean`);
+  return value;
+}
+
+/** A flag that is left out unless it is true. */
+function isSet(fields: Fields, name: string): boolean {
+  return fields[name] !== undefined && flag(fields, name);
+}
+
+interface Address {
+  readonly from: number;
+  readonly to: number;
+  readonly term: number;
+  readonly sender?: Sender;
+  readonly acknowledged?: number;
+  readonly met?: Life;
+  readonly founder?: string;
+  readonly admitted?: Admission & { readonly isCommitted: boolean };
+  readonly report?: PeerReport;
+}
+
+function address(fields: Fields): Address {
+  const sender = fields['sender'] === undefined ? {} : { sender: senderOf(fields['sender']) };
+  const acknowledged =
+    fields['acknowledged'] === undefined ? {} : { acknowledged: count(fields, 'acknowledged') };
+  const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
+  const met = fields['met'] === undefined ? {} : { met: lifeOf(fieldsOf(fields['met'], 'met')) };
+  const founder = isId(fields['founder']) ? { founder: fields['founder'] } : {};
+  return {
+    from,
+    to,
+    term,
+    ...sender,
+    ...acknowledged,
+    ...met,
+    ...founder,
+    ...admitted(fields),
+    ...report(fields),
+  };
+}
+
+/** What a server tells its peers for monitoring: see `peerReports.ts`. */
+export interface PeerReport {
+  /** The newest checksum of its results. */
+  readonly checksum?: ResultChecksum | undefined;
+  readonly elections: readonly RecentElection[];
+}
+
+/** Invalid parts are dropped: monitoring must never stop replication. */
+function report(fields: Fields): Pick<Address, 'report'> {
+  if (fields['report'] === undefined) return {};
+  const membersOf = (value: unknown): Fields => Object(value) as Fields;
+  const { checksum, elections } = membersOf(fields['report']);
+  const { index, crc } = membersOf(checksum);
+  return {
+    report: {
+      checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
+      elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
+        const { term, agoMs, isHandedOver } = membersOf(election);
+        return isCount(term) && isCount(agoMs) ? { term, agoMs, isHandedOver: isHandedOver === true } : [];
+      }),
+    },
+  };
+}
+
+const standings: readonly Standing[] = ['founder', 'learner', 'voter'];
+
+function senderOf(value: unknown): Sender {
+  const fields = fieldsOf(value, 'sender');
+  const { roster, cluster, standing } = fields;
+  const known = standings.find((each) => each === standing);
+  if (known === undefined) throw new MessageError('standing of sender is unknown');
+  if (cluster !== null && !isId(cluster)) throw new MessageError('cluster of sender is not an id');
+  if (!isId(roster)) throw new MessageError('sender has no roster');
+  const named = fields['isNamed'] === true ? { isNamed: true } : {};
+  return { roster, cluster, standing: known, ...lifeOf(fields), ...named, ...levelOf(fields) };
+}
+
+function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
+  if (fields['level'] === undefined) return {};
+  const level = count(fields, 'level');
+  return fields['isUpgrading'] === true ? { level, isUpgrading: true } : { level };
+}
+
+function lifeOf(fields: Fields): Life {
+  const { directory, run } = fields;
+  if (!isId(directory) || !isId(run)) throw new MessageError('a life names no directory or run');
+  return { directory, starts: count(fields, 'starts'), run };
+}
+
+function admitted(fields: Fields): Pick<Address, 'admitted'> {
+  if (fields['admitted'] === undefined) return {};
+  const named = fieldsOf(fields['admitted'], 'admitted');
+  return { admitted: { ...admissionOf(named), isCommitted: flag(named, 'isCommitted') } };
+}
+
+function admissionOf(fields: Fields): Admission {
+  const { directory } = fields;
+  if (!isId(directory)) throw new MessageError('an admission names no directory');
+  return { directory, index: count(fields, 'index') };
+}
+
+/** Ids are short, so that no message makes a server store much for them. */
+function isId(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= ID_LENGTH_MAX;
+}
+
+const ID_LENGTH_MAX = 64;
+
+function appendEntries(fields: Fields): AppendEntries {
+  const addressed = address(fields);
+  const { term } = addressed;
+  const prevLogIndex = count(fields, 'prevLogIndex');
+  const prevLogTerm = count(fields, 'prevLogTerm');
+  if (prevLogTerm > term) throw new MessageError('prevLogTerm is above the term');
+  return {
+    type: 'appendEntries',
+    ...addressed,
+    prevLogIndex,
+    prevLogTerm,
+    entries: entriesAfter(fields['entries'], prevLogIndex, prevLogTerm, term),
+    leaderCommit: count(fields, 'leaderCommit'),
+    ...promise(fields),
+    hasQuorum: flag(fields, 'hasQuorum'),
+    ...acknowledgements(fields),
+    ...lives(fields),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+  };
+}
+
+function acknowledgements(fields: Fields): { readonly acknowledgements?: readonly number[] } {
+  const value = fields['acknowledgements'];
+  if (value === undefined) return {};
+  if (!Array.isArray(value) || value.length > SERVERS_MAX || !value.every(isCount))
+    throw new MessageError('acknowledgements are not a short list of whole numbers');
+  return { acknowledgements: value };
+}
+
+function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Life>> } {
+  return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', lifeOf) };
+}
+
+function admissions(fields: Fields): Pick<InstallSnapshot, 'admissions'> {
+  if (fields['admissions'] === undefined) return {};
+  return { admissions: byServer(fields['admissions'], 'admissions', admissionOf) };
+}
+
+function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T): Readonly<Record<number, T>> {
+  const named = Object.entries(fieldsOf(value, what));
+  if (named.length > SERVERS_MAX || !named.every(([server]) => /^\d{1,4}$/.test(server)))
+    throw new MessageError(`${what} are not those of a few servers`);
+  return Object.fromEntries(named.map(([server, fields]) => [server, read(fieldsOf(fields, what))]));
+}
+
+const SERVERS_MAX = 1000;
+
+/**
+ * The kind under which the command that raises the level travels. Version a12e4b1 skips a command that it does not know,
+ * and would continue with another state; an unknown kind makes it refuse the append, so its log ends before that entry.
+ */
+const LEVEL_KIND = 'level';
+
+/** An entry as it appears in a message. */
+export function sentEntry(entry: Entry): object {
+  return levelIn(entry.command) === 0 ? entry : { ...entry, kind: LEVEL_KIND };
+}
+
+function isEntryKind(value: unknown): value is Entry['kind'] {
+  return value === 'noop' || value === 'cluster' || value === 'admit' || value === 'command';
+}
+
+/** Entries must continue the log: indexes without a gap, terms that never fall and never pass the sender's. */
+function entriesAfter(value: unknown, prevIndex: number, prevTerm: number, termMax: number): Entry[] {
+  if (!Array.isArray(value)) throw new MessageError('entries is not an array');
+  let lastTerm = prevTerm;
+  return value.map((item: unknown, offset) => {
+    const fields = fieldsOf(item, 'entry');
+    const { command } = fields;
+    const kind = fields['kind'] === LEVEL_KIND ? 'command' : fields['kind'];
+    const term = count(fields, 'term');
+    const index = count(fields, 'index');
+    if (index !== prevIndex + 1 + offset) throw new MessageError('entries leave a gap in the log');
+    if (term < lastTerm || term > termMax)
+      throw new MessageError('the terms of the entries are out of order');
+    if (!isEntryKind(kind)) throw new MessageError('kind of entry is unknown');
+    if (typeof command !== 'string') throw new MessageError('command is not a string');
+    lastTerm = term;
+    return { term, index, kind, command };
+  });
+}
+
+function installSnapshot(fields: Fields): InstallSnapshot {
+  const addressed = address(fields);
+  const { term } = addressed;
+  const chunk = count(fields, 'chunk');
+  const chunkCount = count(fields, 'chunkCount');
+  const { data } = fields;
+  const last = entryId(fields, 'last');
+  if (last.index === 0 || last.term > term) throw new MessageError('last names no entry of the sender');
+  if (chunkCount === 0 || chunk > chunkCount) throw new MessageError('chunk is beyond the last one');
+  if (typeof data !== 'string') throw new MessageError('data is not a string');
+  return {
+    type: 'installSnapshot',
+    ...addressed,
+    last,
+    chunk,
+    chunkCount,
+    data,
+    ...admissions(fields),
+    hasQuorum: flag(fields, 'hasQuorum'),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+  };
+}
+
+function promise(fields: Fields): { commitOnceStored?: number } {
+  if (fields['commitOnceStored'] === undefined) return {};
+  return { commitOnceStored: count(fields, 'commitOnceStored') };
+}
+
+function heartbeat(fields: Fields): Heartbeat {
+  const addressed = address(fields);
+  const { term } = addressed;
+  const commit = entryId(fields, 'commit');
+  if (commit.term > term) throw new MessageError('commit names no entry of the sender');
+  return {
+    type: 'heartbeat',
+    ...addressed,
+    commit,
+    ...promise(fields),
+    ...(fields['handOver'] === undefined ? {} : { handOver: entryId(fields, 'handOver') }),
+    hasQuorum: flag(fields, 'hasQuorum'),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+  };
+}
+
+function heartbeatResponse(fields: Fields): HeartbeatResponse {
+  return {
+    type: 'heartbeatResponse',
+    ...address(fields),
+    ...(isSet(fields, 'takesOver') ? { takesOver: true } : {}),
+    commitIndex: count(fields, 'commitIndex'),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+  };
+}
+
+function installSnapshotResponse(fields: Fields): InstallSnapshotResponse {
+  return {
+    type: 'installSnapshotResponse',
+    ...address(fields),
+    matchIndex: count(fields, 'matchIndex'),
+    nextChunk: count(fields, 'nextChunk'),
+    commitIndex: count(fields, 'commitIndex'),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+  };
+}
+
+function appendEntriesResponse(fields: Fields): AppendEntriesResponse {
+  return {
+    type: 'appendEntriesResponse',
+    ...address(fields),
+    success: flag(fields, 'success'),
+    matchIndex: count(fields, 'matchIndex'),
+    commitIndex: count(fields, 'commitIndex'),
+    sequence: count(fields, 'sequence'),
+    readRound: count(fields, 'readRound'),
+    conflict: conflictHint(fields['conflict']),
+  };
+}
+
+function conflictHint(value: unknown): ConflictHint | null {
+  return value === null ? null : termAndIndex(value, 'conflict');
+}
+
+function entryId(fields: Fields, name: string): EntryId {
+  return termAndIndex(fields[name], name);
+}
+
+function termAndIndex(value: unknown, what: string): { term: number; index: number } {
+  const fields = fieldsOf(value, what);
+  return { term: count(fields, 'term'), index: count(fields, 'index') };
+}

@@ -1,0 +1,86 @@
+import { inSlices, whenReady } from '../../wire/http/inSlices.js';
+import type { AppendEntries, Entry, Message } from '../../raft/types.js';
+import { SLICE_CHARS } from '../../wire/slices/sliced.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
+import {
+  carriedByXml,
+  escapeText,
+  jsonAsXml,
+  stringOfParts,
+  type PrebuiltXml,
+} from '../../wire/xmlrpc/index.js';
+import { encodeMessage, sentEntry } from './messageCodec.js';
+
+/** Encoded entries are kept for the other peers this many milliseconds; short ones up to this many UTF-16 code units. */
+const KEPT_MS = 2_000;
+const KEPT_CHARS_MAX = 256 * 1024;
+/** The number of long entries that are kept: as many as one message can hold. */
+const KEPT_LONG_MAX = 16;
+
+/** The short entries that were sent last, as they appear in a message. */
+let kept = new Map<Entry, string>();
+let keptChars = 0;
+let forgetting: NodeJS.Timeout | undefined;
+
+/** Separate from the short ones, which would push a long entry out before the last peer has asked for it. */
+const keptLong = new Map<Entry, Promise<readonly Buffer[]>>();
+
+/**
+ * A message as the parameter of a call; a promise when it holds a long entry or chunk, which is encoded in slices. An
+ * entry is encoded once for all peers: quoting and escaping it takes most of the time that a leader spends on a
+ * message.
+ */
+export function messageXml(message: Message): string | PrebuiltXml | Promise<PrebuiltXml> {
+  if (message.type === 'installSnapshot' && message.data.length > SLICE_CHARS)
+    return whenReady(inSlices(jsonAsXml(jsonPieces(message))), stringOfParts);
+  if (message.type !== 'appendEntries' || message.entries.length === 0) return encodeMessage(message);
+  if (message.entries.some(isLong)) return longAppendXml(message);
+  return stringOfParts([`${openingOf(message)}${message.entries.map(encodedOf).join(',')}]}`]);
+}
+
+async function longAppendXml(message: AppendEntries): Promise<PrebuiltXml> {
+  const parts: (string | Buffer)[] = [openingOf(message)];
+  for (const entry of message.entries) {
+    if (parts.length > 1) parts.push(',');
+    parts.push(...(isLong(entry) ? await longEncodedOf(entry) : [encodedOf(entry)]));
+  }
+  return stringOfParts([...parts, ']}']);
+}
+
+function isLong({ command }: Entry): boolean {
+  return command.length > SLICE_CHARS;
+}
+
+/** The part of the message that comes before its first entry. */
+function openingOf(message: AppendEntries): string {
+  const json = JSON.stringify({ ...message, entries: undefined });
+  return `${escapeText(carriedByXml(json.slice(0, -1)))},"entries":[`;
+}
+
+function encodedOf(entry: Entry): string {
+  let encoded = kept.get(entry);
+  if (encoded !== undefined) return encoded;
+  encoded = escapeText(carriedByXml(JSON.stringify(sentEntry(entry))));
+  if (keptChars > KEPT_CHARS_MAX) forget();
+  kept.set(entry, encoded);
+  keptChars += encoded.length;
+  forgetting ??= setTimeout(forget, KEPT_MS).unref();
+  return encoded;
+}
+
+function forget(): void {
+  kept = new Map();
+  keptChars = 0;
+  clearTimeout(forgetting);
+  forgetting = undefined;
+}
+
+function longEncodedOf(entry: Entry): Promise<readonly Buffer[]> {
+  const known = keptLong.get(entry);
+  if (known !== undefined) return known;
+  const encoded = Promise.resolve(inSlices(jsonAsXml(jsonPieces(entry))));
+  keptLong.set(entry, encoded);
+  for (const oldest of keptLong.keys()) if (keptLong.size > KEPT_LONG_MAX) keptLong.delete(oldest);
+  void encoded.then(() => setTimeout(() => keptLong.delete(entry), KEPT_MS).unref());
+  return encoded;
+}

@@ -1,0 +1,133 @@
+import type { LookupFunction } from 'node:net';
+import type { PendingCall } from '../../node/pendingRequests.js';
+import type { NodeId } from '../../raft/types.js';
+import { HttpClient, HttpError, type HttpRequest } from '../../wire/http/client.js';
+import type { HttpResponse } from '../../wire/http/message.js';
+import { isAnswered, requestPatiently } from '../../wire/http/idleTimeoutRequest.js';
+import type { Credentials } from '../../wire/net/credentials.js';
+import type { SilenceLimit } from '../../wire/net/silence.js';
+import { XmlRpcClient, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import type { CutLinks } from '../../node/cutLinks.js';
+
+/** By this header a server that has too many connections knows that one comes from a peer. It opens nothing else. */
+export const PEER_HEADER = 'surfstore-peer';
+export const peerHeaders = { [PEER_HEADER]: '1' };
+
+/** One for the page, one for a button, one for the comparison of disks. */
+const DASHBOARD_CONNECTIONS_MAX = 3;
+/** Far more than a sample takes. */
+const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
+
+/** Where a peer listens. */
+export interface PeerAddress {
+  readonly id: NodeId;
+  readonly host: string;
+  readonly port: number;
+}
+
+interface PeerClientOptions {
+  readonly cutLinks: CutLinks;
+  /** The number of connections for calls that are passed on; further calls wait for one. */
+  readonly passedOnMax: number;
+  /** Finds the address of the peer. @default the system's look-up */
+  readonly lookup?: LookupFunction;
+  /** @default no token and no TLS */
+  readonly credentials?: Credentials | undefined;
+  /** Receives the error of each failed {@link PeerClient.call}. */
+  readonly failed?: (peer: NodeId, error: Error) => void;
+}
+
+/** The link to the peer is cut, so its answer counts as lost. */
+export class LinkCutError extends Error {
+  override readonly name = 'LinkCutError';
+
+  constructor(peer: NodeId) {
+    super(`server ${peer} is not heard`);
+  }
+}
+
+/**
+ * All connections to one peer. Each kind of traffic has a pool of its own, so that votes, heartbeats and appends never
+ * wait for a block, a call that is passed on, or the dashboard. Connections are made when they are needed.
+ */
+export class PeerClient {
+  readonly id: NodeId;
+  /** For the messages of Raft. The driver bounds their number, and takes their answers through the cut links. */
+  readonly raft: XmlRpcClient;
+  /** For the dashboard, which also reaches a peer that is cut off. */
+  readonly dashboard: XmlRpcClient;
+  /** A probe takes a new connection each time: a refused one shows that the process is gone. */
+  private readonly pools: Readonly<Record<'passedOn' | 'probe', XmlRpcClient>>;
+  private readonly blocks: HttpClient;
+  private readonly cutLinks: CutLinks;
+  private readonly failed: PeerClientOptions['failed'];
+
+  constructor(
+    readonly address: PeerAddress,
+    { cutLinks, passedOnMax, lookup, credentials, failed }: PeerClientOptions,
+  ) {
+    const connecting = { credentials, ...(lookup === undefined ? {} : { lookup }) };
+    const to = { host: address.host, port: address.port, ...connecting };
+    this.id = address.id;
+    this.cutLinks = cutLinks;
+    this.failed = failed;
+    this.raft = new XmlRpcClient({ ...to, headers: peerHeaders });
+    this.dashboard = new XmlRpcClient({
+      ...to,
+      maxSockets: DASHBOARD_CONNECTIONS_MAX,
+      bodyBytesMax: DASHBOARD_BODY_BYTES_MAX,
+    });
+    this.pools = {
+      passedOn: new XmlRpcClient({ ...to, maxSockets: passedOnMax }),
+      probe: new XmlRpcClient({ ...to, keepAlive: false }),
+    };
+    this.blocks = new HttpClient(connecting);
+  }
+
+  /** Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError. */
+  call(
+    pool: 'passedOn' | 'probe',
+    method: string,
+    params: readonly XmlRpcValue[],
+    timeoutMs: number,
+  ): PendingCall<ParsedValue> {
+    let cancel = (): void => undefined;
+    const promise = new Promise<ParsedValue>((resolve, reject) => {
+      const request = this.pools[pool].request(method, params, { timeoutMs }, (error, value = null) => {
+        if (error !== null) this.failed?.(this.id, error);
+        this.deliver(() => (error === null ? resolve(value) : reject(error)), reject);
+      });
+      cancel = () => request.abort();
+    });
+    return { promise, cancel };
+  }
+
+  /** Sends a request about blocks, which may take any time while the peer is alive; rejects with HttpError or LinkCutError. */
+  async requestBlocks(request: HttpRequest, limit: SilenceLimit): Promise<HttpResponse> {
+    const outcome = await requestPatiently(this.blocks, asPeer(request), limit);
+    return new Promise((resolve, reject) =>
+      this.deliver(() => (outcome instanceof HttpError ? reject(outcome) : resolve(outcome)), reject),
+    );
+  }
+
+  /** Whether the peer answers a question about blocks at all: a sign of life while a block travels. */
+  answersBlocks(question: HttpRequest, limit: SilenceLimit): Promise<boolean> {
+    return isAnswered(this.blocks, asPeer(question), limit);
+  }
+
+  /** Aborts all requests, and closes the connections. */
+  close(): void {
+    for (const pool of [this.raft, this.dashboard, this.blocks, ...Object.values(this.pools)]) pool.close();
+  }
+
+  private deliver(arrive: () => void, reject: (error: Error) => void): void {
+    this.cutLinks.deliver(this.id, arrive, () => reject(new LinkCutError(this.id)));
+  }
+}
+
+/** The clients of all peers, by their numbers. */
+export type PeerClients = ReadonlyMap<NodeId, PeerClient>;
+
+function asPeer(request: HttpRequest): HttpRequest {
+  return { ...request, headers: { ...peerHeaders, ...request.headers } };
+}

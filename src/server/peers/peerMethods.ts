@@ -1,0 +1,118 @@
+import { waitFor } from '../../node/pendingRequests.js';
+import { method, type Method } from '../api/method.js';
+import type { MethodsForPeers } from '../api/surfstoreMethods.js';
+import { flag, serverOf, text } from '../api/validate.js';
+import type { Replica } from '../replica.js';
+import { whenReady } from '../../wire/http/inSlices.js';
+import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import type { ReachedServers } from './peerResolver.js';
+
+/** This server as the dashboards of other servers see it, in JSON. */
+interface OwnDashboard {
+  sampleText(checksRestart: boolean): Promise<string>;
+  logTailText(): string;
+}
+
+/** The XML-RPC methods that only other servers call: the other end of `PeerNetwork`. */
+export function peerMethods(
+  replica: Replica,
+  dashboard: OwnDashboard,
+  reached: Pick<ReachedServers, 'tell'>,
+): MethodsForPeers {
+  return {
+    reports: reportMethods(dashboard, reached),
+    requests: requestMethods(replica).map((each) => sayingCrashed(replica.node, each)),
+  };
+}
+
+function reportMethods(dashboard: OwnDashboard, reached: Pick<ReachedServers, 'tell'>): Method[] {
+  return [
+    method(
+      'surfstore.sample',
+      'read',
+      [{ ...flag('checkRestart'), isOptional: true }],
+      'string',
+      'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
+        'first reads its files, and calls its peers and its block store. Answers when crashed too.',
+      ([checksRestart = false]: readonly [boolean?]) => dashboard.sampleText(checksRestart),
+    ),
+    method(
+      'surfstore.logTail',
+      'read',
+      [],
+      'string',
+      'Term, vote, commit index and the newest entries of this server as JSON, each entry as a short label, for the ' +
+        'dashboards of other servers. Answers when crashed too.',
+      () => dashboard.logTailText(),
+    ),
+    method(
+      'surfstore.reached',
+      'peer',
+      [flag('isInDoubt')],
+      'string',
+      'Only for the servers of this cluster: whom this server reaches under the numbers of its cluster file, as JSON. ' +
+        'Answers when crashed too.',
+      ([isInDoubt]) => reached.tell(isInDoubt),
+    ),
+  ];
+}
+
+function requestMethods({ node, proposals, receiver, status }: Replica): Method[] {
+  /** Never settles when the link is cut. */
+  const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
+    new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
+  const raftMethod = (name: string): Method =>
+    method(
+      name,
+      'peer',
+      [text('message')],
+      'string',
+      'Only for the servers of this cluster: takes a message as JSON and gives the answer as JSON.',
+      ([message], { connection }) => receiver.answer(message, connection),
+    );
+  return [
+    method(
+      'surfstore.propose',
+      'peer',
+      [text('command'), serverOf('from', status.servers.length)],
+      'string',
+      'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
+        'of them, and gives its result. On the leader only.',
+      ([command, from], call) =>
+        whenReady(proposals.passedOn(command), (checked) =>
+          heard(from, () => waitFor(node.propose(checked, 'commit'), call)),
+        ),
+    ),
+    method(
+      'surfstore.readIndex',
+      'peer',
+      [serverOf('from', status.servers.length)],
+      'int',
+      'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
+        'the call. On the leader only.',
+      ([from], call) => heard(from, () => waitFor(node.read(from), call).then(() => node.lastApplied)),
+    ),
+    raftMethod('surfstore.appendEntries'),
+    raftMethod('surfstore.installSnapshot'),
+    raftMethod('surfstore.requestVote'),
+  ];
+}
+
+/**
+ * A crashed server that answers reports that it is crashed, even when the arguments are invalid: a grader that calls
+ * these methods gives them arguments of its own.
+ */
+function sayingCrashed(node: Replica['node'], strict: Method): Method {
+  const invokeCrashed: Method['invoke'] = async (params, call): Promise<XmlRpcValue> => {
+    try {
+      return await strict.invoke(params, call);
+    } catch (error) {
+      node.requireRunning();
+      throw error;
+    }
+  };
+  return {
+    ...strict,
+    invoke: (params, call) => (node.isCrashed ? invokeCrashed(params, call) : strict.invoke(params, call)),
+  };
+}

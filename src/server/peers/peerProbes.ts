@@ -1,0 +1,93 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorTable } from '../../protocol/errors.js';
+import type { NodeId } from '../../raft/types.js';
+import type { FailedCall } from '../health/sample.js';
+import { addressOf } from '../../wire/net/connections.js';
+import type { Credentials } from '../../wire/net/credentials.js';
+import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
+import { readSample, reasonOf } from './dashboardCalls.js';
+import type { DenialLog } from './denialLog.js';
+import { peerHeaders, type PeerAddress } from './peerClient.js';
+
+/** For a name lookup, a handshake and a call, while all servers probe each other. */
+const PROBE_MS = 3_000;
+/** Probes run one after another, so that handshakes do not delay heartbeats; a slow one holds up the next for this long. */
+const TURN_MS = 200;
+/** How often a peer that has denied a call is tried again. */
+const RETRY_MS = 2_000;
+
+/**
+ * Calls peers as a restarted server would: with a new name lookup and a new connection. Open connections outlive
+ * certificates, DNS records and firewall rules, and followers do not call each other until the next election.
+ */
+export class PeerProbes {
+  /** The peers that cannot be called because of a certificate or a token, with the reason. */
+  readonly denied = new Map<NodeId, string>();
+  private timer: NodeJS.Timeout | undefined;
+  private isClosed = false;
+
+  constructor(
+    private readonly peers: readonly PeerAddress[],
+    private readonly credentials: Credentials | undefined,
+    private readonly log: DenialLog,
+  ) {}
+
+  /** Notes a failed call of any kind. A denial lasts until a probe has another result. */
+  readonly failed = (peer: NodeId, cause: string | Error): void => {
+    // Other faults may quote what a client has sent.
+    if (cause instanceof XmlRpcFault && cause.faultCode !== errorTable.notAllowed.code) return;
+    const reason = reasonOf(cause);
+    if (this.isClosed || !this.log.failed(peer, reason)) return;
+    this.denied.set(peer, reason);
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      for (const each of this.peers) if (this.denied.has(each.id)) void this.probePeer(each);
+    }, RETRY_MS).unref();
+  };
+
+  /**
+   * Probes all peers. Never rejects.
+   *
+   * @param moved the addresses in the cluster file on disk that differ from those in use
+   */
+  async probeAll(moved: readonly PeerAddress[]): Promise<FailedCall[]> {
+    const failures: FailedCall[] = [];
+    const probes: Promise<void>[] = [];
+    for (const server of [...this.peers, ...moved]) {
+      const isMoved = moved.includes(server);
+      const where = isMoved ? `the cluster file on disk names ${addressOf(server)}: ` : '';
+      const probe = (isMoved ? this.probe(server) : this.probePeer(server)).then((reason) => {
+        if (reason !== undefined) failures.push({ id: server.id, reason: `${where}${reason}` });
+      });
+      probes.push(probe);
+      await Promise.race([probe, sleep(TURN_MS, undefined, { ref: false })]);
+    }
+    await Promise.all(probes);
+    return failures;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    clearTimeout(this.timer);
+  }
+
+  private async probePeer(peer: PeerAddress): Promise<string | undefined> {
+    const reason = await this.probe(peer);
+    this.denied.delete(peer.id);
+    if (reason !== undefined) this.failed(peer.id, reason);
+    return reason;
+  }
+
+  /** Undefined when the server with this id answers at this address, and accepts the peer token. */
+  private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
+    const { credentials } = this;
+    const client = new XmlRpcClient({ host, port, credentials, headers: peerHeaders, keepAlive: false });
+    try {
+      readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
+      return undefined;
+    } catch (error) {
+      const isOlder = error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
+      return isOlder ? undefined : reasonOf(error, PROBE_MS);
+    }
+  }
+}

@@ -1,0 +1,144 @@
+import type { RaftNode } from '../../node/raftNode.js';
+import type { RaftConfig } from '../../raft/config.js';
+import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.js';
+import { inSlices } from '../../wire/http/inSlices.js';
+import { SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
+import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
+import type { PeerNetwork } from './peerNetwork.js';
+import { PeerWatch } from './peerWatch.js';
+import type { PeerRequestHandler } from '../../node/transport.js';
+
+/** The receiving end of `RpcTransport`: hands requests to the node, and tells it when the leader's connections are gone. */
+export class RaftReceiver {
+  private readonly strangerCheck: StrangerCheck;
+  private readonly watch: PeerWatch;
+  private readonly state: CommandDecoder;
+
+  /**
+   * @param foundStranger called once for each server of another cluster that sends messages here
+   * @param receive hands a request to the node
+   */
+  constructor(
+    {
+      node,
+      state,
+      raft,
+    }: { readonly node: RaftNode<unknown>; readonly state: CommandDecoder; readonly raft: RaftConfig },
+    { reached, leaderCalls }: Pick<PeerNetwork, 'reached' | 'leaderCalls'>,
+    foundStranger: (stranger: NodeId) => void,
+    receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
+  ) {
+    this.state = state;
+    const handler = { receive, requireRunning: () => node.requireRunning() };
+    this.strangerCheck = new StrangerCheck(handler, raft, foundStranger, (request) =>
+      reached.judged(request),
+    );
+    this.watch = new PeerWatch(
+      (peer) => peer !== raft.id && node.knownLeader === peer,
+      (peer) => leaderCalls.stateOf(peer),
+      (peer) => node.leaderLost(peer),
+    );
+  }
+
+  /** The numbers that servers of other clusters give themselves. */
+  get strangers(): ReadonlySet<NodeId> {
+    return this.strangerCheck.strangers;
+  }
+
+  /** As {@link answerPeer}, for a request that came over this connection. */
+  answer(text: string, connection: Connection): Promise<string> {
+    const heard = ({ type, from }: RequestMessage): void => {
+      if (type === 'appendEntries' || type === 'heartbeat') this.watch.heard(from, connection);
+    };
+    return answerPeer(this.strangerCheck, text, heard, this.state);
+  }
+}
+
+/**
+ * Decodes a request of a peer, and encodes the handler's answer.
+ *
+ * @param text a request as JSON
+ * @param heard called with the request before it is handed over
+ * @param state decodes long commands before the request is handed over, so that the step which applies them is short
+ * @returns the answer as JSON; rejected with fault -32602 for a text that is not a request and -32600 for a request
+ *   that deserves no answer, or with the handler's own error
+ */
+export async function answerPeer(
+  handler: PeerRequestHandler,
+  text: string,
+  heard: (request: RequestMessage) => void = () => undefined,
+  state?: CommandDecoder,
+): Promise<string> {
+  let request: RequestMessage;
+  try {
+    request = text.length > SLICE_CHARS ? await inSlices(readLong(text, state)) : decodeRequest(text);
+  } catch (error) {
+    if (!(error instanceof MessageError)) throw error;
+    throw new XmlRpcFault(FAULT_CODES.INVALID_PARAMS, `message: ${error.message}`);
+  }
+  heard(request);
+  const response = await new Promise<ResponseMessage | null>((resolve) => handler.receive(request, resolve));
+  if (response !== null) return encodeMessage(response);
+  throw new XmlRpcFault(FAULT_CODES.INVALID_REQUEST, 'this server has no answer to this message');
+}
+
+interface CommandDecoder {
+  readonly lastApplied: number;
+  decodeAhead(command: string): Sliced<void>;
+}
+
+function* readLong(text: string, state?: CommandDecoder): Sliced<RequestMessage> {
+  const request = yield* decodeLongRequest(text);
+  if (request.type === 'appendEntries' && state !== undefined)
+    for (const { index, command } of request.entries)
+      if (index > state.lastApplied) yield* state.decodeAhead(command);
+  return request;
+}
+
+/** The number of strangers that are remembered: any caller can send any number. */
+const STRANGERS_MAX = 10;
+
+/**
+ * Answers servers whose list has another number for this one, or that this one's list does not name. The core ignores
+ * what is not addressed to it by a peer, and their operators would wait for a leader forever without knowing why. Any
+ * other message goes to the node.
+ */
+export class StrangerCheck implements PeerRequestHandler {
+  /** The numbers that strangers give themselves. */
+  readonly strangers = new Set<NodeId>();
+
+  /**
+   * @param found called once for each number
+   * @param judged a request as the core should judge it; undefined is not answered
+   */
+  constructor(
+    private readonly node: PeerRequestHandler & { requireRunning(): void },
+    private readonly config: Pick<RaftConfig, 'id' | 'servers' | 'roster'>,
+    private readonly found: (stranger: NodeId) => void,
+    private readonly judged: (request: RequestMessage) => RequestMessage | undefined = (request) => request,
+  ) {}
+
+  /** @throws ServiceError when this server is down, for any reason */
+  receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
+    if (!this.isOfStranger(request)) {
+      const judged = this.judged(request);
+      if (judged === undefined) reply(null);
+      else this.node.receive(judged, reply);
+      return;
+    }
+    this.node.requireRunning();
+    const { from, to, term } = request;
+    if (!this.strangers.has(from) && this.strangers.size < STRANGERS_MAX) {
+      this.strangers.add(from);
+      this.found(from);
+    }
+    reply({ type: 'refusal', from: to, to: from, term, reason: 'roster' });
+  }
+
+  private isOfStranger({ from, to, sender }: RequestMessage): boolean {
+    const { id, servers, roster } = this.config;
+    const isOfPeer = to === id && from !== id && servers.includes(from);
+    return !isOfPeer && sender !== undefined && sender.roster !== '' && sender.roster !== roster;
+  }
+}

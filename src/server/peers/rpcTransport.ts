@@ -1,0 +1,220 @@
+import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.js';
+import { messageOf } from '../../util/errors.js';
+import {
+  XmlRpcFault,
+  XmlRpcTransportError,
+  type ParsedValue,
+  type PendingRequest,
+  type PrebuiltXml,
+  type XmlRpcClient,
+} from '../../wire/xmlrpc/index.js';
+import { decodeResponse } from './messageCodec.js';
+import { messageXml } from './messageXml.js';
+import type { PeerClients } from './peerClient.js';
+import { LinkSpeed, type SendOutcome, type Transport } from '../../node/transport.js';
+
+/** The method that carries each kind of request; its only parameter is the message as JSON. */
+export const methodOfRequest = {
+  preVote: 'surfstore.requestVote',
+  requestVote: 'surfstore.requestVote',
+  appendEntries: 'surfstore.appendEntries',
+  heartbeat: 'surfstore.appendEntries',
+  installSnapshot: 'surfstore.installSnapshot',
+} as const satisfies Record<RequestMessage['type'], string>;
+
+/** How long an answer may come late, and how many requests of a peer may be late at the same time. */
+const LATE_MS = 10_000;
+const LATE_MAX = 4;
+
+/** Requests whose late answer still has a meaning. */
+const lateTypes: ReadonlySet<RequestMessage['type']> = new Set([
+  'requestVote',
+  'appendEntries',
+  'installSnapshot',
+]);
+
+/**
+ * Requests that are sent once more, immediately, when their connection breaks: networks and peers end connections for
+ * many reasons, and a follower that misses two heartbeats may let another server become leader. Receiving them twice
+ * changes nothing (section 5.3).
+ */
+const repeatedTypes: ReadonlySet<RequestMessage['type']> = new Set([
+  'preVote',
+  'requestVote',
+  'appendEntries',
+  'heartbeat',
+]);
+
+/**
+ * Talks to peers over the same XML-RPC as clients do, on connections that stay open. A peer that answers with a fault,
+ * or with anything that is not an answer to the request, counts as not reached.
+ */
+export class RpcTransport implements Transport {
+  private readonly links: ReadonlyMap<NodeId, Link>;
+
+  /**
+   * @param timeoutMs how long a small request may take; a large one has more, by the speed of the link
+   * @param judged an answer as the core should judge it; undefined counts as none
+   * @param failed told why a request has had no answer
+   */
+  constructor(
+    peers: PeerClients,
+    private readonly timeoutMs: number,
+    private readonly judged: (response: ResponseMessage) => ResponseMessage | undefined = (response) =>
+      response,
+    private readonly failed: (peer: NodeId, reason: string) => void = () => undefined,
+  ) {
+    this.links = new Map([...peers].map(([id, peer]) => [id, new Link(peer.raft)]));
+  }
+
+  send(
+    request: RequestMessage,
+    done: (outcome: SendOutcome) => void,
+    late: (response: ResponseMessage) => void = () => undefined,
+  ): () => void {
+    const link = this.links.get(request.to);
+    if (link === undefined) throw new Error(`server ${request.to} is not a peer`);
+    const { judged } = this;
+    return link.send(
+      request,
+      this.timeoutMs,
+      (outcome) => {
+        if ('failure' in outcome) this.failed(request.to, outcome.failure);
+        const response = 'response' in outcome ? judged(outcome.response) : undefined;
+        if (response !== undefined) done({ response });
+        else done('failure' in outcome ? outcome : { failure: 'it has another cluster file' });
+      },
+      (response) => {
+        const known = judged(response);
+        if (known !== undefined) late(known);
+      },
+    );
+  }
+
+  disconnect(): void {
+    for (const link of this.links.values()) link.disconnect();
+  }
+
+  close(): void {
+    for (const link of this.links.values()) link.close();
+  }
+}
+
+/** The link to one peer, and its speed. */
+class Link {
+  private readonly speed = new LinkSpeed();
+  /** Ends the requests that are late, the oldest first. */
+  private readonly late = new Set<() => void>();
+
+  constructor(private readonly client: XmlRpcClient) {}
+
+  send(
+    request: RequestMessage,
+    timeoutMs: number,
+    done: (outcome: SendOutcome) => void,
+    onLate: (response: ResponseMessage) => void,
+  ): () => void {
+    const message = messageXml(request);
+    if (!(message instanceof Promise)) return this.post(request, message, timeoutMs, done, onLate);
+    let isGivenUp = false;
+    let giveUp = (): void => void (isGivenUp = true);
+    void message.then((encoded) => {
+      if (!isGivenUp) giveUp = this.post(request, encoded, timeoutMs, done, onLate);
+    });
+    return () => giveUp();
+  }
+
+  private post(
+    request: RequestMessage,
+    message: string | PrebuiltXml,
+    timeoutMs: number,
+    done: (outcome: SendOutcome) => void,
+    onLate: (response: ResponseMessage) => void,
+  ): () => void {
+    const bytes = sizeOf(message);
+    const startedAt = performance.now();
+    let state: 'open' | 'late' | 'ended' = 'open';
+    const attempt = (mayRepeat: boolean): PendingRequest =>
+      this.client.request(methodOfRequest[request.type], [message], {}, (error, value) => {
+        if (mayRepeat && state === 'open' && isBroken(error)) call = attempt(false);
+        else ended(error, value);
+      });
+    const ended = (error: Error | null, value: ParsedValue | undefined): void => {
+      const before = state;
+      end();
+      if (before === 'ended') return;
+      const outcome = error === null ? readAnswer(request, value) : { failure: reasonOf(error) };
+      if (before === 'open') {
+        if ('response' in outcome) this.speed.answered(bytes, performance.now() - startedAt);
+        done(outcome);
+      } else if ('response' in outcome) onLate(outcome.response);
+    };
+    let call = attempt(repeatedTypes.has(request.type));
+    const allowedMs = timeoutMs + this.speed.allowanceMs(bytes);
+    let timer = setTimeout(() => {
+      this.speed.timedOut(bytes);
+      // The rest of the upload would only delay the next attempt.
+      if (lateTypes.has(request.type) && !LinkSpeed.isLarge(bytes)) {
+        state = 'late';
+        this.addLate(giveUp);
+        timer = setTimeout(giveUp, LATE_MS);
+      } else giveUp();
+      done({ failure: `no response within ${allowedMs} ms` });
+    }, allowedMs);
+    const end = (): void => {
+      state = 'ended';
+      clearTimeout(timer);
+      this.late.delete(giveUp);
+    };
+    const giveUp = (): void => {
+      end();
+      call.abort();
+    };
+    return giveUp;
+  }
+
+  disconnect(): void {
+    for (const giveUp of [...this.late]) giveUp();
+    this.client.closeIdle();
+  }
+
+  close(): void {
+    for (const giveUp of [...this.late]) giveUp();
+    this.client.close();
+  }
+
+  private addLate(giveUp: () => void): void {
+    this.late.add(giveUp);
+    const [oldest] = this.late;
+    if (this.late.size > LATE_MAX) oldest?.();
+  }
+}
+
+/** Whether the connection ended before the answer, other than by a refusal or a timeout. */
+function isBroken(error: Error | null): boolean {
+  return error instanceof XmlRpcTransportError && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
+}
+
+/** Its approximate size in bytes. */
+function sizeOf(message: string | PrebuiltXml): number {
+  return typeof message === 'string' ? message.length : message.bytes;
+}
+
+function readAnswer(request: RequestMessage, value: ParsedValue | undefined): SendOutcome {
+  if (typeof value !== 'string') return { failure: 'the answer is not a string' };
+  try {
+    const response = decodeResponse(value);
+    if (response.type !== 'refusal' && response.type !== `${request.type}Response`)
+      return { failure: 'the answer is to another question' };
+    if (response.from !== request.to || response.to !== request.from) {
+      return { failure: 'the answer is not addressed as it should be' };
+    }
+    return { response };
+  } catch (error) {
+    return { failure: `the answer is not a message: ${reasonOf(error)}` };
+  }
+}
+
+function reasonOf(error: unknown): string {
+  return error instanceof XmlRpcFault ? error.faultString : messageOf(error);
+}

@@ -1,0 +1,58 @@
+import type { NodeId } from '../../raft/types.js';
+import { LEVEL } from '../../protocol/command.js';
+
+/** The level of one peer, as its answers have shown it. */
+interface PeerLevel {
+  level: number;
+  /** Since when it has reported this level without a long silence. */
+  sinceMs: number;
+  heardMs: number;
+  /** Whether the last request to it was answered. */
+  isAnswering: boolean;
+}
+
+/** The levels that the programs of the peers report in their answers. Only a leader hears from all of them. */
+export class PeerLevels {
+  private readonly known = new Map<NodeId, PeerLevel>();
+
+  /** @param silenceMs a peer that is silent for longer may have run another program meanwhile */
+  constructor(
+    private readonly peers: readonly NodeId[],
+    private readonly silenceMs: number,
+  ) {}
+
+  answered(peer: NodeId, level: number, nowMs: number): void {
+    const known = this.known.get(peer);
+    if (known?.level !== level || nowMs - known.heardMs > this.silenceMs)
+      this.known.set(peer, { level, sinceMs: nowMs, heardMs: nowMs, isAnswering: true });
+    else {
+      known.heardMs = nowMs;
+      known.isAnswering = true;
+    }
+  }
+
+  failed(peer: NodeId): void {
+    const known = this.known.get(peer);
+    if (known !== undefined) known.isAnswering = false;
+  }
+
+  /** Whether a peer ran an older program when it last answered. */
+  get hasOlder(): boolean {
+    return [...this.known.values()].some(({ level }) => level < LEVEL);
+  }
+
+  /** The peers that are not known to run a program of this level now: a majority is not enough, since the rest would be lost. */
+  holdingBack(nowMs: number): NodeId[] {
+    return this.peers.filter((peer) => {
+      const known = this.known.get(peer);
+      if (known === undefined) return true;
+      return known.level < LEVEL || !known.isAnswering || nowMs - known.heardMs > this.silenceMs;
+    });
+  }
+
+  /** Since when all peers have reported this program's level; undefined while one holds it back. */
+  readySince(nowMs: number): number | undefined {
+    if (this.holdingBack(nowMs).length > 0) return undefined;
+    return Math.max(-Infinity, ...[...this.known.values()].map(({ sinceMs }) => sinceMs));
+  }
+}

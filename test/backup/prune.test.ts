@@ -1,0 +1,153 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { expect } from 'chai';
+import { pruneBackups } from '../../src/backup/prune.js';
+import { saveBackup } from '../../src/backup/save.js';
+import { SavedBlocks } from '../../src/backup/savedBlocks.js';
+import { replaceFsCall, restoreFsCalls } from '../support/fsCalls.js';
+import { rejection } from '../server/blocks/suite.js';
+import { cleanUp, lostIn, newFolder, SavedServer, sourceOf } from './savedServer.js';
+
+const DAY_MS = 86_400_000;
+
+describe('pruning backups', () => {
+  let server: SavedServer;
+  let folder: string;
+
+  beforeEach(async () => {
+    server = await SavedServer.start();
+    folder = newFolder();
+  });
+  afterEach(async () => {
+    restoreFsCalls();
+    await cleanUp();
+  });
+
+  /** Saves a backup for each age in days. Each has a block of its own, `day N`, and one that all share. */
+  async function backupsAged(...ages: readonly number[]): Promise<string[]> {
+    const files: string[] = [];
+    for (const days of ages) {
+      await server.write('a', 'shared', `day ${days}`);
+      const time = new Date(Date.now() - days * DAY_MS).toISOString().slice(0, 19);
+      const file = join(folder, `${time.replaceAll(':', '-')}Z.jsonl`);
+      renameSync((await server.save(folder)).file, file);
+      files.push(file);
+    }
+    return files;
+  }
+
+  const contents = (): string[] => readdirSync(folder, { recursive: true, encoding: 'utf8' }).sort();
+  const blockCount = async (): Promise<number> => (await new SavedBlocks(folder).sizesExcept(new Set())).size;
+
+  for (const [options, deleted] of [
+    [{ keepLast: 3 }, 1],
+    [{ keepLast: 9 }, 0],
+    [{ keepWithin: 25 * DAY_MS }, 2],
+    [{ keepLast: 3, keepWithin: 15 * DAY_MS }, 1],
+    [{ keepLast: 1, keepWithin: 35 * DAY_MS }, 1],
+    [{ keepWithin: DAY_MS }, 3],
+  ] as const)
+    it(`deletes the ${deleted} oldest of four with ${JSON.stringify(options)}, as a dry run predicts`, async () => {
+      const files = await backupsAged(40, 30, 20, 10);
+      const before = contents();
+      const predicted = await pruneBackups(folder, { ...options, dryRun: true });
+      expect(contents()).to.deep.equal(before);
+      expect(await pruneBackups(folder, options)).to.deep.equal(predicted);
+      expect(predicted).to.deep.equal({
+        files: files.slice(0, deleted),
+        kept: 4 - deleted,
+        blocks: deleted,
+        bytes: 6 * deleted,
+      });
+      expect(files.filter((file) => existsSync(file))).to.deep.equal(files.slice(deleted));
+      expect(await blockCount()).to.equal(5 - deleted);
+      for (const file of files.slice(deleted)) expect(await lostIn(file)).to.deep.equal([]);
+    });
+
+  it('keeps renamed backups with their blocks, and other files', async () => {
+    const [first = ''] = await backupsAged(30, 20, 10);
+    renameSync(first, join(folder, 'before the upgrade'));
+    writeFileSync(join(folder, 'notes.txt'), 'hello');
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.include({ blocks: 1 });
+    expect(await lostIn(join(folder, 'before the upgrade'))).to.deep.equal([]);
+    expect(contents()).to.include('notes.txt');
+  });
+
+  it('does not let a backup from a clock that was ahead displace the latest', async () => {
+    const files = await backupsAged(-400, 20, 10);
+    expect((await pruneBackups(folder, { keepLast: 1 })).files).to.deep.equal([files[1]]);
+  });
+
+  it('deletes nothing while a backup that it keeps is corrupt or compressed', async () => {
+    const [, latest = ''] = await backupsAged(20, 10);
+    const bytes = readFileSync(latest);
+    for (const [path, content] of [
+      [latest, bytes.subarray(0, -10)],
+      [join(folder, 'old.jsonl.gz'), gzipSync(bytes)],
+    ] as const) {
+      writeFileSync(path, content);
+      const before = contents();
+      const error = await rejection(pruneBackups(folder, { keepLast: 1 }));
+      expect(String(error)).to.contain(`cannot tell which blocks ${basename(path)} needs`);
+      expect(contents()).to.deep.equal(before);
+      writeFileSync(latest, bytes);
+    }
+  });
+
+  it('refuses a directory without backups, and a data directory', async () => {
+    for (const path of [folder, join(folder, 'missing'), ''])
+      expect(await rejection(pruneBackups(path, { keepLast: 1 }))).to.include({ kind: 'usage' });
+    await backupsAged(20, 10);
+    writeFileSync(join(folder, 'owner'), '');
+    expect(await rejection(pruneBackups(folder, { keepLast: 1 }))).to.include({ kind: 'usage' });
+  });
+
+  it('keeps the blocks of a save in progress', async () => {
+    await backupsAged(20, 10);
+    await server.write('a', 'day 20', 'new');
+    const source = sourceOf([server.port]);
+    const block = source.block.bind(source);
+    source.block = async (hash) => {
+      expect(await pruneBackups(folder, { keepLast: 1 })).to.include({ kept: 1, blocks: 0 });
+      return block(hash);
+    };
+    expect(await lostIn((await saveBackup(source, folder)).file)).to.deep.equal([]);
+  });
+
+  /** Runs the action while a prune is paused just before it deletes its first block. */
+  async function duringPrune(action: () => Promise<unknown>): Promise<void> {
+    replaceFsCall('rename', (rename) => async (from, to) => {
+      restoreFsCalls();
+      await action();
+      await rename(from, to);
+    });
+    await pruneBackups(folder, { keepLast: 1 });
+  }
+
+  it('keeps a block that a save starts to use after the prune has chosen it', async () => {
+    await backupsAged(30, 20, 10);
+    await server.write('a', 'day 20');
+    let file = '';
+    await duringPrune(async () => ({ file } = await server.save(folder)));
+    expect(await lostIn(file)).to.deep.equal([]);
+    expect(await blockCount(), 'the block of day 30 is gone').to.equal(3);
+  });
+
+  it('runs beside another prune', async () => {
+    const [, , latest = ''] = await backupsAged(30, 20, 10);
+    await duringPrune(() => pruneBackups(folder, { keepLast: 1 }));
+    expect([await blockCount(), await lostIn(latest)]).to.deep.equal([2, []]);
+  });
+
+  it('cleans up after a prune that was killed, and so does a save', async () => {
+    await backupsAged(10);
+    const left = join(folder, 'blocks', 'pruning-0123456789ab');
+    for (const next of [() => pruneBackups(folder, { keepLast: 1 }), () => server.save(folder)]) {
+      mkdirSync(left);
+      writeFileSync(join(left, 'block'), '');
+      await next();
+      expect(existsSync(left)).to.equal(false);
+    }
+  });
+});

@@ -1,0 +1,260 @@
+import { expect } from 'chai';
+import stringWidth from 'string-width';
+import { nameText, scoreText, warningsText } from '../../../chaos/grade/course/courseText.js';
+import { overviewPage } from '../../../chaos/grade/course/overview.js';
+import { overviewCsv, spreadsheetCsv } from '../../../chaos/grade/course/overviewCsv.js';
+import { comparedLists } from '../../../chaos/grade/output/comparedLists.js';
+import { gradescopeResults } from '../../../chaos/grade/output/gradescope.js';
+import { gradeJunit } from '../../../chaos/grade/output/junit.js';
+import { gradeMarkdown } from '../../../chaos/grade/output/markdown.js';
+import { gradePage } from '../../../chaos/grade/output/page.js';
+import { Terminal } from '../../../chaos/grade/output/terminal.js';
+import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { NO_TIME_LEFT, STOOD_STILL } from '../../../chaos/grade/scorecard.js';
+import { sampleGrade } from './support/sample.js';
+
+const broken = sampleGrade('group <7> | a', {
+  'update-waits': {
+    status: 'fail',
+    summary: 'updatefile("a", 1, ["waits"]) gave True after 2.4 s.',
+    details: [
+      'server 2: updatefile("a", 1, ["waits"]) -> True (2400 ms)',
+      'server 1 wrote: <b>KeyError</b> \u001b[31m',
+    ],
+  },
+  linearizable: { status: 'notReached', summary: 'No operation was answered.' },
+  'version-of-missing': { remarks: ['None is understood.'] },
+});
+
+const { assertions } = assignments.surfstore;
+
+describe('grade: what is written', () => {
+  it("is Gradescope's results.json, whose points add up", () => {
+    const results = gradescopeResults(broken);
+    expect(results.score).to.equal(broken.points);
+    expect(results.execution_time).to.equal(81);
+    expect(results.tests).to.have.length(assertions.length);
+    const sum = results.tests.reduce((total, { score }) => total + score, 0);
+    expect(sum).to.be.closeTo(broken.points, 1e-9);
+    const failed = results.tests.filter(({ status }) => status === 'failed');
+    expect(failed.map(({ tags }) => tags[1])).to.have.members(['update-waits', 'linearizable']);
+    const waits = failed.find(({ tags }) => tags.includes('update-waits'));
+    expect(waits?.score).to.equal(0);
+    expect(waits?.output)
+      .to.contain('gave True after 2.4 s')
+      .and.contain('From the assignment: clients should block');
+    for (const test of results.tests)
+      expect(Object.keys(test)).to.include.members([
+        'name',
+        'score',
+        'max_score',
+        'status',
+        'output',
+        'number',
+        'visibility',
+      ]);
+  });
+
+  it('is JUnit XML in which what was not reached has failed', () => {
+    const xml = gradeJunit(broken);
+    expect(xml).to.contain(`tests="${assertions.length}" failures="2"`);
+    expect(xml).to.contain('&lt;b&gt;KeyError&lt;/b&gt;').and.not.contain('\u001b');
+    expect(xml.match(/<testcase/g)).to.have.length(assertions.length);
+  });
+
+  it('is Markdown with the calls, and the Python that repeats them', () => {
+    const text = gradeMarkdown(broken);
+    expect(text).to.match(/^# group \\<7\\> \| a: 1\d\.\d+ of 15\n/);
+    expect(text).to.contain('### Must hold: without a majority no update is answered');
+    expect(text).to.contain('server 2: updatefile("a", 1, ["waits"]) -> True (2400 ms)');
+    expect(text).to.contain("leader().updatefile('k', 1, ['h'])  # waits until one is restored");
+    expect(text).not.to.contain('\u001b');
+  });
+
+  it('is a page on which nothing of a submission becomes markup', () => {
+    const page = gradePage(broken);
+    expect(page).to.contain('group &lt;7&gt;').and.contain('&lt;b&gt;KeyError&lt;/b&gt;');
+    expect(page).not.to.contain('<b>KeyError');
+    expect(page).to.contain('id="update-waits"').and.contain('href="#update-waits"');
+    expect(page).to.contain('Remark: None is understood.');
+    expect(page).not.to.match(/<script|https?:\/\/(?!localhost)/);
+    expect(gradePage(broken)).to.equal(page);
+  });
+
+  it('on the terminal has a line for each assertion, and no codes of servers', () => {
+    let text = '';
+    const terminal = new Terminal((part) => (text += part));
+    terminal.onMachine(1.5);
+    for (const { assertion, ...judgement } of broken.rows) terminal.onJudged(assertion, judgement);
+    terminal.onResult(broken, ['report.html']);
+    expect(text).to.contain('1.5 times as long');
+    expect(text.match(/^ {2}[✓✗·] /gm)).to.have.length(assertions.length);
+    expect(text).to.contain('1 failed, 1 not reached').and.contain('report.html').and.not.contain('\u001b');
+  });
+
+  it('says of a failed assertion that it must hold, so that it is not read as the mistake', () => {
+    const failed = broken.rows.find(({ status }) => status === 'fail');
+    const title = failed?.assertion.title ?? '';
+    let text = '';
+    const terminal = new Terminal((part) => (text += part));
+    for (const { assertion, ...judgement } of broken.rows) terminal.onJudged(assertion, judgement);
+    expect(text.match(/^.*must hold: .*$/gm)).to.deep.equal([`  ✗ must hold: ${title}`]);
+    expect(gradePage(broken)).to.contain(`must hold:</span> ${title}`);
+    expect(gradeMarkdown(broken)).to.contain(`### Must hold: ${title}`);
+  });
+
+  it('puts lists that differ below each other, and points at the first difference', () => {
+    const servers = [{ id: 0 }, { id: 2 }, { id: 3 }];
+    expect(
+      comparedLists(
+        ['abcdef', 'abcedf', 'abc'].map((letters) => letters.split('')),
+        servers,
+      ),
+    ).to.deep.equal([
+      'server 0: […, "d", "e", …]',
+      'server 2: […, "e", "d", …]',
+      'server 3: […]',
+      '              ^ first difference: item 4',
+    ]);
+    expect(comparedLists([['a'], ['a'], ['a']], servers)).to.deep.equal([]);
+  });
+
+  it('on the terminal names the reason once when many assertions were not reached', () => {
+    let text = '';
+    const terminal = new Terminal((part) => (text += part));
+    const judgement = { status: 'notReached', summary: 'Nobody leads.', details: [], remarks: [] } as const;
+    for (const { assertion } of broken.rows.slice(0, 5)) terminal.onJudged(assertion, judgement);
+    expect(text.match(/^ {2}· /gm)).to.have.length(5);
+    expect(text.match(/Nobody leads\./g)).to.have.length(1);
+  });
+
+  it('says beside later failures that they may follow from the first, unless that one harms nothing', () => {
+    const fail = { status: 'fail' } as const;
+    const result = sampleGrade('a', { 'little-log': fail, 'next-leader': fail, 'keeps-all': fail });
+    const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
+    expect(later.map(({ assertion }) => assertion.id)).to.deep.equal(['keeps-all']);
+    for (const text of [gradePage(result), gradeMarkdown(result), JSON.stringify(gradescopeResults(result))])
+      expect(text.match(/may follow from the first failure, next-leader/g)).to.have.length(1);
+  });
+
+  it('tells the author of a failing server that printed nothing to flush its output', () => {
+    expect(gradeMarkdown({ ...broken, logs: [] })).to.contain('fflush');
+    expect(gradeMarkdown({ ...broken, logs: ['logs/server0.log'] })).not.to.contain('fflush');
+    expect(gradeMarkdown({ ...sampleGrade('a'), logs: [] })).not.to.contain('fflush');
+  });
+
+  it('has one full stop after a quotation that brings its own', () => {
+    const summary = 'It gave a fault: Not leader.. It gave ["a", "b.... See ../x.';
+    const [row] = sampleGrade('a', { starts: { summary } }).rows;
+    expect(row?.summary).to.equal('It gave a fault: Not leader. It gave ["a", "b... See ../x.');
+  });
+
+  it('is a page that shows why assertions were not reached, once, and links the logs', () => {
+    const missed = {
+      status: 'notReached',
+      summary: 'Nobody led.',
+      details: ['server 0 wrote: KeyError'],
+    } as const;
+    const page = gradePage({
+      ...sampleGrade('a', { stable: missed, 'keeps-all': missed }),
+      logs: ['logs/five/server0.log'],
+    });
+    expect(page.match(/server 0 wrote: KeyError/g)).to.have.length(1);
+    expect(page).to.contain('2 assertions').and.contain('href="logs/five/server0.log"');
+  });
+
+  describe('of a course', () => {
+    const course = [
+      sampleGrade('alpha'),
+      broken,
+      sampleGrade('=beta', { 'update-waits': { status: 'fail' } }),
+    ];
+
+    it('is a page with a row for each submission and a column for each assertion that failed somewhere', () => {
+      const page = overviewPage(course);
+      expect(page).to.contain('3 submissions').and.contain('full score 1 of 3');
+      expect(page.match(/<th scope="row">/g)).to.have.length(3);
+      expect(page.match(/class="turned"/g)).to.have.length(1);
+      expect(page).to.contain('href="group%20%3C7%3E%20%7C%20a/report.html#update-waits"');
+      expect(page).to.contain('2 of 3');
+    });
+
+    it('is a CSV for programs: no byte order mark, names as they are, and no formulas', () => {
+      const lines = overviewCsv(['007', '3.10', '=1+1'].map((name) => sampleGrade(name))).split('\n');
+      expect(lines.map((line) => line.split(',')[0])).to.deep.equal([
+        'submission',
+        '007',
+        '3.10',
+        "'=1+1",
+        '',
+      ]);
+    });
+
+    it('is a CSV that spreadsheets read as texts', () => {
+      const lines = spreadsheetCsv(course).trimEnd().split('\n');
+      expect(lines).to.have.length(4);
+      const [head = '', first = '', , last = ''] = lines;
+      expect(head.split(',').slice(0, 3)).to.deep.equal(['\uFEFFsubmission', 'points', 'max']);
+      expect(first.startsWith('alpha,15,15,7.5,7.5,81,pass')).to.equal(true);
+      expect(last.startsWith("'=beta,")).to.equal(true);
+      for (const line of lines) expect(line.split(',')).to.have.length(7 + assertions.length);
+    });
+
+    it('is a CSV in which no name becomes a number, a date or a formula', () => {
+      const cellOf = (name: string): string | undefined =>
+        /\n([^]*?),15,15,/.exec(spreadsheetCsv([sampleGrade(name)]))?.[1];
+      for (const name of [
+        '007',
+        '3.10',
+        '1e5',
+        '1-2',
+        'March1',
+        '12:30',
+        '5%',
+        'TRUE',
+        '123456789012',
+        '@a',
+        ' =1',
+        '-x',
+      ])
+        expect(cellOf(name)).to.equal(`'${name}`);
+      for (const name of ['Müller', '李雷', 'group7', '20451234', 'a1', 'may', 'team-2'])
+        expect(cellOf(name)).to.equal(name);
+      expect(cellOf('Li, "Lei"')).to.equal('"Li, ""Lei"""');
+      expect(cellOf('a;=1+1')).to.equal(`"a;'=1+1"`);
+    });
+
+    for (const [reason, result] of [
+      [STOOD_STILL, sampleGrade('slow', { stable: { status: 'fail', remarks: [STOOD_STILL] } })],
+      [NO_TIME_LEFT, sampleGrade('slow', { linearizable: { status: 'notReached', summary: NO_TIME_LEFT } })],
+      ['The budget was used up.', { ...sampleGrade('slow'), endedEarly: 'The budget was used up.' }],
+    ] as const)
+      it(`says in the row, the CSV and the last line: ${reason}`, () => {
+        const results = [sampleGrade('alpha'), result];
+        expect(overviewPage(results).match(/aria-label="cannot be trusted: [^"]*/g)).to.deep.equal([
+          `aria-label="cannot be trusted: ${reason}`,
+        ]);
+        const lastCells = overviewCsv(results)
+          .trimEnd()
+          .split('\n')
+          .map((line) => line.split(',').at(-1));
+        expect(lastCells).to.deep.equal(['doubt', '', reason]);
+        expect(scoreText(result)).to.contain(`? ${reason}`);
+        expect(warningsText(results, 2, [])).to.match(/^1 of 2 rows cannot be trusted: slow\./);
+      });
+
+    it('has columns on the terminal that no name shifts', () => {
+      const texts = ['group7', '李雷', 'Mu\u0308ller', 'a\u001b[2J\n'].map((name) =>
+        nameText('1 of 4', name),
+      );
+      expect(texts.map((text) => stringWidth(text))).to.deep.equal([37, 37, 37, 37]);
+      expect(texts.join('')).not.to.match(/\p{Cc}/u);
+    });
+
+    it('is a page without columns when nothing failed', () => {
+      expect(overviewPage([sampleGrade('one')]))
+        .to.contain('1 submission')
+        .and.not.contain('class="turned"');
+    });
+  });
+});

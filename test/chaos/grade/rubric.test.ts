@@ -1,0 +1,198 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import {
+  defaultRubric,
+  omittedCapsText,
+  parseRubric,
+  rubricText,
+  type Rubric,
+} from '../../../chaos/grade/rubric.js';
+import { Scorecard, type Judgement, type Status } from '../../../chaos/grade/scorecard.js';
+import { UsageError } from '../../../chaos/flags.js';
+import { root } from '../../../lab/cluster/program.js';
+
+const { surfstore } = assignments;
+const { assertions } = surfstore;
+const usual = defaultRubric(surfstore);
+const parsed = (text: string): Rubric => parseRubric(text, 'r.yaml', surfstore);
+
+describe('grade: the rubric', () => {
+  it('is read back as it is printed', () => {
+    expect(parsed(rubricText(usual))).to.deep.equal(usual);
+  });
+
+  it('keeps what a file leaves out', () => {
+    const rubric = parsed('points: {election: 60}\nweights: {little-log: 0}\n');
+    expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5 });
+    expect(rubric.weights['little-log']).to.equal(0);
+    expect(rubric.weights['stable']).to.equal(usual.weights['stable']);
+    expect(rubric.caps).to.deep.equal(usual.caps);
+    expect(parsed('')).to.deep.equal(usual);
+    expect(parsed('caps: []').caps).to.deep.equal([]);
+  });
+
+  it('warns of each default cap that its list of caps leaves out', () => {
+    const rubric = parsed('caps: [{unless: first-update, part: replication, atMost: 1}]');
+    expect(omittedCapsText(rubric)).to.match(
+      /^Warning: .*\{ unless: third-elects, part: election, atMost: 1.5 \}\n$/,
+    );
+    expect(omittedCapsText(usual)).to.equal('');
+  });
+
+  it('of the manual keeps all default caps', () => {
+    const example = /## The rubric[^]*?```yaml\n([^]*?)```/.exec(
+      readFileSync(join(root, 'docs/grading.md'), 'utf8'),
+    );
+    const rubric = parsed(example?.[1] ?? '');
+    expect([rubric.points['election'], omittedCapsText(rubric)]).to.deep.equal([40, '']);
+  });
+
+  for (const [text, complaint] of [
+    ['weights: {no-such: 1}', 'weights has no "no-such"'],
+    ['weights: {stable: -1}', 'weights.stable must be a number of 0 or more, not -1'],
+    ['weights: [1, 2]', 'weights must be a map'],
+    ['points: {elections: 1}', 'points has no "elections"'],
+    ['grades: {}', 'there is no "grades" in a rubric'],
+    ['caps: [{unless: stable, part: nothing, atMost: 1}]', 'caps[0].part must be election or replication'],
+    ['caps: [{unless: none, part: election, atMost: 1}]', 'caps[0].unless must be the id of an assertion'],
+    ['points: {election: [', 'r.yaml: '],
+  ] as const) {
+    it(`says what is wrong with ${text}`, () => {
+      expect(() => parsed(text)).to.throw(UsageError, complaint);
+    });
+  }
+
+  for (const { name, parts, assertions: all, caps } of Object.values(assignments))
+    it(`of ${name} has an id of its own for each assertion, and points for every part`, () => {
+      expect(new Set(all.map(({ id }) => id)).size).to.equal(all.length);
+      for (const { id, points } of parts) {
+        expect(points).to.be.above(0);
+        expect(all.some(({ part }) => part === id)).to.equal(true);
+      }
+      for (const { unless } of caps) expect(all.some(({ id }) => id === unless)).to.equal(true);
+      for (const { id, part, title, source, python, weight } of all) {
+        expect(
+          [title, source, python].every((text) => text.length > 10),
+          id,
+        ).to.equal(true);
+        expect(parts.map((each) => each.id)).to.include(part);
+        expect(weight, id).to.be.above(0);
+      }
+    });
+});
+
+describe('grade: the score', () => {
+  const judgement = (status: Status): Judgement => ({ status, summary: status, details: [], remarks: [] });
+
+  function cardWith(
+    statuses: Readonly<Record<string, Status>>,
+    rest: Status = 'pass',
+    rubric = usual,
+  ): Scorecard {
+    const card = new Scorecard(rubric, () => undefined);
+    for (const { id } of assertions) card.judge(id, judgement(statuses[id] ?? rest));
+    return card;
+  }
+
+  it('is full when everything holds', () => {
+    const { points, pointsMax, parts: scored } = cardWith({}).score();
+    expect([points, pointsMax]).to.deep.equal([15, 15]);
+    expect(scored[0]?.points).to.equal(7.5);
+  });
+
+  it('takes the weight of what fails, or is not reached, within its part', () => {
+    const score = cardWith({ stable: 'fail', alone: 'notReached' }).score();
+    const weights = assertions.filter(({ part }) => part === 'election').map(({ weight }) => weight);
+    const sum = weights.reduce((total, weight) => total + weight, 0);
+    expect(score.parts[0]?.points).to.be.closeTo(7.5 * (1 - 0.75 / sum), 0.01);
+    expect(score.parts[1]?.points).to.equal(7.5);
+  });
+
+  it('does not count what could not be measured', () => {
+    expect(cardWith({ 'little-cpu': 'notMeasured' }).score().points).to.equal(15);
+  });
+
+  it('is capped: nothing for replication as long as no update is taken', () => {
+    const score = cardWith({ 'first-update': 'fail' }).score();
+    expect(score.parts[1]?.points).to.equal(0);
+    expect(score.caps.map(({ unless }) => unless)).to.deep.equal(['first-update']);
+    expect(score.points).to.equal(7.5);
+  });
+
+  for (const failed of ['', 'stable', 'third-elects'])
+    it(`is the sum of its rows in hundredths, when ${failed || 'nothing'} fails`, () => {
+      const rubric = parsed('points: {election: 40, replication: 60}');
+      const { rows, points, pointsMax } = cardWith({ [failed]: 'fail' }, 'pass', rubric).score();
+      const sum = (key: 'points' | 'pointsMax'): number =>
+        rows.reduce((all, row) => all + Math.round(row[key] * 100), 0) / 100;
+      expect([sum('points'), sum('pointsMax'), pointsMax]).to.deep.equal([points, 100, 100]);
+      const short = rows.filter((row) => row.status === 'pass' && row.points !== row.pointsMax);
+      if (failed === 'third-elects') expect(points).to.equal(61.5);
+      else expect(short).to.deep.equal([]);
+    });
+
+  it('is full exactly when everything holds, however the points round', () => {
+    for (const text of ['points: {election: 0.1, replication: 0.2}', 'points: {election: 33.333}']) {
+      const { points, pointsMax } = cardWith({}, 'pass', parsed(text)).score();
+      expect(points, text).to.equal(pointsMax);
+    }
+    expect(cardWith({ stable: 'fail' }, 'pass', parsed('weights: {stable: 0.001}')).score().points).to.equal(
+      14.99,
+    );
+  });
+
+  it('is nothing when nothing was judged', () => {
+    const card = new Scorecard(usual, () => undefined);
+    card.close('The budget was used up.');
+    const { points, rows } = card.score();
+    expect(points).to.equal(0);
+    expect(
+      rows.every(({ status, summary }) => status === 'notReached' && summary.includes('budget')),
+    ).to.equal(true);
+  });
+
+  it('lets a later failure replace a pass, and nothing else replace anything', () => {
+    const card = new Scorecard(usual, () => undefined);
+    card.judge('stable', judgement('pass'));
+    card.judge('stable', judgement('fail'));
+    card.judge('stable', judgement('pass'));
+    expect(card.statusOf('stable')).to.equal('fail');
+    card.judge('alone', judgement('notReached'));
+    card.judge('alone', judgement('pass'));
+    expect(card.statusOf('alone')).to.equal('notReached');
+  });
+
+  it('takes no judgement once it is closed', () => {
+    const card = new Scorecard(usual, () => undefined);
+    card.close('over');
+    card.judge('stable', judgement('fail'));
+    expect(card.statusOf('stable')).to.equal('notReached');
+  });
+});
+
+describe('grade: the documents', () => {
+  const read = (name: string): string => readFileSync(join(root, 'docs', name), 'utf8');
+
+  it('tell instructors what each assertion means, what it is worth, and where it comes from', () => {
+    const rows = read('grading.md').split('\n');
+    const all = Object.values(assignments).flatMap((assignment) => assignment.assertions);
+    for (const { id, weight, title, source } of all) {
+      const row = rows.find((line) => line.startsWith(`| \`${id}\``) && line.includes(title));
+      expect(row, id)
+        .to.contain(title)
+        .and.contain(source)
+        .and.match(new RegExp(`\\| ${weight} +\\|`));
+    }
+  });
+
+  it('name to students no assertion that there is not', () => {
+    const text = read('for-students.md');
+    const named = [...text.matchAll(/^\*\*\d+\. [^*]*\*\*\s+\((?<ids>[^)]*)\)/gm)].flatMap((match) =>
+      (match.groups?.['ids'] ?? '').split(/,\s+/).map((id) => id.replaceAll('`', '')),
+    );
+    expect(named).to.have.length.above(15);
+    for (const id of named) expect(assertions.map((assertion) => assertion.id)).to.include(id);
+  });
+});

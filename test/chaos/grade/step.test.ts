@@ -1,0 +1,196 @@
+import { expect } from 'chai';
+import { assignments } from '../../../chaos/grade/assertions/assignments.js';
+import { ExamRun, type ExamOptions } from '../../../chaos/grade/examRun.js';
+import { StallWatch } from '../../../chaos/grade/machine.js';
+import { Terminal } from '../../../chaos/grade/output/terminal.js';
+import { defaultRubric } from '../../../chaos/grade/rubric.js';
+import { Scorecard } from '../../../chaos/grade/scorecard.js';
+import type { Lab } from '../../../chaos/grade/steps/lab.js';
+import { otherLeader } from '../../../chaos/grade/steps/starts.js';
+import {
+  performStep,
+  type Circumstances,
+  type Finding,
+  type Step,
+  type Witness,
+} from '../../../chaos/grade/steps/step.js';
+
+const cluster = { deaths: () => [], lastErrors: () => [] } as unknown as Witness['cluster'];
+
+/** A step whose assertions have these results at each attempt; the machine stalls during some of them. */
+function perform(
+  attempts: readonly Readonly<Record<string, boolean>>[],
+  {
+    stallMs = [],
+    hasTime = true,
+    isTogether = false,
+  }: { stallMs?: readonly number[]; hasTime?: boolean; isTogether?: boolean } = {},
+): Promise<{ readonly card: Scorecard; readonly events: readonly string[] }> {
+  const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
+  const events: string[] = [];
+  let attempt = -1;
+  const step: Step<Witness> = {
+    title: 'Something is tried',
+    judges: Object.keys(attempts[0] ?? {}),
+    perform(_, verdicts) {
+      attempt += 1;
+      events.push('performed');
+      const findings = Object.entries(attempts[attempt] ?? {}).map(([id, isRight]): [string, Finding] => [
+        id,
+        {
+          status: isRight ? 'pass' : 'fail',
+          summary: `Attempt ${attempt} ${isRight ? 'held' : 'failed'}.`,
+          details: [],
+        },
+      ]);
+      if (isTogether) verdicts.judgeTogether(new Map(findings));
+      else for (const [id, finding] of findings) verdicts.judge(id, finding);
+      return Promise.resolve();
+    },
+  };
+  const witness: Witness = {
+    cluster,
+    takeTrace: () => [],
+    startAnew: () => Promise.resolve(void events.push('started anew')),
+  };
+  const circumstances: Circumstances = {
+    stalledSince: () => stallMs[attempt] ?? 0,
+    hasTime: () => hasTime,
+    onRepeat: (ms) => void events.push(`told of ${ms} ms`),
+  };
+  return performStep(step, witness, card, circumstances).then(() => ({ card, events }));
+}
+
+function rowOf(card: Scorecard, id: string) {
+  const row = card.score().rows.find(({ assertion }) => assertion.id === id);
+  if (row === undefined) throw new Error(`there is no ${id}`);
+  return row;
+}
+
+describe('grade: a step that fails', () => {
+  it('has failed at once when the machine let everybody run', async () => {
+    const { card, events } = await perform([{ stable: false }, { stable: true }]);
+    expect(card.statusOf('stable')).to.equal('fail');
+    expect(events).to.deep.equal(['performed']);
+  });
+
+  it('is tried again with new processes when the machine had stood still', async () => {
+    const { card, events } = await perform(
+      [
+        { stable: false, replicated: true },
+        { stable: true, replicated: false },
+      ],
+      { stallMs: [400] },
+    );
+    expect(events).to.deep.equal(['performed', 'told of 400 ms', 'started anew', 'performed']);
+    expect(card.statusOf('stable')).to.equal('pass');
+    expect(rowOf(card, 'stable').remarks.join()).to.contain('Attempt 0 failed.');
+    expect(card.statusOf('replicated'), 'what held before is not judged again').to.equal('pass');
+  });
+
+  it('has all verdicts that share a report from the last attempt, which wrote the report', async () => {
+    const attempts = [
+      { linearizable: true, 'calls-answered': false },
+      { linearizable: false, 'calls-answered': true },
+    ];
+    const { card } = await perform(attempts, { stallMs: [400], isTogether: true });
+    expect(rowOf(card, 'linearizable')).to.include({ status: 'fail', summary: 'Attempt 1 failed.' });
+    expect(rowOf(card, 'calls-answered')).to.include({ status: 'pass', summary: 'Attempt 1 held.' });
+  });
+
+  it('has failed when it fails again while the machine runs', async () => {
+    const { card, events } = await perform([{ stable: false }, { stable: false }], { stallMs: [400] });
+    expect(events.filter((event) => event === 'performed')).to.have.length(2);
+    expect(rowOf(card, 'stable')).to.include({ status: 'fail', summary: 'Attempt 1 failed.' });
+  });
+
+  it('has failed, with the advice to grade again, when the machine stands still every time', async () => {
+    const always = { stallMs: [400, 400, 400, 400] };
+    const { card, events } = await perform(Array(4).fill({ stable: false }), always);
+    expect(events.filter((event) => event === 'performed')).to.have.length(3);
+    expect(card.statusOf('stable')).to.equal('fail');
+    expect(rowOf(card, 'stable').remarks.join()).to.contain('grade again');
+  });
+
+  it('is not tried again when there is no time for it', async () => {
+    const { card, events } = await perform([{ stable: false }], { stallMs: [400], hasTime: false });
+    expect(events).to.deep.equal(['performed']);
+    expect(card.statusOf('stable')).to.equal('fail');
+  });
+});
+
+describe('grade: a leader that was to stay', () => {
+  it('is said to be replaced, joined or gone', async () => {
+    const fateWith = (...leaders: number[]): Promise<string | undefined> =>
+      otherLeader({ leaders: () => Promise.resolve(leaders) } as unknown as Lab, 2, 0, 0);
+    expect(await fateWith(2)).to.equal(undefined);
+    expect(await fateWith(0)).to.equal('then server 0 led instead');
+    expect(await fateWith(0, 2)).to.equal('then server 0 led beside it');
+    expect(await fateWith()).to.equal('then nobody led');
+  });
+});
+
+describe('grade: the budget', () => {
+  /** A run of ten seconds whose one step fails after a stall of the machine, and then passes. */
+  async function runWith(extraMsMax: number): Promise<ExamRun> {
+    const rubric = defaultRubric(assignments.surfstore);
+    const options = { rubric, budgetMs: 10_000, extraMsMax } as ExamOptions;
+    const listener = new Terminal(() => undefined);
+    const run = new ExamRun(options, 1, listener, performance.now());
+    let attempts = 0;
+    const step: Step<Witness> = {
+      title: 'Something is tried',
+      judges: ['stable'],
+      perform(_, verdicts) {
+        attempts += 1;
+        if (attempts === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
+        verdicts.hold('stable', attempts === 1 ? 'It failed.' : undefined, 'It holds.');
+        return Promise.resolve();
+      },
+    };
+    const nothing = (): Promise<void> => Promise.resolve();
+    await run.perform(step, { cluster, takeTrace: () => [], startAnew: nothing, close: nothing });
+    run.end('over');
+    return run;
+  }
+
+  it('grows by the time that was lost by trying again', async () => {
+    const run = await runWith(480_000);
+    expect(run.card.statusOf('stable')).to.equal('pass');
+    expect(run.extraMs).to.be.at.least(390);
+  });
+
+  it('stays as it is when it was given', async () => {
+    const run = await runWith(0);
+    expect(run.card.statusOf('stable')).to.equal('fail');
+    expect(run.extraMs).to.equal(0);
+  });
+});
+
+describe('grade: a machine that stands still', () => {
+  const looked = () => new Promise((resolve) => setTimeout(resolve, 120));
+
+  it('is noticed by those who wanted to run, and not mistaken for work of their own', async () => {
+    const watch = new StallWatch();
+    try {
+      await looked();
+      const beforeWork = performance.now();
+      const before = process.cpuUsage();
+      let usedMs = 0;
+      while (usedMs < 300) usedMs = process.cpuUsage(before).user / 1_000;
+      const waitedMs = performance.now() - beforeWork - usedMs;
+      await looked();
+      expect(watch.longestSince(beforeWork)).to.be.at.most(waitedMs + 100);
+      const beforeStall = performance.now();
+      const usage = process.cpuUsage();
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_000);
+      await looked();
+      // The compiler's and the collector's threads may work meanwhile, which is no stall.
+      const { user, system } = process.cpuUsage(usage);
+      expect(watch.longestSince(beforeStall)).to.be.within(900 - (user + system) / 1_000, 5_000);
+      expect(watch.longestSince(performance.now())).to.equal(0);
+    } finally {
+      watch.close();
+    }
+  });
+});

@@ -1,0 +1,68 @@
+import { expect } from 'chai';
+import type { Attempt } from '../../src/client/errors.js';
+import { LeaderWatch } from '../../src/client/leaderWatch.js';
+import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
+import { leading, ScriptedCluster, type Reply, type Script } from './cluster.js';
+
+const no: Reply = { value: new Map([['hasQuorum', false]]) };
+const cutOff: Reply = {
+  value: new Map<string, XmlRpcValue>([
+    ['role', 'leader'],
+    ['hasQuorum', false],
+  ]),
+};
+const never = new Promise<never>(() => undefined);
+let cluster: ScriptedCluster;
+let watch: LeaderWatch;
+
+/** Starts servers whose status is that of a script, and has an attempt at the first of them watched. */
+async function watched(
+  attempt: Promise<Attempt<string>>,
+  ...scripts: readonly Script[]
+): Promise<Attempt<string>> {
+  cluster = await ScriptedCluster.of(...scripts);
+  watch = new LeaderWatch(cluster.servers);
+  const [first] = cluster.servers;
+  if (first === undefined) throw new Error('a cluster has a first server');
+  return watch.over(first, attempt);
+}
+
+describe('client: a server that is silent', () => {
+  afterEach(async () => {
+    watch.close();
+    await cluster.close();
+  });
+
+  it('is left as soon as another one leads', async () => {
+    const outcome = await watched(never, 'silence', no, [no, no, leading]);
+    expect(outcome)
+      .to.have.property('failure')
+      .that.includes({ leader: 2, remedy: 'retry', outcome: 'unknown', timedOut: true });
+    expect(cluster.asked).not.to.include(0);
+  });
+
+  it('is left although others are silent, too, or gone', async () => {
+    const outcome = await watched(never, 'silence', 'silence', 'absent', leading);
+    expect(outcome).to.have.property('failure').that.includes({ leader: 3 });
+  });
+
+  it('is asked about ever more rarely while there is no majority', async () => {
+    const answer = new Promise<Attempt<string>>((resolve) => {
+      setTimeout(() => resolve({ value: 'at last' }), 3_000);
+    });
+    await watched(answer, 'silence', no);
+    // Every 100 ms it would have been 27 questions.
+    expect(cluster.asked.length).to.be.within(1, 20);
+  });
+
+  it('keeps its calls while no other one leads a majority', async () => {
+    const answer = new Promise<Attempt<string>>((resolve) => {
+      const timer = setInterval(() => {
+        if (cluster.asked.length < 3) return;
+        clearInterval(timer);
+        resolve({ value: 'late' });
+      }, 5);
+    });
+    expect(await watched(answer, 'silence', no, cutOff)).to.deep.equal({ value: 'late' });
+  });
+});

@@ -1,0 +1,40 @@
+import { expect } from 'chai';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { root } from '../../lab/cluster/program.js';
+
+describe('a path that begins with ~/', () => {
+  let [folder, home, here] = ['', '', ''];
+
+  beforeEach(() => {
+    folder = realpathSync(mkdtempSync(join(tmpdir(), 'surfstore-home-')));
+    [home, here] = [join(folder, 'home'), join(folder, 'here')];
+    for (const path of [home, here]) mkdirSync(path);
+    writeFileSync(join(home, 'cluster.txt'), 'M: 1\nmetadata0: localhost:1\n');
+  });
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  /** The complaints of `surfstore recover`, which takes a cluster file and a directory, and needs no server. */
+  function complaints(config: string): string {
+    const main = join(root, 'dist', 'src', 'cli', 'main.js');
+    const env = { ...process.env, HOME: home };
+    const args = [main, 'recover', config, '0', '--data-dir=~/data'];
+    return spawnSync(process.execPath, args, { cwd: here, env, encoding: 'utf8' }).stderr;
+  }
+
+  it('is in the home directory, as an argument and behind a flag', () => {
+    expect(complaints('~/cluster.txt')).to.include(join(home, 'data'));
+    expect(readdirSync(here)).to.deep.equal([]);
+  });
+
+  it('stays in a folder named ~ that an earlier version made, and a line says how to move it', () => {
+    mkdirSync(join(here, '~'));
+    const [warning, complaint] = complaints(join(home, 'cluster.txt')).split('\n');
+    expect(warning)
+      .to.include(`~/data is taken as ${join(here, '~', 'data')}`)
+      .and.include("rmdir './~'");
+    expect(complaint).to.include(join(here, '~', 'data'));
+  });
+});

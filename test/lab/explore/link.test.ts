@@ -1,0 +1,41 @@
+import { expect } from 'chai';
+import { modelWith } from '../../../lab/explore/model.js';
+import { picturesOf } from '../../../lab/explore/pictures.js';
+import { playStory } from '../../../lab/explore/story.js';
+import { linkToStory, readStoryLink, STORY_PREFIX } from '../../../lab/explore/storyLink.js';
+import { pack } from '../../../lab/sim/runLink.js';
+
+const moves = ['propose:0', 'write:0', 'deliver:0-2b:appendEntries', 'write:2b'];
+
+function story(): ReturnType<typeof picturesOf> {
+  return picturesOf(playStory(modelWith({ start: 'replaced' }), moves, false));
+}
+
+describe('explorer: the link of a story', () => {
+  it('holds the start and a picture for each move, with a second process as a further server', async () => {
+    const { pictures } = await readStoryLink(await linkToStory(story()));
+    expect(pictures).to.have.length(moves.length + 1);
+    expect(pictures[0]?.text).to.contain('server 3 stands for 2b');
+    expect(pictures.at(-2)?.servers.map(({ log, durable }) => [log.length, durable])).to.deep.equal([
+      [3, 3],
+      [2, 2],
+      [1, 1],
+      [3, 2],
+    ]);
+    expect(pictures.at(-1)?.flights.at(-1)).to.include({ type: 'appendEntriesResponse', from: 3, to: 0 });
+  });
+
+  it('refuses a link that holds something else', async () => {
+    const [picture] = story().pictures;
+    for (const pictures of [
+      [],
+      [{ ...picture, servers: [{ term: 1 }] }],
+      [{ ...picture, flights: [{ type: 'heartbeat' }] }],
+    ]) {
+      const error: unknown = await readStoryLink(
+        STORY_PREFIX + (await pack({ pictures, broken: null })),
+      ).catch((reason: unknown) => reason);
+      expect(error).to.have.property('message').that.contains('something else than a story');
+    }
+  });
+});

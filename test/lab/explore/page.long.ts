@@ -1,0 +1,30 @@
+import { expect } from 'chai';
+import { picturesOf } from '../../../lab/explore/pictures.js';
+import { playStory, shorten } from '../../../lab/explore/story.js';
+import { linkToStory } from '../../../lab/explore/storyLink.js';
+import { RaftLog } from '../../../src/raft/log.js';
+import { RaftPage } from '../playground/raftPage.js';
+import { planted, search } from './support.js';
+
+describe('explorer: a counterexample on the page that runs Raft', function () {
+  this.timeout(120_000);
+  const raft = new RaftPage();
+  planted(RaftLog.prototype, 'isUpToDate', () => true);
+  after(() => raft.end());
+
+  it('opens at the broken rule, goes back move by move, and keeps its link', async function () {
+    if (!(await raft.begin())) this.skip();
+    const { finding } = await search({ start: 'lagging', terms: 1, disks: 'instant' });
+    if (finding === undefined) throw new Error('nothing is found');
+    const link = await linkToStory(
+      picturesOf(playStory(finding.model, shorten(finding.model, finding), false)),
+    );
+    const page = await raft.open({}, raft.address + link);
+    const voice = page.getByRole('region', { name: 'What happens' });
+    await voice.getByText('lacks committed entry 2').waitFor();
+    await page.keyboard.press('ArrowLeft');
+    await voice.getByText('requestVote of term 2').waitFor();
+    expect(page.url()).to.equal(raft.address + link);
+    expect(raft.errors).to.deep.equal([]);
+  });
+});

@@ -1,0 +1,134 @@
+import { existsSync } from 'node:fs';
+import { expect } from 'chai';
+import { filmOf, paceOf, readingMs } from '../../../lab/playground/film.js';
+import { History } from '../../../lab/playground/history.js';
+import { FREE_PLAY, PageModel } from '../../../lab/playground/model.js';
+import { reasons } from '../../../lab/playground/reasons.js';
+import { Script } from '../../../lab/playground/script.js';
+import { StoryRun } from '../../../lab/playground/storyRun.js';
+import { tour } from '../../../lab/playground/tour.js';
+import { verdictOn } from '../../../lab/playground/verdict.js';
+import { lineAt, linesOf, TURN } from '../../../lab/playground/voice.js';
+
+/** Five servers, of which server 0 leads. */
+function led(): Script {
+  return new Script(new History(FREE_PLAY)).elect(0).settled().wait(10);
+}
+
+const said = ({ world }: Script): string | undefined => lineAt(world, false)?.text;
+
+describe('the voice of the page', () => {
+  for (const mode of ['paper', 'shipped'] as const) {
+    it(`has a new sentence for every step, forwards and back (${mode})`, () => {
+      const model = new PageModel(() => undefined);
+      model.open({ ...FREE_PLAY, mode });
+      const texts: (string | undefined)[] = [];
+      for (let step = 0; step < 60; step += 1) {
+        model.step();
+        expect(model.line?.atMs, model.line?.text).to.equal(model.world.nowMs);
+        expect(model.line?.text)
+          .to.match(/^[A-Z].*\.$/)
+          .and.not.match(/undefined|null|NaN|\.\d{3}/);
+        texts.push(model.line?.text);
+      }
+      expect(texts[0]).to.match(mode === 'paper' ? /their vote in term 1\.$/ : /a pre-vote\.$/);
+      for (const text of texts.slice(-11, -1).reverse()) {
+        model.stepBack();
+        expect(model.line?.text).to.equal(text);
+      }
+    });
+  }
+
+  it('gives the votes as the reason for a leader, and lights the voters', () => {
+    const { world } = new Script(new History(FREE_PLAY)).elect(0);
+    const line = lineAt(world, true);
+    expect(line?.text).to.match(
+      /^Server 0 has the votes of servers 0, \d and \d: 3 of 5, a majority\. It leads term 1\.$/,
+    );
+    expect(new Set(line?.servers).size).to.equal(3);
+    expect(line?.reason).to.equal(reasons.elected);
+  });
+
+  it('says many changes of one moment in one sentence', () => {
+    expect(said(led().divide(0, 1))).to.equal('Servers 0 and 1 are cut off from servers 2, 3 and 4.');
+    expect(said(led().cutOff(3))).to.equal('Server 3 is cut off from servers 0, 1, 2 and 4.');
+    expect(said(led().stop(4, 2))).to.equal('Servers 2 and 4 are stopped: only the disk stays.');
+  });
+
+  it('tells the tour as its screens do: three elections, and writes that their leaders commit', () => {
+    const history = new History(tour.setup);
+    const run = new StoryRun(tour);
+    while (!run.isEnded) {
+      if (!run.isWaiting) history.next();
+      expect(run.showStep(history)).to.equal(true);
+    }
+    const turns = linesOf(history.world.happenings, 3).filter(({ weight }) => weight >= TURN);
+    const of = (kind: string): (number | undefined)[] =>
+      turns.filter(({ happening }) => happening?.kind === kind).map(({ servers }) => servers[0]);
+    expect(of('campaign')).to.deep.equal([0, 1, 2]);
+    expect(of('elected')).to.deep.equal([0, 1, 2]);
+    expect(of('commit')).to.deep.equal([0, 2]);
+  });
+
+  it('names a lost write by what the two clients were told', () => {
+    const { violation } = filmOf('early-answer', true).history.world;
+    expect(violation?.text).to.match(/client A was told "done".*client B read that "x" is not there/);
+  });
+
+  it('still draws a leader as one when it is halted for being the second', () => {
+    const leaders = filmOf('minority-elects', true)
+      .history.world.views()
+      .filter(({ role, hasLed }) => hasLed ?? role === 'leader');
+    expect(leaders.map(({ id, term }) => [id, term])).to.deep.equal([
+      [0, 1],
+      [2, 1],
+    ]);
+  });
+
+  it('points to source files that exist', () => {
+    for (const { file } of Object.values(reasons))
+      expect(existsSync(new URL(`../../../${file}`, import.meta.url)), file).to.equal(true);
+  });
+
+  it('lets a film hurry while nothing travels, and wait at a turning point', () => {
+    const script = new Script(new History(FREE_PLAY)).wait(100);
+    const idle = paceOf(script.world);
+    expect(readingMs(script.world, true)).to.equal(0);
+    script.act({ kind: 'timeout', server: 0 });
+    expect(paceOf(script.world)).to.be.below(idle / 5);
+    expect(readingMs(script.world, true)).to.be.above(1500);
+  });
+});
+
+describe('the verdict above the picture', () => {
+  const verdict = ({ world }: Script): string => {
+    const { word, text } = verdictOn(world.views(), (from, to) => world.isCut(from, to));
+    return `${word}: ${text}`;
+  };
+
+  it('counts the servers that the leader reaches, not those that run', () => {
+    expect(verdict(led())).to.equal('healthy: server 0 leads in term 1, 5 of 5 in touch, two may fail');
+    expect(verdict(led().divide(0, 1).elect(2))).to.equal(
+      'degraded: server 2 leads in term 2, 3 of 5 in touch, none may fail now',
+    );
+  });
+
+  it('promises no election where no majority is in touch', () => {
+    expect(verdict(led().divide(0, 1).cutOff(2))).to.equal(
+      'no majority: 5 of 5 run, but no 3 of them are in touch: heal links',
+    );
+  });
+});
+
+describe('“Next election” in a healthy cluster', () => {
+  it('stays where it is, and leaves no future behind', () => {
+    const model = new PageModel(() => undefined);
+    model.toElection();
+    const { position } = model.world;
+    model.toElection();
+    expect([model.world.position, model.end]).to.deep.equal([position, position]);
+    expect(model.notice.value).to.contain('No election is coming');
+    model.act({ kind: 'stop', server: 0 });
+    expect(model.branches).to.have.length(1);
+  });
+});

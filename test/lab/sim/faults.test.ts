@@ -1,0 +1,38 @@
+import { expect } from 'chai';
+import { allConditions } from '../../../lab/sim/conditions.js';
+import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { drawFault, drawnKinds, faultWords, isFault } from '../../../lab/sim/faults.js';
+import { Prng } from '../../../lab/sim/prng.js';
+
+describe('the table of faults', () => {
+  const times = { atMs: 1, forMs: 2 };
+  const drawn = Array.from(
+    { length: 200 },
+    (_, seed) => drawPlan(seed, { conditions: allConditions }).faults,
+  ).flat();
+  const oneOfEach = [...new Map(drawn.map((fault) => [fault.kind, fault])).values()];
+
+  it('accepts in a link every fault that is drawn', () => {
+    expect(oneOfEach.map(({ kind }) => kind)).to.include.members([...drawnKinds, 'rollback', 'oneWay']);
+    expect(drawn.filter((fault): boolean => !isFault(fault))).to.deep.equal([]);
+  });
+
+  it('refuses a fault that lacks any one of its members, or has an unknown kind', () => {
+    for (const fault of oneOfEach)
+      for (const name of Object.keys(fault))
+        expect(isFault({ ...fault, [name]: undefined }), `${fault.kind} without ${name}`).to.equal(false);
+    for (const kind of ['flood', 'toString', ['crash']])
+      expect(isFault({ ...times, kind, targets: [0] }), String(kind)).to.equal(false);
+    expect([null, undefined, 'crash'].filter(isFault)).to.deep.equal([]);
+  });
+
+  it('has different words for each kind, which name the servers in order', () => {
+    expect(new Set(oneOfEach.map(faultWords)).size).to.equal(oneOfEach.length);
+    expect(faultWords({ ...times, kind: 'crash', targets: [2, 0] })).to.equal('crash of servers 0, 2');
+    expect(faultWords({ ...times, kind: 'isolate', targets: ['leader'] })).to.equal('the leader is cut off');
+  });
+
+  it('says so when it is asked for a kind that only a condition draws', () => {
+    expect(() => drawFault(new Prng(1), 3, 'twin', times)).to.throw('a condition draws it');
+  });
+});

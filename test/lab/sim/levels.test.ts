@@ -1,0 +1,15 @@
+import { expect } from 'chai';
+import { judgeHistory } from '../../../lab/sim/judge.js';
+import { runPlan } from '../../../lab/sim/run.js';
+import { pinnedPlan } from './pinnedPlan.js';
+
+describe('simulated servers of two levels', function () {
+  this.timeout(60_000);
+
+  for (const seed of [1, 2])
+    it(`get the same results, and raise the level when all can: seed ${seed}`, async () => {
+      const plan = pinnedPlan(seed, { conditions: ['levels'], servers: 3 });
+      const { violation } = await runPlan(plan, { judge: judgeHistory });
+      expect(violation?.message).to.equal(undefined);
+    });
+});

@@ -1,0 +1,49 @@
+import { expect } from 'chai';
+import { usualConditions } from '../../../lab/sim/conditions.js';
+import { allScenarios, playScenario, scenariosUnder } from '../../../lab/sim/scenarios/index.js';
+
+/** `npm run scenarios` plays them under as many as one likes. */
+const SEED = 1;
+const scenarios = scenariosUnder(usualConditions);
+
+describe('scenarios on the simulator', function () {
+  this.timeout(60_000);
+  for (const scenario of scenarios) {
+    it(scenario.name, async () => {
+      const { violation } = await playScenario(scenario, SEED);
+      expect(violation === null ? '' : `${violation.message}\n${violation.lastEvents.join('\n')}`).to.equal(
+        '',
+      );
+    });
+  }
+
+  it('have names of their own', () => {
+    expect(new Set(allScenarios.map(({ name }) => name)).size).to.equal(allScenarios.length);
+  });
+
+  it('give the same events for the same seed', async () => {
+    for (const scenario of scenarios.slice(-8)) {
+      const first = await playScenario(scenario, 5);
+      const second = await playScenario(scenario, 5);
+      expect(second.traceHash, scenario.name).to.equal(first.traceHash);
+    }
+  });
+
+  it('fail when an expectation is not met', async () => {
+    const { violation } = await playScenario(
+      {
+        name: 'test: a wrong expectation',
+        shows: 'nothing',
+        setup: { servers: [3] },
+        async play(stage) {
+          await stage.commit(3);
+          stage.cut(await stage.leader());
+          await stage.until('a cut leader is heard', () => false, 1_000);
+        },
+      },
+      1,
+    );
+    expect(violation?.rule).to.equal('a cut leader is heard');
+    expect(violation?.lastEvents).to.have.length(60);
+  });
+});

@@ -1,0 +1,49 @@
+import { expect } from 'chai';
+import { Admissions } from '../../../src/raft/identity/promotions.js';
+import type { Condition } from '../../../lab/sim/conditions.js';
+import { judgeHistory } from '../../../lab/sim/judge.js';
+import { runPlan } from '../../../lab/sim/run.js';
+import { pinnedPlan } from './pinnedPlan.js';
+
+async function violationOf(
+  seed: number,
+  conditions: readonly Condition[] = ['twins', 'lostDisks', 'liveness'],
+): Promise<string> {
+  const plan = pinnedPlan(seed, { conditions });
+  const { violation } = await runPlan(plan, { judge: judgeHistory });
+  return violation?.message ?? '';
+}
+
+describe('a simulated server that runs twice', () => {
+  const seed = 634;
+  const original = Object.getOwnPropertyDescriptors(Admissions.prototype);
+  afterEach(() => void Object.defineProperties(Admissions.prototype, original));
+
+  it('does no harm', async () => {
+    expect(await violationOf(seed)).to.equal('');
+  });
+
+  it('stalls no cluster by an admission that meets the loss of another disk', async () => {
+    // Written out, since a new default condition would give this seed another plan.
+    const conditions = [
+      'liveness',
+      'shapes',
+      'slowSyncs',
+      'largeValues',
+      'lostDisks',
+      'resets',
+      'twins',
+      'handOvers',
+      'levels',
+      'moves',
+    ] as const;
+    expect(await violationOf(1648, conditions)).to.equal('');
+  });
+
+  // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
+  it('costs a committed entry when both of its directories count', async () => {
+    Admissions.prototype.names = () => true;
+    Admissions.prototype.of = () => undefined;
+    expect(await violationOf(seed)).to.include('leader completeness');
+  });
+});

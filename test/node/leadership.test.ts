@@ -1,0 +1,67 @@
+import { expect } from 'chai';
+import { ManualCluster } from '../support/manualCluster.js';
+
+describe('a leader that steps down without its majority', () => {
+  /** Server 0 has led, heard no peer until it asked for pre-votes, and then its disk ends a write of its leadership. */
+  async function deposed(): Promise<ManualCluster> {
+    const cluster = new ManualCluster(3, { raft: { checkQuorum: true } });
+    await cluster.campaign(0);
+    await cluster.advance(1000);
+    cluster.server(0).disk.hold();
+    cluster.update(0, 'a', 1);
+    await cluster.settle();
+    cluster.crash(2);
+    cluster.network.hold(1, 0);
+    await cluster.until(() => cluster.server(0).status.role === 'preCandidate', 5000);
+    cluster.server(0).disk.free();
+    await cluster.settle();
+    return cluster;
+  }
+
+  it('does not lead the same term again: answers to its first time would confirm reads of the second', async () => {
+    const cluster = await deposed();
+    expect(cluster.server(0).status).to.include({ role: 'preCandidate', term: 1 });
+  });
+
+  it('may lead the next one', async () => {
+    const cluster = await deposed();
+    cluster.restore(2);
+    await cluster.until(() => cluster.leader !== undefined, 5000);
+    expect(cluster.server(cluster.leader ?? -1).status.term).to.be.greaterThan(1);
+  });
+});
+
+describe('a leader whose disk hangs', () => {
+  it('leaves its office to a server that can commit', async () => {
+    const cluster = new ManualCluster(3);
+    await cluster.campaign(0);
+    await cluster.advance(1000);
+    cluster.server(0).disk.hold();
+    const stuck = cluster.update(0, 'a', 1);
+    await cluster.advance(9_000);
+    expect(cluster.leader, 'slow disks are patiently waited for').to.equal(0);
+    await cluster.until(() => (cluster.leader ?? 0) !== 0, 8_000);
+    expect(String(stuck.outcome)).to.contain('steppedDown');
+    const leader = cluster.leader ?? -1;
+    const next = cluster.update(leader, 'b', 1);
+    await cluster.until(() => next.outcome === true, 2_000);
+    expect(cluster.server(leader).files.versionOf('a'), 'the others had it').to.equal(1);
+  });
+});
+
+describe('a reply to an update', () => {
+  it('comes only when a majority shows the new version, also after a cut link', async () => {
+    const cluster = new ManualCluster(3);
+    await cluster.campaign(0);
+    await cluster.advance(1000);
+    cluster.crash(2);
+    cluster.cut(0, 1);
+    await cluster.advance(500);
+    const update = cluster.update(0, 'a', 1);
+    await cluster.advance(3000);
+    cluster.network.joinLink(0, 1);
+    cluster.network.joinLink(1, 0);
+    await cluster.until(() => update.outcome === true, 5000);
+    expect([0, 1].map((id) => cluster.server(id).files.versionOf('a'))).to.deep.equal([1, 1]);
+  });
+});

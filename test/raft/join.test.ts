@@ -1,0 +1,78 @@
+import { expect } from 'chai';
+import { founderOf } from '../../src/raft/identity/bootstrap.js';
+import type { Identity, Message } from '../../src/raft/types.js';
+import { append, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
+import { from, member, Server } from '../support/directories.js';
+
+const founder = { cluster: null, standing: 'founder' } as const;
+const recovered = { cluster: 'R', standing: 'founder' } as const;
+
+function joining(id = 1, identity: Identity | null = null): Server {
+  const server = new Server(id, identity, [], { joins: true });
+  server.step({ type: 'tick' });
+  return server;
+}
+
+/** Its messages during several election timeouts. */
+function sentAlone(server: Server): Message[] {
+  return Array.from({ length: 300 }, () => server.step({ type: 'tick' }).all).flat();
+}
+
+function ballots(server: Server, sender: typeof founder | typeof recovered | object): boolean[] {
+  const asked = server.receive(from(preVote({ id: 1, term: 0 }, 0, { term: 1 }), sender));
+  const voted = server.receive(from(requestVote({ id: 1, term: 0 }, 0, { term: 1 }), sender));
+  return [only(asked.all, 'preVoteResponse', 0).granted, only(voted.all, 'requestVoteResponse', 0).granted];
+}
+
+describe('a server that may only join a cluster', () => {
+  it('does not campaign with a new directory, not even as the only server', () => {
+    const server = joining();
+    expect([...sentAlone(server), ...server.step({ type: 'campaign' }).all]).to.deep.equal([]);
+    const alone = new Server(0, null, [], { joins: true, servers: [0] });
+    sentAlone(alone);
+    expect(alone.core.status).to.include({ role: 'follower', isWaiting: true });
+  });
+
+  it('still waits after a restart', () => {
+    expect(sentAlone(joining(1, joining().identity))).to.deep.equal([]);
+  });
+
+  it('does not help another new directory to found a cluster', () => {
+    expect(ballots(new Server(1), founder)).to.deep.equal([true, true]);
+    expect(ballots(joining(), founder)).to.deep.equal([false, false]);
+  });
+
+  it('is a learner of the cluster that reaches it, without a vote', () => {
+    const server = joining();
+    expect(ballots(server, {})).to.deep.equal([false, false]);
+    expect(server.core.status).to.include({ cluster: 'X', standing: 'learner', isWaiting: false });
+  });
+
+  it('draws a new id when it is a learner on an older copy, whose life its peers would refuse', () => {
+    const server = joining(1, member('X', 'mine', 'learner'));
+    const met = { directory: 'mine', starts: 2, run: 'forgotten' };
+    for (let times = 0; times < 2; times += 1)
+      server.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met }));
+    expect(server.identity).to.include({ directory: 'drawn2', standing: 'learner' });
+  });
+
+  it('elects a recovered server, but does not campaign before it has the founding entry', () => {
+    const server = joining();
+    expect(ballots(server, recovered)).to.deep.equal([true, true]);
+    const old = [{ term: 1, index: 1, kind: 'noop', command: '' }] as const;
+    server.receive(from(append({ id: 1, term: 1 }, 0, { entries: old }), recovered));
+    expect(sentAlone(server)).to.deep.equal([]);
+
+    const entries = [{ term: 1, index: 2, kind: 'cluster', command: 'R 0:theirs 1:drawn1' }] as const;
+    const after = { prevLogIndex: 1, prevLogTerm: 1, entries };
+    server.receive(from(append({ id: 1, term: 1 }, 0, after), recovered));
+    expect(sentAlone(server)[0]).to.include({ type: 'preVote' });
+    server.receive(from(heartbeat({ id: 1, term: 1 }, 0), { cluster: 'R' }));
+    expect(server.identity).to.include({ cluster: 'R', standing: 'voter' });
+  });
+
+  it('campaigns as ever with the directory of a cluster, or a recovered one', () => {
+    for (const identity of [member('X', 'mine'), founderOf('mine', 'R')])
+      expect(sentAlone(joining(1, identity))[0]).to.include({ type: 'preVote' });
+  });
+});

@@ -1,0 +1,42 @@
+import { expect } from 'chai';
+import { Strangers } from '../../src/raft/identity/rejectedPeers.js';
+
+const HOUR = 360_000;
+
+describe('strangers', () => {
+  it('a foreign server with the number of a good one is told of once, however long both take turns', () => {
+    const strangers = new Strangers();
+    const told: string[] = [];
+    for (let tick = 0; tick < HOUR; tick += 50) {
+      strangers.ignored(1, 'roster', 'theirs', tick);
+      if (strangers.isNews({ peer: 1, reason: 'roster' }, 'theirs')) told.push('a stranger');
+      if (strangers.accepted(1, tick + 10)) told.push('one of the cluster again');
+    }
+    expect(told).to.deep.equal(['a stranger']);
+  });
+
+  it('a server that was started with the right file is one of the cluster again, and news when it goes wrong again', () => {
+    const strangers = new Strangers();
+    strangers.ignored(1, 'roster', 'theirs', 0);
+    expect(strangers.isNews({ peer: 1, reason: 'roster' }, 'theirs')).to.equal(true);
+    expect([strangers.accepted(1, 2_000), strangers.accepted(1, 2_100)]).to.deep.equal([true, false]);
+    expect(strangers.present(2_100).size).to.equal(0);
+    strangers.ignored(1, 'roster', 'theirs', 3_000);
+    expect(strangers.isNews({ peer: 1, reason: 'roster' }, 'theirs')).to.equal(true);
+  });
+
+  it('one that was stopped is gone after a minute', () => {
+    const strangers = new Strangers();
+    strangers.ignored(1, 'roster', 'theirs', 0);
+    expect([...strangers.present(5_000)]).to.deep.equal([[1, 'roster']]);
+    expect([...strangers.present(7_000)]).to.deep.equal([]);
+  });
+
+  it('whoever sends any list fills neither memory nor log', () => {
+    const strangers = new Strangers();
+    const news = Array.from({ length: 5_000 }, (_, list) =>
+      strangers.isNews({ peer: 1, reason: 'roster' }, `list ${list}`),
+    );
+    expect(news.filter(Boolean)).to.have.length(1_000);
+  });
+});

@@ -1,0 +1,180 @@
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { TooLargeError } from '../../../src/server/api/commands.js';
+import { Proposals } from '../../../src/server/api/proposals.js';
+import type { HashList } from '../../../src/protocol/command.js';
+import type { Command } from '../../../src/server/stateMachine/commandTable.js';
+import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { encodeMessage } from '../../../src/server/peers/messageCodec.js';
+import { bytesOnTheWire } from '../../../src/wire/xmlrpc/text.js';
+import {
+  carriedByXml,
+  escapeText,
+  serializeMethodCall,
+  XmlRpcClient,
+} from '../../../src/wire/xmlrpc/index.js';
+import { closeServers, startServer } from '../../../lab/cluster/xmlrpcServer.js';
+import { Service } from './service.js';
+
+const bodyBytesMax = 20_000;
+const largest = Number.MAX_SAFE_INTEGER;
+
+/** A leader's message to a follower with this one command, and the largest possible numbers. */
+function peerMessage(proposed: Command): string {
+  const command = encodeCommand(proposed);
+  return encodeMessage({
+    type: 'appendEntries',
+    from: largest,
+    to: largest,
+    term: largest,
+    prevLogIndex: largest - 1,
+    prevLogTerm: largest,
+    entries: [{ term: largest, index: largest, kind: 'command', command }],
+    leaderCommit: largest,
+    hasQuorum: true,
+    sequence: largest,
+    readRound: largest,
+  });
+}
+
+function peerBytes(command: Command): number {
+  return Buffer.byteLength(serializeMethodCall('surfstore.appendEntries', [peerMessage(command)]));
+}
+
+/** The text of the refusal, or undefined when the command is accepted. */
+async function refusal(command: Command): Promise<string | undefined> {
+  try {
+    await new Proposals(new ServiceState(), bodyBytesMax).textOf(command);
+    return undefined;
+  } catch (error) {
+    if (error instanceof TooLargeError) return error.message;
+    throw error;
+  }
+}
+
+/** Characters that grow the most on one of the ways: quoted twice as JSON, escaped as XML, encoded as UTF-8. */
+const growing = [
+  '"',
+  '\\',
+  '<',
+  '>',
+  '&',
+  '\r',
+  '\n',
+  '\t',
+  'é',
+  '€',
+  '\u{1f600}',
+  '\u2028',
+  '\u007f',
+  '\ufffe',
+  '\uffff',
+  'a',
+];
+/** Commands from far below the limit to far above it, each mostly of a few characters repeated. */
+const commands = fc
+  .tuple(
+    fc.array(fc.constantFrom(...growing), { minLength: 1, maxLength: 4 }),
+    fc.integer({ min: 100, max: bodyBytesMax }),
+    fc.boolean(),
+  )
+  .map(([characters, length, inName]) => {
+    const text = characters.join('').repeat(Math.ceil(length / characters.length));
+    return inName ? updateCommand(text, 1, ['h']) : updateCommand('f', 1, [text, text.slice(0, 7)]);
+  });
+
+function updateCommand(name: string, version: number, hashList: HashList): Command {
+  return { type: 'updateFile', name, version, hashList };
+}
+
+describe('api: the size of an update', () => {
+  it('that is accepted fits into one request body of a peer, whatever characters it is made of', async () => {
+    let accepted = 0;
+    await fc.assert(
+      fc.asyncProperty(commands, async (command) => {
+        if ((await refusal(command)) !== undefined) return;
+        accepted += 1;
+        expect(peerBytes(command)).to.be.at.most(bodyBytesMax);
+      }),
+      { numRuns: 800 },
+    );
+    expect(accepted).to.be.greaterThan(80);
+  });
+
+  it('that is refused leaves no room for the head of a message', async () => {
+    let refused = 0;
+    await fc.assert(
+      fc.asyncProperty(commands, async (command) => {
+        const text = await refusal(command);
+        if (text === undefined) return;
+        refused += 1;
+        expect(peerBytes(command)).to.be.greaterThan(bodyBytesMax - 4096);
+      }),
+      { numRuns: 800 },
+    );
+    expect(refused).to.be.greaterThan(80);
+  });
+
+  it('is refused no earlier than with 4 KiB of room left, for every kind of character', async () => {
+    for (const character of growing) {
+      const lengths = { fits: 0, not: bodyBytesMax };
+      while (lengths.not - lengths.fits > 1) {
+        const middle = Math.floor((lengths.fits + lengths.not) / 2);
+        const command = updateCommand('f', 1, [character.repeat(middle)]);
+        if ((await refusal(command)) === undefined) lengths.fits = middle;
+        else lengths.not = middle;
+      }
+      const longest = updateCommand('f', 1, [character.repeat(lengths.fits)]);
+      expect(peerBytes(longest), JSON.stringify(character)).to.be.within(bodyBytesMax - 4096, bodyBytesMax);
+    }
+  });
+
+  it('is named in the refusal, with what is allowed', async () => {
+    expect(await refusal(updateCommand('f', 1, ['a'.repeat(30_000)]))).to.equal(
+      'the command takes 30076 bytes in the log; at most 15904 are allowed',
+    );
+  });
+
+  it('is counted as the bytes that would be made, also across slices', async () => {
+    const made = (text: string): number => Buffer.byteLength(escapeText(carriedByXml(JSON.stringify(text))));
+    for (let code = 0; code <= 0xffff; code += 1) {
+      const character = String.fromCharCode(code);
+      if (bytesOnTheWire(character) !== made(character)) expect.fail(`U+${code.toString(16)} is miscounted`);
+    }
+    for (const lead of ['', 'a']) {
+      const command = updateCommand('f', 1, [lead + '\u{1f600}'.repeat(70_000), growing.join('\ud800')]);
+      expect(await refusal(command)).to.contain(`takes ${made(encodeCommand(command))} bytes`);
+    }
+  });
+
+  it('that is accepted is taken by the HTTP server of a peer with the same limit', async () => {
+    const { port } = await startServer(() => true, { bodyBytesMax: () => bodyBytesMax });
+    const client = new XmlRpcClient({ host: '127.0.0.1', port });
+    try {
+      for (const character of growing) {
+        let command = updateCommand('f', 1, []);
+        for (let length = 2500; ; length += 100) {
+          const longer = updateCommand('f', 1, [character.repeat(length)]);
+          if ((await refusal(longer)) !== undefined) break;
+          command = longer;
+        }
+        expect(peerBytes(command)).to.be.greaterThan(15_000);
+        expect(await client.call('surfstore.appendEntries', [peerMessage(command)])).to.equal(true);
+      }
+    } finally {
+      client.close();
+      await closeServers();
+    }
+  });
+
+  it('is looked at before the update gets into the log', async () => {
+    const service = await Service.leading({ bodyBytesMax });
+    const { lastIndex } = service.node.status.core;
+    const fault = await service.fault('updatefile', 'f', 1, ['&'.repeat(4000)]);
+    expect(fault.faultCode).to.equal(-32602);
+    expect(fault.faultString).to.match(/^the command takes \d+ bytes in the log; at most 15904 are allowed$/);
+    expect(service.node.status.core.lastIndex).to.equal(lastIndex);
+    expect(await service.call('updatefile', 'f', 1, ['a'.repeat(4000)])).to.equal(true);
+  });
+});

@@ -1,0 +1,80 @@
+import { expect } from 'chai';
+import { SharedJson } from '../../../src/server/api/sharedJson.js';
+import { bytesOf } from '../../../src/wire/http/body.js';
+import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
+import type { JsonValue } from '../../../src/protocol/command.js';
+
+async function textOf(shared: SharedJson, value: JsonValue): Promise<string> {
+  return Buffer.concat((await shared.of(value)).json.map(bytesOf)).toString();
+}
+
+const words = (count: number, word = 'item'): string[] =>
+  Array.from({ length: count }, (_, k) => `${word} ${k}`);
+
+describe('api: the JSON of values', () => {
+  it('is that of the value, short or long, and tells whether it is a list of strings', async () => {
+    const shared = new SharedJson();
+    const values: readonly (readonly [JsonValue, boolean])[] = [
+      [null, false],
+      [[], true],
+      [['a', 'b'], true],
+      [['a', 1], false],
+      [[['a']], false],
+      ['x', false],
+      ['x'.repeat(100_000), false],
+      [{ a: words(10), b: { c: 1 } }, false],
+      [[{ a: 'x'.repeat(100_000) }], false],
+      [['x'.repeat(100_000), 'y'], true],
+      [words(500), true],
+      [words(501), true],
+      [words(10_000), true],
+      [[...words(10_000), 7], false],
+    ];
+    for (const [value, isListOfStrings] of values) {
+      const json = JSON.stringify(value);
+      expect(await textOf(shared, value)).to.equal(json);
+      expect((await shared.of(value)).isListOfStrings, json.slice(0, 40)).to.equal(isListOfStrings);
+    }
+  });
+
+  it('is made once for all that read a long value, at the same time or later', async () => {
+    const shared = new SharedJson();
+    const one = words(50_000);
+    const other = words(50_000, 'other');
+    const readers = await Promise.all([one, other, one, other, one].map(async (value) => shared.of(value)));
+    expect(readers[2]?.json).to.equal(readers[0]?.json);
+    expect(readers[4]?.json).to.equal(readers[0]?.json);
+    expect(readers[3]?.json).to.equal(readers[1]?.json);
+    expect(readers[1]?.json).not.to.equal(readers[0]?.json);
+    const again = await shared.of(other);
+    expect((await shared.of(other)).json).to.equal(again.json);
+  });
+
+  it('leaves the event loop to others while many long values are read at once', async () => {
+    const shared = new SharedJson();
+    const values = Array.from({ length: 40 }, (_, k) => words(50_000, `list ${k}`));
+    let turns = 0;
+    const count = (): void => {
+      turns += 1;
+      turning = setImmediate(count);
+    };
+    let turning = setImmediate(count);
+    await Promise.all(values.map(async (value) => shared.of(value)));
+    clearImmediate(turning);
+    expect(turns).to.be.greaterThan(5);
+  });
+
+  it('a long list is the same object for all its readers until it changes', async () => {
+    const keys = new KeyValue();
+    const shared = new SharedJson();
+    keys.put({ key: 'k', value: words(50_000) });
+    const before = keys.get('k');
+    expect(keys.get('k')).to.equal(before);
+    const json = await textOf(shared, before ?? null);
+    keys.append({ key: 'k', items: ['last'] });
+    const after = keys.get('k') ?? null;
+    expect(after).not.to.equal(before);
+    expect(before).to.have.length(50_000);
+    expect(await textOf(shared, after)).to.equal(`${json.slice(0, -1)},"last"]`);
+  });
+});

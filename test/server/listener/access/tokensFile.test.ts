@@ -1,0 +1,180 @@
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { mock } from 'node:test';
+import { expect } from 'chai';
+import { ConfigError } from '../../../../src/config/clusterFile.js';
+import { parseTokens, watchedTokens } from '../../../../src/config/tokensFile.js';
+import { WatchedFiles } from '../../../../src/config/watchedFiles.js';
+import { until } from '../../../../lab/cluster/waiting.js';
+
+const ONE = 's3cret-one-0123456789';
+const TWO = 's3cret-two-0123456789';
+const PEER = `peer ${ONE} servers\n`;
+
+describe('files of secrets', () => {
+  let folder: string;
+  let file: string;
+
+  beforeEach(() => {
+    folder = mkdtempSync(join(tmpdir(), 'surfstore-tokens-'));
+    file = join(folder, 'tokens');
+  });
+  afterEach(() => {
+    mock.restoreAll();
+    rmSync(folder, { recursive: true });
+  });
+
+  describe('the file of tokens', () => {
+    it('gives each token its level and name, and the first of level peer to send', () => {
+      const text = `# Ours\n\npeer *\n PEER\t${ONE}  # new\npeer ${TWO} the old  one`;
+      const tokens = parseTokens(text, 'tokens');
+      expect(tokens.holderOf(ONE)).to.deep.equal({ level: 'peer', name: 'line 4' });
+      expect(tokens.holderOf(TWO)).to.deep.equal({ level: 'peer', name: 'the old one' });
+      expect(tokens.peerToken).to.equal(ONE);
+      for (const other of ['', '*', ONE.toUpperCase(), ONE.slice(1)])
+        expect(tokens.holderOf(other)).to.equal(undefined);
+    });
+
+    it('lets a holder do all that everybody may', () => {
+      const tokens = parseTokens(`${PEER}write *\nread ${TWO}`, 'tokens');
+      expect([tokens.everybody.level, tokens.holderOf(TWO)?.level]).to.deep.equal(['write', 'write']);
+      expect(parseTokens(PEER, 'tokens').everybody.level).to.equal('open');
+    });
+
+    it('is read however it was saved', () => {
+      const text = `${PEER}read ${TWO} Zoë`;
+      const saved = [
+        Buffer.from(`\ufeff${text.replace('\n', '\r\n')}\r\n`),
+        Buffer.from(`\ufeff${text}`, 'utf16le'),
+        Buffer.from(text.replace('\n', '\r'), 'latin1'),
+      ];
+      for (const bytes of saved) {
+        writeFileSync(file, bytes);
+        const tokens = watchedTokens(file).current;
+        expect([tokens.peerToken, tokens.holderOf(TWO)?.name]).to.deep.equal([ONE, 'Zoë']);
+      }
+    });
+
+    const refused: readonly (readonly [string, string, string])[] = [
+      ['nothing but a comment', '# peer *', 'tokens has no tokens'],
+      ['no peer', `operate ${ONE}`, 'tokens has no token of level peer'],
+      ['a token alone', `${PEER}${TWO}`, 'tokens:2: a line is "LEVEL TOKEN NAME"'],
+      ['the level open', `${PEER}open ${TWO}`, 'its level is read, write, operate or peer'],
+      ['a level alone', `${PEER}read # ${TWO}`, 'tokens:2: the token is missing'],
+      ['a token twice', `${PEER}read ${ONE}`, 'tokens:2: line 1 has the same token'],
+      ['* twice', 'peer *\nread *', 'tokens:2: line 1 has the same token'],
+      ['quotes', `peer "${ONE}"`, 'tokens:1: write the token without quotes'],
+      ['the word of the example', 'peer TOKEN servers', 'tokens:1: put a secret in place'],
+      ['an invisible character', `peer ${ONE}\u200b`, 'visible characters of ASCII'],
+      ['name and token swapped', `${PEER}read laptop ${TWO}`, 'tokens:2: the name looks more like a token'],
+      ['a token as a name', `${PEER}read ${TWO} ${ONE}`, 'tokens:2: the name holds a token'],
+      ['two lines joined', `peer ${ONE} servers read ${TWO} laptop`, 'tokens:1: the name holds'],
+    ];
+    for (const [what, text, reason] of refused)
+      it(`is refused with ${what}, without showing a token`, () => {
+        expect(() => parseTokens(text, 'tokens'))
+          .to.throw(ConfigError, reason)
+          .with.property('message')
+          .that.does.not.include('s3cret');
+      });
+
+    it('warns of a short token, of "peer *", and when all users can read it', () => {
+      writeFileSync(file, PEER, { mode: 0o640 });
+      expect(watchedTokens(file).current.warnings).to.deep.equal([]);
+      writeFileSync(file, 'peer *\nread s3cret');
+      chmodSync(file, 0o644);
+      const { warnings } = watchedTokens(file).current;
+      expect(warnings).to.have.length(3);
+      expect(warnings.join())
+        .to.include('chmod o-rw')
+        .and.include(':2: a token under 16 characters')
+        .and.include('remove "peer *"')
+        .and.not.include('s3cret');
+    });
+
+    it('names the lines whose token is a name, an unexpanded variable or a repetition', () => {
+      const tokens = [
+        '0f3a9c51e7d24b68a1c5',
+        'admin',
+        'backup-administrator',
+        '$SURFSTORE_TOKEN',
+        'a'.repeat(32),
+      ];
+      const text = tokens.map((token) => `peer ${token}`).join('\n');
+      expect(parseTokens(text, 'tokens').guessableLines).to.deep.equal([2, 3, 4, 5]);
+    });
+  });
+
+  describe('watched files', () => {
+    function watched(...paths: string[]): {
+      files: WatchedFiles<string>;
+      events: string[];
+      stop: () => void;
+    } {
+      const files = new WatchedFiles(paths, (contents) => {
+        if (contents.join() === 'bad') throw new ConfigError('it is bad');
+        return contents.join();
+      });
+      const events: string[] = [];
+      const stop = files.watch({
+        changed: (value) => events.push(value),
+        unusable: (reason) => events.push(`unusable: ${reason}`),
+      });
+      return { files, events, stop };
+    }
+
+    it('are refused at the start when they are missing, a directory, or too large', () => {
+      expect(() => watched(file)).to.throw(ConfigError, `cannot read ${file}: there is no such file`);
+      expect(() => watched(folder)).to.throw(ConfigError, 'it is a directory');
+      writeFileSync(file, Buffer.alloc(1024 * 1024 + 1));
+      expect(() => watched(file)).to.throw(ConfigError, 'larger than 1 MiB');
+    });
+
+    it('are read every 5 s, and change when a link is swapped for a file of the same size and time', async () => {
+      const interval = mock.method(globalThis, 'setInterval');
+      for (const version of ['old', 'new']) {
+        mkdirSync(join(folder, version));
+        writeFileSync(join(folder, version, 'key'), version);
+        utimesSync(join(folder, version, 'key'), 0, 0);
+        symlinkSync(version, join(folder, `to-${version}`));
+      }
+      writeFileSync(file, 'same');
+      const { files, events, stop } = watched(file, join(folder, 'to-old', 'key'));
+      const [tick, periodMs] = interval.mock.calls[0]?.arguments ?? [];
+      expect(periodMs).to.equal(5_000);
+      renameSync(join(folder, 'to-new'), join(folder, 'to-old'));
+      tick?.();
+      await until('the change is told', () => events.length > 0, 60_000);
+      await files.check();
+      stop();
+      expect([files.current, events]).to.deep.equal(['same,new', ['same,new']]);
+    });
+
+    it('keep their value while they are unusable or gone, and tell each problem once', async () => {
+      writeFileSync(file, 'good');
+      const { files, events, stop } = watched(file);
+      for (const change of [() => writeFileSync(file, 'bad'), () => rmSync(file)]) {
+        change();
+        await files.check();
+        await files.check();
+        expect(files.current).to.equal('good');
+      }
+      writeFileSync(file, 'good');
+      await files.check();
+      await files.check();
+      stop();
+      const gone = `unusable: cannot read ${file}: there is no such file`;
+      expect(events).to.deep.equal(['unusable: it is bad', gone, 'good']);
+    });
+  });
+});

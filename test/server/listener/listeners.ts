@@ -1,0 +1,93 @@
+import { once } from 'node:events';
+import { connect, createServer, type AddressInfo, type Socket, type SocketConstructorOpts } from 'node:net';
+import { HttpFront, ListenError } from '../../../src/server/listener/listener.js';
+import type { ClientCall } from '../../../src/wire/http/httpCall.js';
+import type { LineSurface, Surfaces } from '../../../src/server/api/surfaces.js';
+import type { SwitchTimeouts } from '../../../src/server/listener/connectionLimit.js';
+import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
+
+const fronts: HttpFront[] = [];
+const sockets: Socket[] = [];
+
+/** A front that {@link closeFronts} closes. */
+export function frontOf(surfaces: Partial<Surfaces> = {}, timeouts?: Partial<SwitchTimeouts>): HttpFront {
+  const front = new HttpFront({ xmlrpc: { dispatch: () => true }, ...surfaces }, timeouts);
+  fronts.push(front);
+  return front;
+}
+
+/** A surface of lines that answers with the text that this function gives. */
+export function linesOf(
+  answer: (line: string, call: ClientCall) => Promise<string>,
+  more: Partial<LineSurface> = {},
+): LineSurface {
+  return {
+    lineBytesMax: 1_000,
+    answer: (line, call) => answer(line, call).then((text) => [Buffer.from(text)]),
+    ...more,
+  };
+}
+
+/** A port that was free a moment ago. */
+export async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await new Promise((resolve) => server.close(resolve));
+  return port;
+}
+
+/** Listens where it can, and returns the port. */
+export async function listen(front: HttpFront, host = 'localhost', bind?: string): Promise<number> {
+  for (;;) {
+    const port = await freePort();
+    try {
+      await front.listen(host, port, bind);
+      return port;
+    } catch (error) {
+      // Another process may have taken the port in between.
+      if (!(error instanceof ListenError && error.message.includes('in use'))) throw error;
+    }
+  }
+}
+
+/** A connection that {@link closeFronts} ends, and which says nothing of its errors. */
+export function socketTo(port: number, host = '127.0.0.1', options: SocketConstructorOpts = {}): Socket {
+  const socket = connect({ port, host, noDelay: true, ...options });
+  socket.on('error', () => undefined);
+  sockets.push(socket);
+  return socket;
+}
+
+/** Like {@link connectRaw}, and {@link closeFronts} ends it. */
+export function rawTo(port: number, bytes: string | Buffer = ''): RawConnection {
+  const connection = connectRaw(port, bytes);
+  connection.socket.setNoDelay(true);
+  sockets.push(connection.socket);
+  return connection;
+}
+
+/** Writes one byte after another, each in a packet of its own as far as the system allows. */
+export async function writeByBytes(socket: Socket, bytes: string | Buffer): Promise<void> {
+  for (const byte of Buffer.from(bytes)) {
+    socket.write(Buffer.of(byte));
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+/** Resolves when the connection is over, by an error or not. */
+export function closeOf(socket: Socket): Promise<void> {
+  return new Promise((resolve) => socket.once('close', () => resolve()));
+}
+
+/** Ends the test's connections and fronts. */
+export async function closeFronts(): Promise<void> {
+  for (const socket of sockets.splice(0)) socket.destroy();
+  await Promise.all(fronts.splice(0).map((front) => front.close()));
+}
+
+export async function secondsOf(action: Promise<unknown>): Promise<number> {
+  const before = performance.now();
+  await action;
+  return (performance.now() - before) / 1000;
+}

@@ -1,0 +1,72 @@
+import { expect } from 'chai';
+import { shownLog } from '../../../src/server/dashboard/logTails.js';
+import type { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js';
+import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
+import type { XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
+import { closePeerClients, peerAt } from '../../support/peerClients.js';
+import { closeFronts, freePort, frontOf, listen } from '../listener/listeners.js';
+import { Service } from '../api/service.js';
+import { serverSample } from '../dashboard/samples.js';
+
+describe('dashboard: asking another server', () => {
+  afterEach(async () => {
+    closePeerClients();
+    await closeFronts();
+  });
+
+  async function serverThat(answer: () => XmlRpcValue | Promise<XmlRpcValue>): Promise<DashboardCalls> {
+    return callerOf(await listen(frontOf({ xmlrpc: { dispatch: answer } })));
+  }
+
+  function callerOf(port: number): DashboardCalls {
+    return new DashboardCalls(peerAt(port));
+  }
+
+  async function failureOf(caller: DashboardCalls): Promise<NoAnswerError | Error> {
+    try {
+      await caller.sampleOf(1);
+    } catch (error) {
+      if (error instanceof Error) return error;
+    }
+    throw new Error('there was an answer');
+  }
+
+  it('gives its sample', async () => {
+    const sample = serverSample(1);
+    const caller = await serverThat(() => JSON.stringify(sample));
+    expect(await caller.sampleOf(1)).to.deep.equal(sample);
+  });
+
+  it('gives the end of its log, and takes nothing else for one', async () => {
+    const { node } = await Service.leading();
+    const log = { ...shownLog(node), id: 1 };
+    expect(await (await serverThat(() => JSON.stringify(log))).logOf(1)).to.deep.equal(log);
+    const { entries, ...others } = log;
+    expect(entries).to.have.length(1);
+    for (const answer of [true, JSON.stringify(others), JSON.stringify({ ...log, id: 2 }), '[]']) {
+      const caller = await serverThat(() => answer);
+      const failure = await caller.logOf(1).catch((error: unknown) => error);
+      expect(failure)
+        .to.have.property('message')
+        .that.matches(/^its answer is no log/);
+    }
+  });
+
+  it('says why there is none: nobody listens, or nothing came in time', async () => {
+    expect(await failureOf(callerOf(await freePort()))).to.include({
+      message: 'connection refused',
+      isSilent: false,
+    });
+    expect(await failureOf(await serverThat(() => new Promise(() => undefined)))).to.include({
+      message: 'no answer within 1000 ms',
+      isSilent: true,
+    });
+  });
+
+  it('takes nothing else for a sample', async () => {
+    const { term, ...others } = serverSample(1);
+    expect(term).to.equal(7);
+    for (const answer of [true, 'true', JSON.stringify(others), JSON.stringify(serverSample(2)), '[]'])
+      expect((await failureOf(await serverThat(() => answer))).message).to.match(/^its answer is no sample/);
+  });
+});

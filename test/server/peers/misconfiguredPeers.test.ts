@@ -1,0 +1,85 @@
+import { expect } from 'chai';
+import type { RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
+import { StrangerCheck } from '../../../src/server/peers/raftReceiver.js';
+
+/** Server 0 of three, and what it does with the requests that come to it. */
+class CheckedServer {
+  readonly taken: RequestMessage[] = [];
+  readonly found: number[] = [];
+  isDown = false;
+  readonly check = new StrangerCheck(
+    {
+      receive: (request) => void this.taken.push(request),
+      requireRunning: () => {
+        if (this.isDown) throw new Error('down');
+      },
+    },
+    { id: 0, servers: [0, 1, 2], roster: 'ours' },
+    (stranger) => void this.found.push(stranger),
+  );
+
+  /** Its answer to a request for a pre-vote; undefined: the node has it. */
+  ask(from: number, to: number, roster = 'theirs'): ResponseMessage | null | undefined {
+    let answer: ResponseMessage | null | undefined;
+    const sender: Sender = {
+      roster,
+      cluster: null,
+      standing: 'voter',
+      directory: '',
+      starts: 1,
+      run: 'r',
+    };
+    this.check.receive(
+      { type: 'preVote', from, to, term: 4, lastLogIndex: 0, lastLogTerm: 0, sender },
+      (response) => (answer = response),
+    );
+    return answer;
+  }
+}
+
+describe('a server with another cluster file', () => {
+  for (const [what, from, to] of [
+    ['a fourth one, which three servers do not know', 3, 0],
+    ['one that takes this server for another one', 1, 2],
+    ['one that takes itself for this server', 0, 0],
+  ] as const)
+    it(`is told so when it is ${what}`, () => {
+      const server = new CheckedServer();
+      expect(server.ask(from, to)).to.deep.equal({
+        type: 'refusal',
+        // As the sender expects it, or it would mistake the answer for another one's.
+        from: to,
+        to: from,
+        term: 4,
+        reason: 'roster',
+      });
+      expect(server.taken).to.have.length(0);
+    });
+
+  it('is judged by the core when the numbers are those of a peer', () => {
+    const server = new CheckedServer();
+    expect(server.ask(1, 0)).to.equal(undefined);
+    expect(server.taken).to.have.length(1);
+  });
+
+  it('is no stranger when it has the same list: the message has lost its way', () => {
+    const server = new CheckedServer();
+    expect(server.ask(1, 2, 'ours')).to.equal(undefined);
+    expect(server.taken).to.have.length(1);
+  });
+
+  it('is found once, and whoever sends any number fills no memory', () => {
+    const server = new CheckedServer();
+    for (const from of [3, 3, 4, ...Array.from({ length: 100 }, (_, index) => index + 5)])
+      server.ask(from, 0);
+    expect(server.found).to.deep.equal([...server.check.strangers]);
+    expect(server.found.slice(0, 3)).to.deep.equal([3, 4, 5]);
+    expect(server.found.length).to.be.at.most(10);
+  });
+
+  it('gets no answer from a crashed server', () => {
+    const server = new CheckedServer();
+    server.isDown = true;
+    expect(() => server.ask(3, 0)).to.throw('down');
+  });
+});

@@ -1,0 +1,55 @@
+import { expect } from 'chai';
+import { commandTable, type Command } from '../../../src/server/stateMachine/commandTable.js';
+import {
+  commandOf,
+  decodeCommand,
+  encodeCommand,
+  entryLabel,
+} from '../../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { isAsReference, Reference } from '../../../lab/sim/effects.js';
+
+/** Each type as it appears in logs, and its label. Applied in this order, each takes effect. */
+const examples: Readonly<Record<Command['type'], readonly [text: string, label: string]>> = {
+  openSession: ['{"type":"openSession","salt":"0123456789"}', 'session'],
+  raiseEpoch: ['{"type":"raiseEpoch","epoch":1}', 'epoch 1'],
+  updateFile: ['{"type":"updateFile","name":"a","version":1,"hashList":["0"],"epoch":1}', 'a v1'],
+  kvPut: ['{"type":"kvPut","key":"a","value":{"b":1}}', 'a={"b":1}'],
+  kvAppend: [
+    '{"type":"kvAppend","key":"l","items":[1],"request":{"clientId":"me","sequence":1,"opens":true}}',
+    'l+=[1]',
+  ],
+  kvDelete: ['{"type":"kvDelete","key":"a"}', '-a'],
+  raiseLevel: ['{"type":"raiseLevel","level":1}', 'level 1'],
+  dateDeletions: ['{"type":"dateDeletions","atMs":5}', 'date'],
+  forgetFiles: ['{"type":"forgetFiles","deletedByMs":5,"names":["a","b"]}', 'forget 2'],
+};
+
+describe('the table of commands', () => {
+  it('has an example here for each command', () => {
+    expect([...commandTable.keys()]).to.have.members(Object.keys(examples));
+  });
+
+  for (const [type, [text, label]] of Object.entries(examples)) {
+    it(`writes ${type} with its own members in their order, reads it, and labels it`, () => {
+      const members = Object.entries(JSON.parse(text) as object);
+      const disordered = decodeCommand(JSON.stringify({ more: 1, ...Object.fromEntries(members.reverse()) }));
+      expect(disordered && encodeCommand(commandOf(disordered))).to.equal(text);
+      expect(entryLabel({ kind: 'command', command: text })).to.equal(label);
+    });
+  }
+
+  it('gives each command the effect that the second implementation gives it, and the growth that it announced', () => {
+    const [state, reference] = [new ServiceState(), new Reference(100)];
+    for (const [place, [command]] of Object.values(examples).entries()) {
+      const entry = { index: place + 1, term: 1, kind: 'command', command } as const;
+      const bytes = state.bytes + state.growthBy(command);
+      const result = state.apply(entry);
+      expect(result, command)
+        .to.match(/^applied$|^opened:/)
+        .and.to.equal(reference.apply(entry).result);
+      expect(state.bytes, command).to.equal(bytes);
+      expect(isAsReference(state, reference), command).to.equal(true);
+    }
+  });
+});

@@ -1,0 +1,101 @@
+import { expect } from 'chai';
+import fc from 'fast-check';
+import type { KeyPage } from '../../../src/protocol/command.js';
+import { encodeDelete, encodePut } from '../../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { SortedKeys, type KeyQuery } from '../../../src/server/stateMachine/sortedKeys.js';
+
+const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
+
+function pagesOf(
+  keys: { page(query: KeyQuery): KeyPage },
+  prefix: string,
+  limit: number,
+): (readonly string[])[] {
+  const pages: (readonly string[])[] = [];
+  for (let after: string | null = ''; after !== null;) {
+    const page: KeyPage = keys.page({ prefix, after, limit });
+    pages.push(page.keys);
+    after = page.next;
+  }
+  return pages;
+}
+
+describe('the keys in order', () => {
+  it('are those with the prefix, by their bytes in UTF-8, whatever was added and deleted', () => {
+    const unit = fc.constantFrom(
+      'a',
+      'b',
+      '\0',
+      '\ud7ff',
+      '\ue000',
+      '\uf800',
+      '\uffff',
+      '\u{10000}',
+      '\u{10ffff}',
+    );
+    const [key, bound] = [fc.string({ unit, minLength: 1, maxLength: 3 }), fc.string({ unit, maxLength: 2 })];
+    const query = fc.record({ prefix: bound, after: bound, limit: fc.integer({ min: 1, max: 20 }) });
+    fc.assert(
+      fc.property(fc.array(key, { size: 'medium' }), query, (toggled, asked) => {
+        const [keys, model] = [new SortedKeys(), new Set<string>()];
+        for (const each of toggled) {
+          if (model.delete(each)) keys.delete(each);
+          else {
+            model.add(each);
+            keys.add(each);
+          }
+        }
+        const all = [...model]
+          .filter((each) => each.startsWith(asked.prefix) && byBytes(each, asked.after) > 0)
+          .sort(byBytes);
+        const page = all.slice(0, asked.limit);
+        expect(keys.page(asked)).to.deep.equal({
+          keys: page,
+          next: all.length > asked.limit ? page.at(-1) : null,
+        });
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('come once each in the pages of 100,000, also after whole ranges are deleted', () => {
+    const keys = new SortedKeys();
+    const all = Array.from({ length: 100_000 }, (_, at) => `k${(at * 7919) % 100_000}`);
+    for (const key of all) keys.add(key);
+    const isDeleted = (key: string): boolean => /^k[159]/.test(key);
+    for (const key of all.filter(isDeleted)) keys.delete(key);
+    expect(pagesOf(keys, '', 1000).flat().join()).to.equal(
+      all
+        .filter((key) => !isDeleted(key))
+        .sort()
+        .join(),
+    );
+    expect(pagesOf(keys, 'k42', 1000).map(({ length }) => length)).to.deep.equal([1000, 111]);
+    expect(pagesOf(keys, 'k5', 1000)).to.deep.equal([[]]);
+  });
+
+  it('come in shorter pages when they are long', () => {
+    const keys = new SortedKeys();
+    for (let at = 0; at < 100; at += 1) keys.add(String(at).padEnd(4096, 'x'));
+    expect(pagesOf(keys, '', 1000).map(({ length }) => length)).to.deep.equal([64, 36]);
+  });
+
+  it('are the same on a server that has loaded a snapshot', () => {
+    const [state, loaded] = [new ServiceState(), new ServiceState()];
+    const commands = [
+      encodePut('c', 1),
+      encodePut('b', []),
+      encodePut('a', 1),
+      encodePut('c', 2),
+      encodeDelete('b'),
+      encodeDelete('x'),
+    ];
+    commands.forEach((command, at) => state.apply({ term: 1, index: at + 1, kind: 'command', command }));
+    loaded.apply({ term: 1, index: 1, kind: 'command', command: encodePut('outdated', 1) });
+    const loader = loaded.load();
+    loader.add(state.snapshot(1000).next().value ?? '');
+    loader.install(commands.length);
+    for (const { keys } of [state, loaded]) expect(pagesOf(keys, '', 1)).to.deep.equal([['a'], ['c']]);
+  });
+});

@@ -1,0 +1,54 @@
+import { expect } from 'chai';
+import { renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DiskWatch } from '../../../src/server/storage/diskSpace.js';
+import { temporaryDirectories } from './dataDirectories.js';
+
+describe('the measurement of a disk', () => {
+  const newDirectory = temporaryDirectories();
+
+  it('counts segments and snapshots, and of these the snapshot that is being written', async () => {
+    const watch = new DiskWatch(newDirectory());
+    const sizes = { 'log-0000000003': 1, 'snapshot-9': 20, 'snapshot-10': 300, 'notes.txt': 4_000 };
+    for (const [name, size] of Object.entries(sizes))
+      writeFileSync(join(watch.directory, name), Buffer.alloc(size));
+    await watch.measure();
+    expect(watch.space).to.include({ usedBytes: 321, stagedBytes: 300 });
+    expect(watch.space?.freeBytes).to.be.within(1, watch.space?.totalBytes ?? 0);
+    expect(watch.segmentSizes.max).to.equal(watch.space?.segmentBytes);
+  });
+
+  it('keeps the bytes that were announced while it was under way', async () => {
+    const watch = new DiskWatch(newDirectory());
+    watch.announce(100);
+    const measured = watch.measure();
+    watch.announce(7);
+    await measured;
+    expect(watch.announcedBytes).to.equal(7);
+  });
+
+  it('is not taken while a file is being deleted, whose room is neither used nor free', async () => {
+    const watch = new DiskWatch(newDirectory());
+    const storage = { deletion: Promise.resolve() };
+    watch.storage = storage;
+    const measured = watch.measure();
+    // It begins during the measurement, and ends after one that is not disturbed.
+    storage.deletion = new DiskWatch(watch.directory)
+      .measure()
+      .then(() => new DiskWatch(watch.directory).measure())
+      .then(() => writeFileSync(join(watch.directory, 'snapshot-9'), Buffer.alloc(20)));
+    await measured;
+    expect(watch.space).to.include({ usedBytes: 20 });
+  });
+
+  it('notices that the directory is gone, and that it is back', async () => {
+    const watch = new DiskWatch(newDirectory());
+    const elsewhere = join(newDirectory(), 'moved');
+    renameSync(watch.directory, elsewhere);
+    await watch.measure();
+    expect(watch).to.include({ isGone: true, space: null });
+    renameSync(elsewhere, watch.directory);
+    await watch.measure();
+    expect(watch.isGone).to.equal(false);
+  });
+});

@@ -1,0 +1,60 @@
+import { expect } from 'chai';
+import { cpSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
+import { Prng } from '../../../../lab/sim/prng.js';
+import { LogStorage } from '../../../../src/server/storage/writeAheadLog.js';
+import { StorageError, type StoredState } from '../../../../src/server/storage/storage.js';
+import { unpackData } from '../../../compat/release.js';
+import { close, load } from '../../storage/batchWriter.js';
+import { bytesOf, damageOneFile } from '../../storage/damage.js';
+import { identity, inMemory, temporaryDirectories } from '../../storage/dataDirectories.js';
+
+const SEED = 7;
+const DAMAGES = 120;
+
+describe('a damaged data directory of 26f7e91', function () {
+  this.timeout(120_000);
+  const newDirectory = temporaryDirectories(inMemory);
+
+  /** The state with which the server then starts. */
+  async function migrated(directory: string, server: number): Promise<StoredState> {
+    const own = { server, servers: identity.servers, areSame: () => true };
+    await migrate(directory, own);
+    const storage = await LogStorage.open(directory, own);
+    const stored = await load(storage);
+    const chunks = [...(stored.snapshot?.chunks ?? [])];
+    await close(storage);
+    return { ...stored, snapshot: stored.snapshot && { last: stored.snapshot.last, chunks } };
+  }
+
+  it('is refused in words and left as it was found, or brought over whole, whatever file is damaged', async () => {
+    const data = newDirectory();
+    unpackData('26f7e91', data);
+    const whole = newDirectory();
+    cpSync(data, whole, { recursive: true });
+    const states = [0, 1, 2].map((server) => migrated(join(whole, `server${server}`), server));
+    const expected = await Promise.all(states);
+    const random = new Prng(SEED);
+    let refused = 0;
+    for (let damage = 1; damage <= DAMAGES; damage += 1) {
+      const server = damage % 3;
+      const directory = newDirectory();
+      cpSync(join(data, `server${server}`), directory, { recursive: true });
+      const what = `damage ${damage}: ${damageOneFile(directory, random.fork(damage))}`;
+      const before = bytesOf(directory);
+      try {
+        expect(await migrated(directory, server), what).to.deep.equal(expected[server]);
+      } catch (error) {
+        if (!(error instanceof StorageError)) throw error;
+        expect(error.kind, `${what}: ${error.message}`).to.equal('damaged');
+        expect(bytesOf(directory), what).to.deep.equal(before);
+        refused += 1;
+      }
+      rmSync(directory, { recursive: true });
+    }
+    expect(refused)
+      .to.be.above(DAMAGES / 3)
+      .and.below(DAMAGES);
+  });
+});

@@ -1,0 +1,193 @@
+import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { SyncSchedule, watchFolder, watchStore, type WatchTimes } from '../../src/sync/watch.js';
+import { until } from '../../lab/cluster/xmlrpcServer.js';
+
+const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100, rescanMs: 1_000 };
+
+/** A schedule whose time is moved by hand. */
+class ManualSchedule {
+  private nowMs = 0;
+  private alarm: { readonly atMs: number; readonly run: () => void } | undefined;
+  readonly syncsMs: number[] = [];
+  isEnded = false;
+  readonly schedule = new SyncSchedule(TIMES, {
+    nowMs: () => this.nowMs,
+    after: (delayMs, run) => {
+      const alarm = { atMs: this.nowMs + delayMs, run };
+      this.alarm = alarm;
+      return () => {
+        if (this.alarm === alarm) this.alarm = undefined;
+      };
+    },
+  });
+
+  /** Waits for the next sync, as the client does after each. */
+  async idle(): Promise<void> {
+    const isTime = await this.schedule.next();
+    if (isTime) this.syncsMs.push(this.nowMs);
+    else this.isEnded = true;
+  }
+
+  async pass(ms: number): Promise<void> {
+    const untilMs = this.nowMs + ms;
+    while (this.alarm !== undefined && this.alarm.atMs <= untilMs) {
+      const { atMs, run } = this.alarm;
+      this.alarm = undefined;
+      this.nowMs = atMs;
+      run();
+      await Promise.resolve();
+      await Promise.resolve();
+    }
+    this.nowMs = untilMs;
+  }
+}
+
+describe('when a watched folder is synced', () => {
+  let watched: ManualSchedule;
+
+  beforeEach(() => (watched = new ManualSchedule()));
+
+  it('is when the folder has been quiet for a while after a change', async () => {
+    void watched.idle();
+    await watched.pass(5);
+    watched.schedule.changedHere();
+    await watched.pass(15);
+    watched.schedule.changedHere();
+    await watched.pass(15);
+    expect(watched.syncsMs).to.deep.equal([]);
+    await watched.pass(10);
+    expect(watched.syncsMs).to.deep.equal([40]);
+  });
+
+  it('is some time after the first change when the folder is never quiet', async () => {
+    void watched.idle();
+    for (let change = 0; change < 20; change += 1) {
+      watched.schedule.changedHere();
+      await watched.pass(10);
+    }
+    expect(watched.syncsMs).to.deep.equal([100]);
+  });
+
+  it('is at once after a change in the store', async () => {
+    void watched.idle();
+    await watched.pass(7);
+    watched.schedule.changedThere();
+    await watched.pass(0);
+    expect(watched.syncsMs).to.deep.equal([7]);
+  });
+
+  it('is after the sync under way, for what has changed meanwhile', async () => {
+    watched.schedule.changedThere();
+    await watched.pass(50);
+    expect(watched.syncsMs).to.deep.equal([]);
+    void watched.idle();
+    await watched.pass(0);
+    expect(watched.syncsMs).to.deep.equal([50]);
+  });
+
+  it('is from time to time without any news, each time anew', async () => {
+    void watched.idle();
+    await watched.pass(1_000);
+    void watched.idle();
+    await watched.pass(999);
+    expect(watched.syncsMs).to.deep.equal([1_000]);
+    await watched.pass(1);
+    expect(watched.syncsMs).to.deep.equal([1_000, 2_000]);
+  });
+
+  it('is never again once it was stopped', async () => {
+    void watched.idle();
+    watched.schedule.changedHere();
+    watched.schedule.stop();
+    await watched.pass(5_000);
+    expect(watched.syncsMs).to.deep.equal([]);
+    expect(watched.isEnded).to.equal(true);
+    expect(await watched.schedule.next()).to.equal(false);
+  });
+});
+
+describe('a watch', () => {
+  it('notices an edit that restores the modification time', async () => {
+    const folder = mkdtempSync(join(tmpdir(), 'watched-'));
+    const edit = (text: string): void => {
+      writeFileSync(join(folder, 'song'), text);
+      utimesSync(join(folder, 'song'), 2_000_000_000, 1_000_000_000);
+    };
+    edit('old');
+    let looks = 0;
+    const close = watchFolder(
+      folder,
+      false,
+      () => (looks += 1),
+      () => undefined,
+    );
+    try {
+      // The watcher starts in the background, so the edit is repeated until one is seen.
+      await until(() => (edit('new'), looks > 0));
+      expect(looks).to.be.above(0);
+    } finally {
+      await close();
+      rmSync(folder, { recursive: true });
+    }
+  });
+
+  it('moves on from a server that cannot confirm that nothing has changed', async () => {
+    const asked: number[] = [];
+    const listeners = [503, 200].map((status) =>
+      createServer((_request, response) => {
+        asked.push(status);
+        response.writeHead(status).end(JSON.stringify(status === 200 ? { index: 7, changed: true } : {}));
+      }).listen(0, '127.0.0.1'),
+    );
+    await until(() => listeners.every(({ listening }) => listening));
+    const servers = listeners.map((each, id) => ({
+      id,
+      host: '127.0.0.1',
+      port: (each.address() as AddressInfo).port,
+    }));
+    const ended = new AbortController();
+    await watchStore(servers, () => ended.abort(), ended.signal);
+    for (const listener of listeners) listener.close();
+    expect(asked).to.deep.equal([503, 200]);
+  });
+});
+
+describe('a watched folder on a network file system', () => {
+  const EXT4 = 0xef53;
+
+  for (const [where, mount, type, name] of [
+    ['is on NFS', '', 0x6969, 'NFS'],
+    ['has a mount of SMB inside', 'sub', 0xff534d42 | 0, 'SMB'],
+  ] as const)
+    it(`is looked at without any event when it ${where}, and the user is told once`, async () => {
+      const folder = mkdtempSync(join(tmpdir(), 'watched-'));
+      mkdirSync(join(folder, 'sub', 'deeper'), { recursive: true });
+      const path = join(folder, mount);
+      const notes: string[] = [];
+      let looks = 0;
+      const close = watchFolder(
+        folder,
+        true,
+        () => (looks += 1),
+        ({ message }) => notes.push(message),
+        {
+          fileSystemOf: (asked) => Promise.resolve({ type: asked.startsWith(path) ? type : EXT4 }),
+          pollMs: 10,
+        },
+      );
+      try {
+        await until(() => looks >= 3);
+        expect(notes).to.deep.equal([
+          `the folder is looked at every 0.01 s: ${path} is on ${name}, where changes by other machines cause no events`,
+        ]);
+      } finally {
+        await close();
+        rmSync(folder, { recursive: true });
+      }
+    });
+});
