@@ -119,3 +119,43 @@ export interface RunRecord {
   readonly checks: readonly CheckResult[];
   readonly operations: readonly RunOperation[];
 }
+
+
+
+/** A call of a client. */
+export interface ReplayedCall {
+  /** The place of its client in `clients`. */
+  readonly client: number;
+  /** As in the history: the checks name calls by it. */
+  readonly id: number;
+  readonly server: ServerId | null;
+  readonly isWrite: boolean;
+  /** In few letters: it stands in the bar of the call. */
+  readonly asked: string;
+  /** In the words of the report. */
+  readonly told: string;
+  readonly outcome: 'done' | 'refused' | 'unknown';
+  readonly startedAt: RunMs;
+  /** Null: it was never answered. */
+  readonly endedAt: RunMs | null;
+}
+
+/** A run as the page that runs Raft plays it. */
+export interface Replay extends Pick<
+  RunRecord,
+  | 'scenario'
+  | 'shows'
+  | 'seed'
+  | 'startedAt'
+  | 'durationMs'
+  | 'servers'
+  | 'steps'
+  | 'faults'
+  | 'samples'
+  | 'elections'
+  | 'checks'
+> {
+  readonly clients: readonly string[];
+  /** In the order in which they began. */
+  readonly calls: readonly ReplayedCall[];
+}

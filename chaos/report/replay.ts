@@ -1,48 +1,12 @@
 import { deflateRawSync } from 'node:zlib';
-import type { RunMs, RunOperation, RunRecord, ServerId } from '../../lab/runRecord.js';
+import type { RunOperation, RunRecord, ReplayedCall, Replay } from '../../lab/runRecord.js';
 import { isWrite, outcomeClass } from './summary.js';
 import { replyInWords, shortened } from './words.js';
 
+
+
 /** The most of a value that is shown of a call. */
 const VALUE_CHARS = 24;
-
-/** A call of a client. */
-interface ReplayedCall {
-  /** The place of its client in `clients`. */
-  readonly client: number;
-  /** As in the history: the checks name calls by it. */
-  readonly id: number;
-  readonly server: ServerId | null;
-  readonly isWrite: boolean;
-  /** In few letters: it stands in the bar of the call. */
-  readonly asked: string;
-  /** In the words of the report. */
-  readonly told: string;
-  readonly outcome: 'done' | 'refused' | 'unknown';
-  readonly startedAt: RunMs;
-  /** Null: it was never answered. */
-  readonly endedAt: RunMs | null;
-}
-
-/** A run as the page that runs Raft plays it. */
-export interface Replay extends Pick<
-  RunRecord,
-  | 'scenario'
-  | 'shows'
-  | 'seed'
-  | 'startedAt'
-  | 'durationMs'
-  | 'servers'
-  | 'steps'
-  | 'faults'
-  | 'samples'
-  | 'elections'
-  | 'checks'
-> {
-  readonly clients: readonly string[];
-  /** In the order in which they began. */
-  readonly calls: readonly ReplayedCall[];
-}
 
 /** It lies beside the report, which has links to moments of it. */
 export const REPLAY_FILE = 'replay.html';

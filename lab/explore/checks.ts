@@ -1,6 +1,6 @@
 import { majorityOf } from '../../src/raft/config.js';
 import type { Entry } from '../../src/raft/types.js';
-import type { StoredState } from '../../src/server/storage/storage.js';
+import type { StoredState } from '../../src/node/storage.js';
 import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
 import type { Prints } from './digest.js';
 import { checkCommit, watch } from './fields.js';

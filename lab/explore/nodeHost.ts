@@ -11,8 +11,8 @@ import {
   type ResponseMessage,
   type Snapshot,
 } from '../../src/raft/types.js';
-import type { StateMachine } from '../../src/server/stateMachine/stateMachine.js';
-import type { Storage } from '../../src/server/storage/storage.js';
+import type { StateMachine } from '../../src/node/stateMachine.js';
+import type { Storage } from '../../src/node/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';

@@ -1,4 +1,4 @@
-import { errorOf } from '../../src/protocol/errors.js';
+import { errorOf } from '../../src/util/errors.js';
 import type { CoreStatus } from '../../src/raft/status.js';
 import { isRequest, type Role } from '../../src/raft/types.js';
 import { Checks, type CheckedEvent, type DiskView } from './checks.js';

@@ -1,6 +1,6 @@
 import type { Output, StorageBatch } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import type { StoredState } from '../../src/server/storage/storage.js';
+import type { StoredState } from '../../src/node/storage.js';
 
 /**
  * The things that happen to one process without the network.

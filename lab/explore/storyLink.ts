@@ -2,7 +2,7 @@
 // core that the page does not have.
 import type { Entry, Role } from '../../src/raft/types.js';
 import { either, isNull, listOf, objectWith, optional, whole } from '../sim/checks.js';
-import { pack, unpack } from '../sim/runLink.js';
+import { pack, unpack } from '../../src/protocol/pageLinks.js';
 
 /** A process at one moment. A second process of a server comes after all servers. */
 export interface LinkedServer {

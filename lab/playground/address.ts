@@ -1,7 +1,8 @@
 import { effect, signal } from '@preact/signals';
-import type { Replay } from '../../chaos/report/replay.js';
+import type { Replay } from '../runRecord.js';
 import { readStoryLink, STORY_PREFIX } from '../explore/storyLink.js';
-import { readRunLink, RUN_PREFIX, unpack } from '../sim/runLink.js';
+import { readRunLink, RUN_PREFIX } from '../sim/runLink.js';
+import { unpack } from '../../src/protocol/pageLinks.js';
 import { recordingOfStory } from './explored.js';
 import { FREE_PLAY, type PageModel } from './model.js';
 import { MOMENT_PREFIX, POSITION_MAX, readLink } from './permalink.js';

@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Replay } from '../../chaos/report/replay.js';
+import type { Replay } from '../runRecord.js';
 import { bugOf } from '../sim/bugs.js';
 import type { Plan } from '../sim/plan.js';
 import { seconds } from '../../src/dashboard/format.js';

@@ -10,6 +10,9 @@ import type { SimProcess, SimServer, SimServerSettings } from '../sim/simServer.
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { CallBook } from './calls.js';
 import type { Wire } from './wire.js';
+import type { StartServer, Start } from '../../src/protocol/pageLinks.js';
+
+
 
 /** `shipped`: the servers as they are delivered. `paper`: elections and answers as in figure 2 of the paper. */
 export type Mode = 'shipped' | 'paper';
@@ -71,31 +74,6 @@ export function settingsOf(
 /** Simulated milliseconds per millisecond. */
 export const speeds = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10] as const;
 export type Speed = (typeof speeds)[number];
-
-/** A server as a world begins with it. */
-export interface StartServer {
-  /** `stopped` has no process. */
-  readonly condition: 'running' | 'crashed' | 'stopped';
-  readonly leads: boolean;
-  readonly term: number;
-  readonly votedFor: NodeId | null;
-  readonly commitIndex: number;
-  /** Its directory is new to the cluster: it neither votes nor counts. */
-  readonly isLearner: boolean;
-  /** The servers whose messages do not reach it. */
-  readonly deafTo: readonly NodeId[];
-  /** The command of an entry is its label: what it did to the files and keys is not taken along. */
-  readonly log: readonly Entry[];
-}
-
-/** A cluster in the middle of its life, taken from one that runs. */
-export interface Start {
-  /** In milliseconds since 1970. */
-  readonly atMs: number;
-  /** Entry 1 here is entry `offset` + 1 there; what is older is left out, as though all servers had it. */
-  readonly offset: number;
-  readonly servers: readonly StartServer[];
-}
 
 /** The longest piece of a snapshot; that of an empty state has one. */
 const CHUNK_CHARS = 1000;

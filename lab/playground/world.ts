@@ -18,7 +18,8 @@ import {
 import { contradictionIn, answerWords, CallBook, KEY, questionWords, type ObservedCall } from './calls.js';
 import { propertyBrokenBy } from './reasons.js';
 import { Chronicle } from './chronicle.js';
-import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith, type Start } from './setup.js';
+import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
+import type { Start } from '../../src/protocol/pageLinks.js';
 import {
   messageWords,
   type Flight,

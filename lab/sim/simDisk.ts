@@ -1,6 +1,7 @@
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot, Standing } from '../../src/raft/types.js';
-import { StagedSnapshots, nothingStored, type Storage, type StoredState } from '../../src/server/storage/storage.js';
+import { StagedSnapshots } from '../../src/server/storage/storage.js';
+import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
 import type { Prng } from './prng.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';

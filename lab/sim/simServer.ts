@@ -11,7 +11,7 @@ import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { StateMachine } from '../../src/server/stateMachine/stateMachine.js';
+import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
 import { needsNewerProgram, newerProgram, olderProgram, plainProgram, type Program } from './programs.js';
 import type { WatchedServer } from './safety.js';

@@ -7,7 +7,6 @@ import { Command } from 'commander';
 import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
-import { rollingReleases } from '../../test/compat/release.js';
 import { type BackupOptions, BackupRun } from './backup.js';
 import { runCrowds } from './crowd.js';
 import { measureFailover } from './failover.js';
@@ -23,7 +22,7 @@ import { shapes } from './shape.js';
 import { runShapes } from './shapeRun.js';
 import { runSlowDisk } from './slowDisk.js';
 import { slowLinkCases, runSlowLinks } from './slowLinks.js';
-import { Upgrade } from './upgrade.js';
+import { rollingReleases, Upgrade } from './upgrade.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { whyNoSlowSyncs } from '../cluster/slowSyncs.js';
 

@@ -1,10 +1,12 @@
 import { expect } from 'chai';
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
 import { Cluster, PATIENCE_MS, patientElections } from '../cluster/cluster.js';
 import { DurableLoad } from '../cluster/durableLoad.js';
 import { KeyLoad } from '../cluster/keyLoad.js';
-import { surfstore } from '../cluster/program.js';
+import { root, surfstore } from '../cluster/program.js';
 import { until } from '../cluster/waiting.js';
 
 interface UpgradeOptions {
@@ -24,6 +26,15 @@ const flags = [...patientElections, '--snapshot-entries', '300'];
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
+
+/** The programs of the releases whose servers can share a cluster with this version's: all but the first. */
+export function rollingReleases(): string[] {
+  const folder = join(root, 'test', 'compat');
+  return readdirSync(folder)
+    .filter((name) => name !== '26f7e91')
+    .map((name) => join(folder, name, 'surfstore.mjs'))
+    .filter((program) => existsSync(program));
+}
 
 /** Servers change their program one at a time while clients work: up, back, and up again until the level rises. */
 export class Upgrade {

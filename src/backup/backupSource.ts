@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialsOf } from '../client/credentials.js';
 import { denialOf } from '../client/denials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
-import { BLOCK_BYTES_MAX, keyOf } from '../server/blocks/blockStore.js';
+import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';

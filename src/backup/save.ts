@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { HASHES_MAX } from '../server/api/blocksHttp.js';
 import { referencedBlocks } from '../server/api/collections.js';
-import { forEachOf } from '../protocol/blockBatches.js';
+import { forEachOf } from '../util/concurrency.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
 import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';

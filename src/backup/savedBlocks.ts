@@ -1,8 +1,8 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { referencedBlocks } from '../server/api/collections.js';
-import { forEachOf } from '../protocol/blockBatches.js';
-import { isKey, keyOf } from '../server/blocks/blockStore.js';
+import { forEachOf } from '../util/concurrency.js';
+import { isKey, keyOf } from '../protocol/blocks.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { codeOf } from '../util/errors.js';
 import type { Backup } from './backupFile.js';

@@ -1,4 +1,5 @@
-import { keyOf, type SweepResult } from '../server/blocks/blockStore.js';
+import type { SweepResult } from '../server/blocks/blockStore.js';
+import { keyOf } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';

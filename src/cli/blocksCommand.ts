@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { BLOCK_BYTES_MAX } from '../server/blocks/blockStore.js';
+import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
 import { SurfStoreClient } from '../client/index.js';
 import { addressOf } from '../wire/net/connections.js';

@@ -13,7 +13,7 @@ import { watchedTokens } from '../config/tokensFile.js';
 import { onStopSignal } from '../server/process/signals.js';
 import { makeDirectory } from '../server/storage/directory.js';
 import { addressOf } from '../wire/net/connections.js';
-import { errorOf } from '../protocol/errors.js';
+import { errorOf } from '../util/errors.js';
 import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT, type ExitCode, liveWithoutOutput, stopText } from './command.js';
 import { ALL_STOP_MESSAGE, READY_MESSAGE, addServerFlags, serverOptionsFrom } from './serverCommand.js';

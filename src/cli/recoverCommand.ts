@@ -6,7 +6,7 @@ import { founderOf } from '../raft/identity/bootstrap.js';
 import type { StorageBatch } from '../raft/output.js';
 import type { Entry } from '../raft/types.js';
 import { close, load, persist } from '../server/storage/promised.js';
-import type { StoredState } from '../server/storage/storage.js';
+import type { StoredState } from '../node/storage.js';
 import { drawId, openDirectory } from '../server/dataDirectory.js';
 import { CommandError, EXIT, print, readCluster } from './command.js';
 

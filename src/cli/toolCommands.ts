@@ -1,9 +1,8 @@
 import type { Command } from 'commander';
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { graderProgram, monkeyProgram, raftPage, simulatorProgram } from '../config/builtFiles.js';
+import { graderProgram, linkPlayerProgram, monkeyProgram, raftPage, simulatorProgram } from '../config/builtFiles.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
-import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {
@@ -60,7 +59,7 @@ export function simCommand(program: Command): void {
     .passThroughOptions()
     .action(async (args: string[]) => {
       process.exitCode =
-        args[0] === '--open' ? await open(args.slice(1)) : await runChild(simulatorProgram, args);
+        args[0] === '--open' ? await runChild(linkPlayerProgram, args.slice(1)) : await runChild(simulatorProgram, args);
     });
 }
 
@@ -77,61 +76,4 @@ function runChild(main: string, args: readonly string[]): Promise<number> {
       resolve(code ?? (signal === null ? EXIT.failure : exitCodeOf(signal))),
     );
   });
-}
-
-/** Plays what a link holds, as the page does, and prints the result. */
-async function open([link, ...more]: readonly string[]): Promise<number> {
-  if (link === undefined || more.length > 0)
-    throw new CommandError(
-      'sim --open needs one link: the address of the page, or its part from # on',
-      EXIT.usage,
-    );
-  // Most commands need none of the simulator.
-  const { RUN_PREFIX } = await import('../../lab/sim/runLink.js');
-  const at = link.indexOf('#');
-  const hash = link.slice(Math.max(0, at));
-  return hash.startsWith(RUN_PREFIX) ? openRun(hash) : openMoment(hash);
-}
-
-/** Plays a run of the simulator once more. */
-async function openRun(hash: string): Promise<number> {
-  const { judgeHistory } = await import('../../lab/sim/judge.js');
-  const { runPlan } = await import('../../lab/sim/run.js');
-  const { readRunLink } = await import('../../lab/sim/runLink.js');
-  const { plan, bug } = await readRunLink(hash).catch(refuse);
-  const { violation, traceHash, simulatedMs } = await runPlan(plan, { judge: judgeHistory, bug });
-  const lines = [
-    `a run of the simulator: seed ${plan.seed}, ${plan.servers} servers, ${plan.faults.length} faults, ${plan.clients.length} clients`,
-    ...(bug === undefined ? [] : [`a bug in every server: ${bug}`]),
-    `ended after ${(simulatedMs / 1000).toFixed(3)} s`,
-    `state ${traceHash}`,
-    violation === null ? 'nothing is broken' : `BROKEN ${violation.message}`,
-  ];
-  process.stdout.write(`${lines.join('\n')}\n`);
-  return violation === null ? EXIT.ok : EXIT.failure;
-}
-
-function refuse(error: unknown): never {
-  throw new CommandError(messageOf(error), EXIT.usage);
-}
-
-async function openMoment(hash: string): Promise<number> {
-  const { History } = await import('../../lab/playground/history.js');
-  const { readLink } = await import('../../lab/playground/permalink.js');
-  const { properties } = await import('../../lab/playground/reasons.js');
-  const moment = await readLink(hash).catch(refuse);
-  const { actions, mode, bug } = moment;
-  const history = new History(moment, actions);
-  history.seek(moment.position);
-  const { world } = history;
-  const lines = [
-    `seed ${moment.seed}, ${moment.servers} servers, rules ${mode === 'paper' ? 'as in the paper' : 'as shipped'}`,
-    ...(bug === undefined ? [] : [`a bug in every server: ${bug}`]),
-    `position ${world.position}, ${(world.nowMs / 1000).toFixed(3)} s, ${actions.length} actions`,
-    `state ${world.hash}`,
-    ...properties.map(({ id, name }) => `${world.violation?.property === id ? 'BROKEN' : 'holds '} ${name}`),
-    ...(world.violation === undefined ? [] : [world.violation.text]),
-  ];
-  process.stdout.write(`${lines.join('\n')}\n`);
-  return world.violation === undefined ? EXIT.ok : EXIT.failure;
 }

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { forEachOf } from '../protocol/blockBatches.js';
-import { keyOf, keysIn } from '../server/blocks/blockStore.js';
+import { forEachOf } from '../util/concurrency.js';
+import { keyOf, keysIn } from '../protocol/blocks.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
 import { Failures } from '../server/blocks/failures.js';
 import type { FileInfo } from '../client/index.js';

@@ -1,4 +1,4 @@
-import { UNDERWAY_MAX } from '../wire/net/connections.js';
+import { UNDERWAY_MAX } from '../util/slotMap.js';
 import { ConfigError } from './clusterFile.js';
 import { allFlags, spellingOf, type FlagName, type ServerFlag, type serverFlags } from './flags.js';
 

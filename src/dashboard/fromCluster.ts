@@ -1,7 +1,7 @@
 import type { ClusterLogs, ShownEntry, ShownLog } from '../server/health/sample.js';
 import { majorityOf } from '../raft/config.js';
 import type { Entry } from '../raft/types.js';
-import type { Start, StartServer } from '../../lab/playground/setup.js';
+import type { Start, StartServer } from '../protocol/pageLinks.js';
 
 /**
  * The start of a world from the logs of a running cluster. These were taken one after another, within seconds: so this is not what

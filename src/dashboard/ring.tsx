@@ -3,7 +3,7 @@ import type { JSX } from 'preact';
 import type { ClusterLogs, ServerView } from '../server/health/sample.js';
 import { duration } from './format.js';
 import { startFrom } from './fromCluster.js';
-import { linkTo } from '../../lab/playground/permalink.js';
+import { linkToStart } from '../protocol/pageLinks.js';
 import { Crown, RoleShape } from './roleShape.js';
 import { request } from './request.js';
 import { roleOf, roleShapes, roleWords } from './roles.js';
@@ -198,8 +198,7 @@ async function simulatorLink(): Promise<string> {
   if (!reply.ok) throw new Error((await reply.text()).trim());
   const start = startFrom((await reply.json()) as ClusterLogs);
   if (start === undefined) throw new Error('no server told its log');
-  const setup = { seed: SEED, servers: start.servers.length, mode: 'shipped' as const };
-  return `raft.html${await linkTo({ ...setup, start, actions: [], position: 0 })}`;
+  return `raft.html${await linkToStart(start, SEED)}`;
 }
 
 async function open(): Promise<void> {

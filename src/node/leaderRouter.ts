@@ -1,6 +1,7 @@
-import { Underway } from '../wire/net/connections.js';
+import { Underway } from '../util/slotMap.js';
 import type { NodeId } from '../raft/types.js';
-import { errorOf, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { errorOf } from '../util/errors.js';
 import type { PendingCall } from './pendingRequests.js';
 import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';

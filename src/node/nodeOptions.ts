@@ -1,14 +1,15 @@
 import type { RaftConfig } from '../raft/config.js';
 import type { CoreStatus } from '../raft/status.js';
 import type { NodeId } from '../raft/types.js';
-import type { StateMachine } from '../server/stateMachine/stateMachine.js';
-import type { Storage } from '../server/storage/storage.js';
+import type { StateMachine } from './stateMachine.js';
+import type { Storage } from './storage.js';
 import type { CutLinks } from './cutLinks.js';
 import type { Transport } from './transport.js';
-import type { Defer, GroupOptions, Ticker } from './clock.js';
+import type { Defer, Ticker } from './clock.js';
+import type { GroupOptions } from './groupCommit.js';
 import type { NodeListener, WaitingCall } from './listener.js';
 import type { LifecycleState } from './lifecycle.js';
-import type { StateLimit } from './pendingRequests.js';
+import type { StateLimit } from './stateLimit.js';
 import type { ReplyAfter } from '../raft/output.js';
 import type { SnapshotPolicy } from './snapshots.js';
 

@@ -1,6 +1,6 @@
 import type { Output, StorageBatch } from '../raft/output.js';
 import type { Message } from '../raft/types.js';
-import type { Storage } from '../server/storage/storage.js';
+import type { Storage } from './storage.js';
 import type { NodeListener, TimedOperation } from './listener.js';
 
 /** A write that takes longer than this (a second, at the usual tick) keeps a cluster from electing a leader in time. */

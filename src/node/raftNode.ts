@@ -1,4 +1,4 @@
-import { Underway } from '../wire/net/connections.js';
+import { Underway } from '../util/slotMap.js';
 import type { RaftConfig } from '../raft/config.js';
 import { RaftCore } from '../raft/core.js';
 import type { LogTail } from '../raft/log.js';
@@ -19,11 +19,12 @@ import {
   type RequestMessage,
   type ResponseMessage,
 } from '../raft/types.js';
-import type { StoredState } from '../server/storage/storage.js';
+import type { StoredState } from './storage.js';
 import { CutLinks } from './cutLinks.js';
 import type { PeerRequestHandler } from './transport.js';
-import { GroupCommit } from './clock.js';
-import { errorOf, notTaken, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { GroupCommit } from './groupCommit.js';
+import { notTaken, ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
+import { errorOf } from '../util/errors.js';
 import type { NodeListener } from './listener.js';
 import { Lifecycle, REPLACED, type DownState } from './lifecycle.js';
 import type { NodeStatus, RaftNodeOptions } from './nodeOptions.js';

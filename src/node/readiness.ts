@@ -1,4 +1,5 @@
-import { cutOffText, estrangementText } from '../protocol/errors.js';
+import { cutOffText } from '../protocol/errors.js';
+import { estrangementText } from './peerProblems.js';
 import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 

@@ -2,10 +2,10 @@ import { entryBytes } from '../raft/log.js';
 import type { Output } from '../raft/output.js';
 import type { Entry, Snapshot, EntryId, SnapshotChunks } from '../raft/types.js';
 import type { Sliced } from '../wire/slices/sliced.js';
-import type { StateMachine, SnapshotReader, SnapshotLoader } from '../server/stateMachine/stateMachine.js';
-import type { Storage, StoredState } from '../server/storage/storage.js';
+import type { StateMachine, SnapshotReader, SnapshotLoader } from './stateMachine.js';
+import type { Storage, StoredState } from './storage.js';
 import { type Defer, inPieces } from './clock.js';
-import { errorOf } from '../protocol/errors.js';
+import { errorOf } from '../util/errors.js';
 import type { NodeListener } from './listener.js';
 
 /** The parts of a node that snapshots use. */

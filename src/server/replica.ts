@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { rosterOf } from '../config/clusterFile.js';
 import { GridTicker, systemClock, systemDefer } from '../node/clock.js';
-import { strangerText } from '../protocol/errors.js';
+import { strangerText } from '../node/peerProblems.js';
 import { LeaderRouter } from '../node/leaderRouter.js';
 import { listeners, type NodeListener } from '../node/listener.js';
 import type { RaftNodeOptions } from '../node/nodeOptions.js';

@@ -27,7 +27,7 @@ import type { ServerMetrics } from './metrics/serverMetrics.js';
 import { drawDigits, type Replica } from './replica.js';
 import { RestartCheck } from './health/restartCheck.js';
 import type { ServerSetup } from './setup.js';
-import type { Storage } from './storage/storage.js';
+import type { Storage } from '../node/storage.js';
 
 /** All that a server offers on its port: files, keys, blocks, pages, and the methods for its peers. */
 export interface Services {

@@ -1,11 +1,13 @@
 import { DiskLimit } from './api/diskLimit.js';
 import { migrate } from './upgrade/leveldb/migrate.js';
 import type { NodeListener } from '../node/listener.js';
-import { StateLimit } from '../node/pendingRequests.js';
+import { StateLimit } from '../node/stateLimit.js';
 import { ServiceState } from './stateMachine/serviceState.js';
-import { BYTES_PER_CHAR_MAX, type SnapshotReader } from './stateMachine/stateMachine.js';
+import { BYTES_PER_CHAR_MAX } from './stateMachine/stateMachine.js';
+import type { SnapshotReader } from '../node/stateMachine.js';
 import { DiskWatch } from './storage/diskSpace.js';
-import { MemoryStorage, type Storage } from './storage/storage.js';
+import { MemoryStorage } from './storage/storage.js';
+import type { Storage } from '../node/storage.js';
 import { addressOf } from '../wire/net/connections.js';
 import { openDirectory, ownerOf } from './dataDirectory.js';
 import type { ServerSetup } from './setup.js';

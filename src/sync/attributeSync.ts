@@ -10,7 +10,7 @@ import { isEqual, noAttributes, type Attributes, type KnownAttributes } from './
 import { AttributeView, type SyncedView } from './attributeView.js';
 import type { AttributeOperation, SyncEvent, RemoteFile } from './plan.js';
 import type { FileSystem } from './fileSystem.js';
-import { forEachOf } from '../protocol/blockBatches.js';
+import { forEachOf } from '../util/concurrency.js';
 import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { BUSY, type Scan } from './scan.js';

@@ -1,13 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  Batches,
-  blockBatches,
-  packBlocks,
-  SMALL_BLOCK_BYTES,
-  WorkLimit,
-  type NamedBlock,
-} from '../protocol/blockBatches.js';
-import { BLOCK_BYTES_MAX, PING } from '../server/blocks/blockStore.js';
+import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../protocol/blockBatches.js';
+import { Batches, WorkLimit } from '../util/concurrency.js';
+import { BLOCK_BYTES_MAX, PING } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../client/index.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Batches } from '../protocol/blockBatches.js';
+import { Batches } from '../util/concurrency.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import {

@@ -1,4 +1,4 @@
-import { forEachOf } from '../protocol/blockBatches.js';
+import { forEachOf } from '../util/concurrency.js';
 import { StoreRefusal } from './blockTransport.js';
 import { Downloads } from './download.js';
 import { systemCodeOf, reasonOf } from './fileSystem.js';

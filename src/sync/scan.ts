@@ -7,7 +7,7 @@ import {
   type FileStat,
   type FileSystem,
 } from './fileSystem.js';
-import { forEachOf } from '../protocol/blockBatches.js';
+import { forEachOf } from '../util/concurrency.js';
 import type { Doubt, IgnoreRules } from './ignoreRules.js';
 import { isAttributesEntry, isOutside, isTemporary, type Profile, type LeftFile } from './names.js';
 import { isSame, type BaseFile, type LocalFile } from './plan.js';

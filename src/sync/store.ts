@@ -1,5 +1,5 @@
 import type { ForgottenNames } from '../client/index.js';
-import { keyFrom } from '../server/blocks/blockStore.js';
+import { keyFrom } from '../protocol/blocks.js';
 import type { Content, RemoteFile } from './plan.js';
 
 /** A hash list that means nothing to this client: some other program wrote it. */

@@ -1,5 +1,5 @@
 import { isSameStat, hashOf } from './fileSystem.js';
-import { forEachOf } from '../protocol/blockBatches.js';
+import { forEachOf } from '../util/concurrency.js';
 import type { SyncOperation } from './plan.js';
 import { TRANSFERS_AT_ONCE, type OperationEnd, type Round } from './round.js';
 import { BUSY } from './scan.js';

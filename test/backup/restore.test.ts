@@ -17,7 +17,7 @@ import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { readOwner } from '../../src/server/storage/directory.js';
 import { isLockName } from '../../src/server/storage/fileNames.js';
 import { close, load } from '../../src/server/storage/promised.js';
-import type { StoredState } from '../../src/server/storage/storage.js';
+import type { StoredState } from '../../src/node/storage.js';
 import { rejection } from '../server/blocks/suite.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed, serversAt } from './savedServer.js';
 

@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { saveBackup } from '../../src/backup/save.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
-import { keyOf } from '../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { type BlockPeer, PeerUnavailableError } from '../../src/server/blocks/clusterBlocks.js';
 import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/commandText.js';
 import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';

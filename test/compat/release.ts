@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import type { Cluster } from '../../lab/cluster/cluster.js';
@@ -43,14 +43,6 @@ export function releasesWithData(archive: Archive = DATA): string[] {
     .filter((path) => basename(path) === archive)
     .map((path) => dirname(path))
     .sort();
-}
-
-/** The programs of the releases whose servers can share a cluster with this version's: all but the first. */
-export function rollingReleases(): string[] {
-  return readdirSync(folder)
-    .filter((name) => name !== '26f7e91')
-    .map((name) => join(folder, name, 'surfstore.mjs'))
-    .filter((program) => existsSync(program));
 }
 
 export function readingOf(commit: string): Reading {

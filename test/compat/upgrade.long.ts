@@ -2,11 +2,10 @@ import { expect } from 'chai';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { Prng } from '../../lab/sim/prng.js';
-import { Upgrade } from '../../lab/system/upgrade.js';
+import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
 import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
-import { rollingReleases } from './release.js';
 
 describe('a cluster of an earlier release', function () {
   this.timeout(600_000);

@@ -69,7 +69,7 @@ export function environmentLines(): string[] {
 
 export function formatLines(): string[] {
   const links = [
-    constantIn('lab/playground/permalink.ts', 'PREFIX'),
+    constantIn('src/protocol/pageLinks.ts', 'PREFIX'),
     constantIn('lab/playground/permalink.ts', 'MOMENT_PREFIX'),
     constantIn('lab/sim/runLink.ts', 'RUN_PREFIX'),
     constantIn('lab/explore/storyLink.ts', 'STORY_PREFIX'),

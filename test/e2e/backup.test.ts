@@ -1,7 +1,7 @@
 import { copyFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { keyOf } from '../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../src/protocol/blocks.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { DescribedApi } from '../../lab/cluster/describedApi.js';

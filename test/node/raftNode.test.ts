@@ -6,7 +6,7 @@ import type { RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import { nothingStored } from '../../src/server/storage/storage.js';
+import { nothingStored } from '../../src/node/storage.js';
 import type { SendOutcome } from '../../src/node/transport.js';
 import { entriesOf } from '../support/coreHarness.js';
 import { noSnapshots, ManualTicker } from '../support/manualParts.js';

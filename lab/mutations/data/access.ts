@@ -39,7 +39,7 @@ export const accessMutations: readonly Mutation[] = [
   mutation(
     'ac06',
     'lines over TCP are open to those who may only read',
-    admission,
+    'src/server/listener/protocolSwitch.ts',
     "allows(undefined, 'write')",
     "allows(undefined, 'read')",
   ),

@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.js';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
 const pacing = 'src/raft/pacing.ts';
-const groups = 'src/node/clock.ts';
+const groups = 'src/node/groupCommit.ts';
 const source = 'ours';
 
 /** Followers that find out by themselves that an entry is committed, and requests that reach the core together. */

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.js';
 
 const keyValue = 'src/server/stateMachine/keyValue.ts';
-const limit = 'src/node/pendingRequests.ts';
+const limit = 'src/node/stateLimit.ts';
 const node = 'src/node/raftNode.ts';
 const ours = 'ours';
 
@@ -86,7 +86,7 @@ export const memoryMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: limit,
+        file: 'src/node/pendingRequests.ts',
         find: 'const call = this.take(request);\n    if (call === undefined) return;\n    this.listener.callAbandoned',
         replace:
           'const call = this.waiting.take(request);\n    if (call === undefined) return;\n    this.listener.callAbandoned',

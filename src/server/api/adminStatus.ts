@@ -1,6 +1,7 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
-import { type LeaderAddress, cutOffText, estrangedOf } from '../../protocol/errors.js';
+import { type LeaderAddress, cutOffText } from '../../protocol/errors.js';
+import { estrangedOf } from '../../node/peerProblems.js';
 import type { TracedEvent } from '../../node/traceRing.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import type { RaftNode } from '../../node/raftNode.js';

@@ -6,7 +6,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import { sliceQueue } from '../../wire/http/limits.js';
 import { partsOfText } from '../../wire/slices/sliced.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import type { SnapshotReader } from '../stateMachine/stateMachine.js';
+import type { SnapshotReader } from '../../node/stateMachine.js';
 import { answerError, queryOf } from './blocksHttp.js';
 import { checkTimeout, TIMEOUT_MS } from './commands.js';
 import type { Route } from './surfaces.js';

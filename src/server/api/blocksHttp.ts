@@ -1,5 +1,6 @@
 import { unpackBlocks } from '../../protocol/blockBatches.js';
-import { BLOCK_BYTES_MAX, BlockTooLargeError, isKey, keyOf } from '../blocks/blockStore.js';
+import { BlockTooLargeError } from '../blocks/blockStore.js';
+import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';

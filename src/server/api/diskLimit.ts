@@ -1,5 +1,5 @@
 import { ServiceError } from '../../protocol/errors.js';
-import type { StateLimit } from '../../node/pendingRequests.js';
+import type { StateLimit } from '../../node/stateLimit.js';
 import { definitionOf } from '../stateMachine/commandTable.js';
 import { decodeCommand } from '../stateMachine/commandText.js';
 import type { DiskReading, DiskWatch } from '../storage/diskSpace.js';

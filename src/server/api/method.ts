@@ -1,5 +1,5 @@
 import type { AccessLevel } from '../../config/tokensFile.js';
-import { TooMuchWorkError } from '../../protocol/blockBatches.js';
+import { TooMuchWorkError } from '../../util/concurrency.js';
 import { BlockStoreFullError, BlockTooLargeError } from '../blocks/blockStore.js';
 import { BlocksUnavailableError } from '../blocks/clusterBlocks.js';
 import {

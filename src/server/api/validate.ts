@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { keyFrom } from '../blocks/blockStore.js';
+import { keyFrom } from '../../protocol/blocks.js';
 import type { HashList, RequestId } from '../../protocol/command.js';
 import { indexOfForbidden } from '../../wire/xmlrpc/text.js';
 import { XmlRpcDouble, type ParsedValue } from '../../wire/xmlrpc/index.js';

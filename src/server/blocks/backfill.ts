@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { forEachOf } from '../../protocol/blockBatches.js';
+import { forEachOf } from '../../util/concurrency.js';
 import { BlockStoreFullError } from './blockStore.js';
 import type { ClusterBlocks } from './clusterBlocks.js';
 import type { CollectedStore } from './collectedStore.js';

@@ -1,7 +1,8 @@
 import { messageOf } from '../../util/errors.js';
-import { BlockStoreFullError, isKey, keyOf } from './blockStore.js';
+import { BlockStoreFullError } from './blockStore.js';
+import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
-import { WorkLimit } from '../../protocol/blockBatches.js';
+import { WorkLimit } from '../../util/concurrency.js';
 
 /** The number of servers that keep each block: a majority, so that whatever loss the log survives, the blocks survive, too. */
 function copiesIn(servers: number): number {

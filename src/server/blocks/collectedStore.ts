@@ -1,4 +1,4 @@
-import { forEachOf } from '../../protocol/blockBatches.js';
+import { forEachOf } from '../../util/concurrency.js';
 import {
   type AsideBlock,
   type AsideBlocks,

@@ -11,19 +11,8 @@ import {
   PRIVATE_FILE,
   syncDirectory,
 } from '../storage/fileSystem.js';
-import {
-  BLOCK_BYTES_MAX,
-  BlockStoreFullError,
-  checkRoom,
-  checkSize,
-  isKey,
-  keyOf,
-  type BlockStore,
-  type BlockStoreLimits,
-  type BlockUsage,
-  type StoredBlock,
-  type PutResult,
-} from './blockStore.js';
+import { BlockStoreFullError, checkRoom, checkSize, type BlockStore, type BlockStoreLimits, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 
 /** A block's age is renewed on use only when it exceeds this, so most requests write nothing. */

@@ -1,16 +1,6 @@
-import { forEachOf } from '../../protocol/blockBatches.js';
-import {
-  type AsideBlock,
-  type AsideBlocks,
-  BLOCK_BYTES_MAX,
-  type BlockStore,
-  BlockTooLargeError,
-  type BlockUsage,
-  type StoredBlock,
-  type PutResult,
-  isKey,
-  keyOf,
-} from './blockStore.js';
+import { forEachOf } from '../../util/concurrency.js';
+import { type AsideBlock, type AsideBlocks, type BlockStore, BlockTooLargeError, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 import type { S3HttpOptions } from './s3Http.js';
 import { PAGE, type S3Location, S3Objects } from './s3Objects.js';

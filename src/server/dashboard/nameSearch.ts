@@ -1,4 +1,4 @@
-import { keysIn } from '../blocks/blockStore.js';
+import { keysIn } from '../../protocol/blocks.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { FileBlocks, NamePage, NameRow } from '../health/sample.js';

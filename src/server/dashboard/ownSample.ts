@@ -1,6 +1,6 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { StatusSource } from '../api/adminStatus.js';
-import { estrangedOf } from '../../protocol/errors.js';
+import { estrangedOf } from '../../node/peerProblems.js';
 import type { ElectionLog } from '../health/electionLog.js';
 import type { Concerns, DiskSample, Readings, ServerSample } from '../health/sample.js';
 

@@ -1,5 +1,5 @@
 import type { Logger } from 'pino';
-import { estrangementText } from '../../protocol/errors.js';
+import { estrangementText } from '../../node/peerProblems.js';
 import { type LifecycleState, REPLACED } from '../../node/lifecycle.js';
 import type { NodeListener } from '../../node/listener.js';
 import { type Estrangement, type RoleChange, type TraceRecord, traceText } from '../../raft/output.js';

@@ -11,7 +11,7 @@ import { RetriedCheck } from './retriedCheck.js';
 import type { ServerSetup } from '../setup.js';
 import { acknowledgedPathOf } from '../storage/directory.js';
 import { LogStorage } from '../storage/writeAheadLog.js';
-import type { Storage } from '../storage/storage.js';
+import type { Storage } from '../../node/storage.js';
 
 /** How often the server looks whether its data directory is still in place. */
 const PERIOD_MS = 5_000;

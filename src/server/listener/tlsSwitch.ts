@@ -4,7 +4,8 @@ import { ignore } from '../../wire/net/connections.js';
 import { TOKEN_EXPOSED } from '../../wire/net/credentials.js';
 import { closeLingering } from '../../wire/http/pace.js';
 import { responseTextOf } from '../../wire/http/unusualRequest.js';
-import type { ConnectionLimit, ProtocolSwitch } from './connectionLimit.js';
+import type { ConnectionLimit } from './connectionLimit.js';
+import type { ProtocolSwitch } from './protocolSwitch.js';
 
 /** How a server offers TLS. */
 export interface TlsOffer {

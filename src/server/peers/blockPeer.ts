@@ -1,13 +1,8 @@
 import { HASHES_MAX } from '../api/blocksHttp.js';
-import {
-  Batches,
-  blockBatches,
-  packBlocks,
-  SMALL_BLOCK_BYTES,
-  WorkLimit,
-  type NamedBlock,
-} from '../../protocol/blockBatches.js';
-import { BLOCK_BYTES_MAX, BlockStoreFullError, PING } from '../blocks/blockStore.js';
+import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
+import { Batches, WorkLimit } from '../../util/concurrency.js';
+import { BlockStoreFullError } from '../blocks/blockStore.js';
+import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
 import { PeerUnavailableError, type BlockPeer } from '../blocks/clusterBlocks.js';
 import { HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';

@@ -1,14 +1,7 @@
 import type { Entry } from '../../raft/types.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
-import {
-  ChunkReader,
-  recordsOf,
-  chained,
-  NewerVersionError,
-  type SnapshotLoader,
-  type SnapshotReader,
-  type StateMachine,
-} from './stateMachine.js';
+import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
+import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
 import type { CommandResult, JsonValue } from '../../protocol/command.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';

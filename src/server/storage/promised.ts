@@ -1,7 +1,7 @@
 // The calls of a storage as promises, for programs that work on a directory while no server runs on it.
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
-import type { Storage, StoredState } from './storage.js';
+import type { Storage, StoredState } from '../../node/storage.js';
 
 export function load(storage: Storage): Promise<StoredState> {
   return new Promise((resolve, reject) =>

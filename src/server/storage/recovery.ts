@@ -6,7 +6,8 @@ import { segmentNameOf } from './fileNames.js';
 import type { LogMeta } from './logMeta.js';
 import { ALIGNMENT, groupAt, recordsOf, seedOf, type Group, type LogRecord } from './records.js';
 import { isZero, segmentPathOf, segmentsOf } from './logFiles.js';
-import { isSame, nothingStored, Damage, NewerData } from './storage.js';
+import { isSame, Damage, NewerData } from './storage.js';
+import { nothingStored } from '../../node/storage.js';
 
 /** The number of bytes that are read before the event loop gets a turn. */
 const SLICE_BYTES = 256 * 1024;

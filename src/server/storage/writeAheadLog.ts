@@ -34,14 +34,8 @@ import {
   type SnapshotFile,
   type SnapshotRecord,
 } from './snapshotFiles.js';
-import {
-  nothingStored,
-  type Storage,
-  type StoredState,
-  Damage,
-  StorageError,
-  storageErrorOf,
-} from './storage.js';
+import { Damage, StorageError, storageErrorOf } from './storage.js';
+import { nothingStored, type Storage, type StoredState } from '../../node/storage.js';
 
 type Done = (error: Error | null) => void;
 type LoadDone = (error: Error | null, stored: StoredState) => void;

@@ -1,6 +1,7 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
-import { addressOf, connectionFailureText, Underway } from '../net/connections.js';
+import { addressOf, connectionFailureText } from '../net/connections.js';
+import { Underway } from '../../util/slotMap.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
 import { lookupOptions } from '../net/lookup.js';
 import { connectSecurely, handshakeRefusalOf } from '../net/tlsClient.js';

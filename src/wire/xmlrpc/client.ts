@@ -1,7 +1,8 @@
 import type { LookupFunction } from 'node:net';
 import { HttpClient, HttpError, type HttpExchange } from '../http/client.js';
 import type { HttpResponse } from '../http/message.js';
-import { addressOf, connectionFailureText, Underway } from '../net/connections.js';
+import { addressOf, connectionFailureText } from '../net/connections.js';
+import { Underway } from '../../util/slotMap.js';
 import type { Credentials } from '../net/credentials.js';
 import { decodeBody, readStringResponse } from './encoding.js';
 import { parseMethodResponse, type ParserLimits } from './parser.js';

@@ -3,7 +3,7 @@ import { modelWith } from '../../../lab/explore/model.js';
 import { picturesOf } from '../../../lab/explore/pictures.js';
 import { playStory } from '../../../lab/explore/story.js';
 import { linkToStory, readStoryLink, STORY_PREFIX } from '../../../lab/explore/storyLink.js';
-import { pack } from '../../../lab/sim/runLink.js';
+import { pack } from '../../../src/protocol/pageLinks.js';
 
 const moves = ['propose:0', 'write:0', 'deliver:0-2b:appendEntries', 'write:2b'];
 

@@ -5,7 +5,7 @@ import { entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { History } from '../../../lab/playground/history.js';
 import { startFrom } from '../../../src/dashboard/fromCluster.js';
 import { linkTo, readLink } from '../../../lab/playground/permalink.js';
-import type { Start } from '../../../lab/playground/setup.js';
+import type { Start } from '../../../src/protocol/pageLinks.js';
 import { World } from '../../../lab/playground/world.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 

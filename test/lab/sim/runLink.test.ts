@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { drawPlan } from '../../../lab/sim/drawPlan.js';
-import { pack, isPlan, linkToRun, readRunLink, RUN_PREFIX } from '../../../lab/sim/runLink.js';
+import { isPlan, linkToRun, readRunLink, RUN_PREFIX } from '../../../lab/sim/runLink.js';
+import { pack } from '../../../src/protocol/pageLinks.js';
 import { allConditions } from '../../../lab/sim/conditions.js';
 
 async function problemWith(hash: string): Promise<string> {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { DiskLimit } from '../../../src/server/api/diskLimit.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { StateLimit } from '../../../src/node/pendingRequests.js';
+import { StateLimit } from '../../../src/node/stateLimit.js';
 import {
   encodeAppend,
   encodeDelete,

@@ -16,7 +16,7 @@ import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RefusalReason, RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import type { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
-import { StateLimit } from '../../../src/node/pendingRequests.js';
+import { StateLimit } from '../../../src/node/stateLimit.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';

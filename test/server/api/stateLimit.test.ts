@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { PendingRequests, StateLimit } from '../../../src/node/pendingRequests.js';
+import { PendingRequests } from '../../../src/node/pendingRequests.js';
+import { StateLimit } from '../../../src/node/stateLimit.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { encodeAppend, encodeDelete, encodePut } from '../../../src/server/stateMachine/commandText.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { Batches, packBlocks, unpackBlocks } from '../../../src/protocol/blockBatches.js';
+import { packBlocks, unpackBlocks } from '../../../src/protocol/blockBatches.js';
+import { Batches } from '../../../src/util/concurrency.js';
 
 interface Request {
   readonly items: readonly number[];

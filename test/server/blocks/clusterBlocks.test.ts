@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import { mock } from 'node:test';
 import { expect } from 'chai';
 import { Backfill } from '../../../src/server/blocks/backfill.js';
-import { BlockStoreFullError, keyOf, MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
+import { BlockStoreFullError, MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import {
   BlocksUnavailableError,
   ClusterBlocks,

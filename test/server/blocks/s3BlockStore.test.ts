@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { expect } from 'chai';
-import { BlockStoreFullError, keyOf } from '../../../src/server/blocks/blockStore.js';
+import { BlockStoreFullError } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { BlocksUnavailableError } from '../../../src/server/blocks/clusterBlocks.js';
 import { S3BlockStore } from '../../../src/server/blocks/s3BlockStore.js';
 import { ConfigError } from '../../../src/config/clusterFile.js';

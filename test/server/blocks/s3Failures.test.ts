@@ -1,6 +1,7 @@
 import type { LookupFunction } from 'node:net';
 import { expect } from 'chai';
-import { BlockStoreFullError, keyOf } from '../../../src/server/blocks/blockStore.js';
+import { BlockStoreFullError } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { BlocksUnavailableError } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { S3BlockStore, type S3Location } from '../../../src/server/blocks/s3BlockStore.js';

@@ -5,7 +5,7 @@ import { mock } from 'node:test';
 import { expect } from 'chai';
 import { HttpBlockPeer } from '../../../src/server/peers/blockPeer.js';
 import { closePeerClients, peerClient } from '../../support/peerClients.js';
-import { keyOf } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { BlockCalls } from '../../../src/cli/blockCalls.js';
 import type { ServerInfo } from '../../../src/client/index.js';
 import { SilenceWatch, type SilenceLimit } from '../../../src/wire/net/silence.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { keyOf } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { homesOf } from '../../../src/server/blocks/clusterBlocks.js';
 import { BlockCallError } from '../../../src/cli/blockCalls.js';
 import { type Verification, verifyBlocks } from '../../../src/cli/verifyBlocks.js';

@@ -3,7 +3,7 @@ import { connect, createServer, type AddressInfo, type Socket, type SocketConstr
 import { HttpFront, ListenError } from '../../../src/server/listener/listener.js';
 import type { ClientCall } from '../../../src/wire/http/httpCall.js';
 import type { LineSurface, Surfaces } from '../../../src/server/api/surfaces.js';
-import type { SwitchTimeouts } from '../../../src/server/listener/connectionLimit.js';
+import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 
 const fronts: HttpFront[] = [];

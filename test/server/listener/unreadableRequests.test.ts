@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { SwitchTimeouts } from '../../../src/server/listener/connectionLimit.js';
+import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, post, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';

@@ -7,7 +7,7 @@ import { PeerClient } from '../../../src/server/peers/peerClient.js';
 import { RpcTransport } from '../../../src/server/peers/rpcTransport.js';
 import type { SendOutcome } from '../../../src/node/transport.js';
 import { SMALL_BLOCK_BYTES } from '../../../src/protocol/blockBatches.js';
-import { keyOf } from '../../../src/server/blocks/blockStore.js';
+import { keyOf } from '../../../src/protocol/blocks.js';
 import { closeServers, listen, until } from '../../../lab/cluster/xmlrpcServer.js';
 import { requests } from './requests.js';
 

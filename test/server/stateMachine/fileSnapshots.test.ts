@@ -3,7 +3,8 @@ import fc from 'fast-check';
 import type { HashList } from '../../../src/protocol/command.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SnapshotError, type SnapshotReader } from '../../../src/server/stateMachine/stateMachine.js';
+import { SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
+import type { SnapshotReader } from '../../../src/node/stateMachine.js';
 import { viewsKept } from '../../support/viewsKept.js';
 
 function apply(state: ServiceState, ...commands: readonly string[]): void {

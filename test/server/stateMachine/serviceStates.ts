@@ -7,7 +7,7 @@ import {
 import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import type { SnapshotReader, StateMachine } from '../../../src/server/stateMachine/stateMachine.js';
+import type { SnapshotReader, StateMachine } from '../../../src/node/stateMachine.js';
 
 /** Applies the texts one after another, each as the next entry, and returns the results. */
 export function applyTexts(state: ServiceState, ...texts: readonly string[]): CommandResult[] {

@@ -1,7 +1,8 @@
 import type { Entry } from '../../../src/raft/types.js';
 import type { Prng } from '../../../lab/sim/prng.js';
 import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
-import { MemoryStorage, type StoredState } from '../../../src/server/storage/storage.js';
+import { MemoryStorage } from '../../../src/server/storage/storage.js';
+import type { StoredState } from '../../../src/node/storage.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
 import { BatchWriter, close, load, persist, snapshotUpTo, stage } from './batchWriter.js';
 import { identity } from './dataDirectories.js';

@@ -1,7 +1,8 @@
 import { Prng } from '../../../lab/sim/prng.js';
 import { SimDisk } from '../../../lab/sim/simDisk.js';
 import { SimHost, VirtualTime } from '../../../lab/sim/simHost.js';
-import { MemoryStorage, type Storage } from '../../../src/server/storage/storage.js';
+import { MemoryStorage } from '../../../src/server/storage/storage.js';
+import type { Storage } from '../../../src/node/storage.js';
 import { ManualStorage } from '../../support/manualStorage.js';
 import { committedElsewhere } from './snapshotSuite.js';
 import { itKeepsTheContractOfStorage } from './suite.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { nothingStored } from '../../../src/server/storage/storage.js';
+import { nothingStored } from '../../../src/node/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { snapshotUpTo, type WithStorage } from './batchWriter.js';
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { addressOf, connectionFailureText, Underway } from '../../../src/wire/net/connections.js';
+import { addressOf, connectionFailureText } from '../../../src/wire/net/connections.js';
+import { Underway } from '../../../src/util/slotMap.js';
 
 function refused(address: string, port = 9001): Error {
   const text = `connect ECONNREFUSED ${address}:${port}`;

@@ -1,0 +1,56 @@
+import type { CoreStatus } from '../raft/status.js';
+import type { NodeId, MismatchReason } from '../raft/types.js';
+
+
+
+const DISKLESS_FIX = 'restart it with --data-dir (to move a cluster into memory, stop all its servers first)';
+
+const OTHER_SERVERS =
+  'was started with another list of servers: give all servers the same cluster file, or the same --cluster-name where ' +
+  'the files must differ';
+
+/**
+ * A message for the operator: a server that is not on this one's list, or that mistakes this one for another server,
+ * sends messages.
+ */
+export function strangerText(stranger: NodeId): string {
+  return `a server that calls itself server ${stranger} ${OTHER_SERVERS}`;
+}
+
+/** A message for the operator: why this server and another one ignore each other, and what to do about it. */
+export function estrangementText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
+  switch (reason) {
+    case 'roster':
+      return `server ${peer} ${OTHER_SERVERS}`;
+    case 'cluster':
+      return (
+        `server ${peer} belongs to another cluster, which came into being when a majority of the directories was empty: stop ` +
+        'the servers of the wrong one, remove their directories, and start them again, or restore all of them together'
+      );
+    case 'history':
+      return (
+        `server ${peer} leads with a log that lacks what is committed here: a majority has lost its data; keep this ` +
+        "server's data"
+      );
+    case 'peerDiskless':
+      return `server ${peer} runs without --data-dir, although it has a data directory, so it is ignored: ${DISKLESS_FIX}`;
+    case 'selfDiskless':
+      return (
+        `this server runs without --data-dir, although server ${peer} knows it to have a data directory, so it neither ` +
+        `votes nor stores entries: ${DISKLESS_FIX}`
+      );
+    case 'replaced':
+      return `server ${peer} runs twice: its old process, whose directory was replaced, counts no more; stop that process`;
+  }
+}
+
+/** The servers that this one ignores, and those that mistake it for another one, each with a readable reason. */
+export function estrangedOf(
+  { estranged }: Pick<CoreStatus, 'estranged'>,
+  strangers: ReadonlySet<NodeId>,
+): { id: NodeId; reason: string }[] {
+  return [
+    ...[...estranged].map(([id, reason]) => ({ id, reason: estrangementText(id, reason) })),
+    ...[...strangers].map((id) => ({ id, reason: strangerText(id) })),
+  ];
+}

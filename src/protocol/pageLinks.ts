@@ -1,0 +1,178 @@
+// The links of the Raft page, as far as the dashboard creates them.
+import type { Entry, NodeId } from '../raft/types.js';
+
+
+
+/** A value as the text of a link: JSON, deflated, in letters that need no escaping in an address. */
+export async function pack(value: unknown): Promise<string> {
+  const bytes = new TextEncoder().encode(JSON.stringify(value));
+  return toBase64Url(await through(new CompressionStream('deflate-raw'), bytes));
+}
+
+/** @throws Error when the text is not one of {@link pack} */
+export async function unpack(text: string): Promise<unknown> {
+  try {
+    const bytes = await through(new DecompressionStream('deflate-raw'), fromBase64Url(text));
+    return JSON.parse(new TextDecoder().decode(bytes));
+  } catch {
+    throw new Error('this link is damaged: a part of it may be missing');
+  }
+}
+
+async function through(
+  stream: { readonly readable: ReadableStream; readonly writable: WritableStream },
+  bytes: Uint8Array,
+): Promise<Uint8Array> {
+  const read = new Response(stream.readable).arrayBuffer();
+  const writer = stream.writable.getWriter();
+  // A damaged stream fails on both sides; the reading side reports it.
+  const written = writer.write(bytes).then(() => writer.close());
+  const [result] = await Promise.all([read, written]);
+  return new Uint8Array(result);
+}
+
+function toBase64Url(bytes: Uint8Array): string {
+  const text = Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
+  return btoa(text).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+}
+
+function fromBase64Url(text: string): Uint8Array {
+  return Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (character) =>
+    character.charCodeAt(0),
+  );
+}
+
+
+
+/** A server as a world begins with it. */
+export interface StartServer {
+  /** `stopped` has no process. */
+  readonly condition: 'running' | 'crashed' | 'stopped';
+  readonly leads: boolean;
+  readonly term: number;
+  readonly votedFor: NodeId | null;
+  readonly commitIndex: number;
+  /** Its directory is new to the cluster: it neither votes nor counts. */
+  readonly isLearner: boolean;
+  /** The servers whose messages do not reach it. */
+  readonly deafTo: readonly NodeId[];
+  /** The command of an entry is its label: what it did to the files and keys is not taken along. */
+  readonly log: readonly Entry[];
+}
+
+/** A cluster in the middle of its life, taken from one that runs. */
+export interface Start {
+  /** In milliseconds since 1970. */
+  readonly atMs: number;
+  /** Entry 1 here is entry `offset` + 1 there; what is older is left out, as though all servers had it. */
+  readonly offset: number;
+  readonly servers: readonly StartServer[];
+}
+
+
+
+export const PREFIX = '#v1.';
+
+export function isWhole(value: unknown, least = 0, most = Number.MAX_SAFE_INTEGER): value is number {
+  return Number.isInteger(value) && (value as number) >= least && (value as number) <= most;
+}
+
+const conditions = ['running', 'crashed', 'stopped'] as const satisfies readonly StartServer['condition'][];
+const kinds = ['command', 'noop', 'cluster', 'admit'] as const satisfies readonly Entry['kind'][];
+const LEADS = 4;
+const LEARNS = 8;
+/** More than any server shows of its log; a link that asks for more was not made here. */
+const ENTRIES_MAX = 100;
+const LABEL_CHARS_MAX = 40;
+
+/** Each entry once: `[term, kind, label]`. */
+type Row = readonly [number, number, string];
+
+/**
+ * A start as a link holds it: `[atMs, offset, entries, servers]`. A server is `[flags, term, vote, commit index, deaf to, shared,
+ * ...others]`: its log is the first `shared` entries of the list, and then these others of it.
+ */
+export function packStart({ atMs, offset, servers }: Start): unknown[] {
+  const [longest] = [...servers].sort((a, b) => b.commitIndex - a.commitIndex || b.log.length - a.log.length);
+  const rows = (longest?.log ?? []).map(rowOf);
+  const places = new Map(rows.map((row, place) => [JSON.stringify([place, row]), place]));
+  const placeOf = (entry: Entry): number => {
+    const name = JSON.stringify([entry.index - 1, rowOf(entry)]);
+    const place = places.get(name) ?? rows.push(rowOf(entry)) - 1;
+    places.set(name, place);
+    return place;
+  };
+  const packed = servers.map(({ condition, leads, isLearner, term, votedFor, commitIndex, deafTo, log }) => {
+    const flags = conditions.indexOf(condition) + (leads ? LEADS : 0) + (isLearner ? LEARNS : 0);
+    const own = log.map(placeOf);
+    const other = own.findIndex((place, index) => place !== index);
+    const shared = other < 0 ? own.length : other;
+    return [flags, term, votedFor ?? -1, commitIndex, deafTo, shared, ...own.slice(shared)];
+  });
+  return [atMs, offset, rows, packed];
+}
+
+/** Undefined for something that is no start of `size` servers. */
+export function unpackStart(value: unknown, size: number): Start | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const [atMs, offset, rows, packed] = value as unknown[];
+  if (!isWhole(atMs) || !isWhole(offset) || !Array.isArray(rows) || !Array.isArray(packed)) return undefined;
+  if (!rows.every(isRow) || packed.length !== size) return undefined;
+  const servers = packed.map((server: unknown) => serverIn(server, rows, size));
+  if (!servers.every((server) => server !== undefined)) return undefined;
+  return { atMs, offset, servers };
+}
+
+function serverIn(value: unknown, rows: readonly Row[], size: number): StartServer | undefined {
+  if (!Array.isArray(value)) return undefined;
+  const [flags, term, vote, commitIndex, deafTo, shared, ...others] = value as unknown[];
+  const condition = isWhole(flags) ? conditions[flags % LEADS] : undefined;
+  if (condition === undefined || !isWhole(flags) || !isWhole(term) || !isWhole(commitIndex)) return undefined;
+  if (!Array.isArray(deafTo) || !deafTo.every((id) => isId(id, size))) return undefined;
+  if (!isWhole(shared) || shared > rows.length || !others.every((value) => isWhole(value))) return undefined;
+  const own = [...rows.keys()].slice(0, shared).concat(others);
+  const log = own.flatMap((place, before): Entry[] => {
+    const row = rows[place];
+    return row === undefined ? [] : [entryOf(row, before + 1)];
+  });
+  const terms = [...log.map((entry) => entry.term), term];
+  const isInOrder = terms.every((each, place) => each >= (terms[place - 1] ?? 0));
+  if (log.length !== own.length || log.length > ENTRIES_MAX || commitIndex > log.length || !isInOrder)
+    return undefined;
+  if (vote !== -1 && !isId(vote, size)) return undefined;
+  return {
+    condition,
+    leads: (flags & LEADS) > 0,
+    isLearner: (flags & LEARNS) > 0,
+    term,
+    votedFor: vote === -1 ? null : vote,
+    commitIndex,
+    deafTo,
+    log,
+  };
+}
+
+function rowOf({ term, kind, command }: Entry): Row {
+  return [term, kinds.indexOf(kind), command];
+}
+
+function entryOf([term, kind, command]: Row, index: number): Entry {
+  return { term, index, kind: kinds[kind] ?? 'command', command };
+}
+
+function isRow(value: unknown): value is Row {
+  if (!Array.isArray(value)) return false;
+  const [term, kind, label] = value as unknown[];
+  if (!isWhole(term) || !isWhole(kind) || kind >= kinds.length) return false;
+  return typeof label === 'string' && label.length <= LABEL_CHARS_MAX;
+}
+
+function isId(value: unknown, size: number): value is number {
+  return isWhole(value) && value < size;
+}
+
+/** The part of an address after `#` that opens the Raft page at this state, with the rules as shipped. */
+export async function linkToStart(start: Start, seed: number): Promise<string> {
+  const [mode, position, actions] = [0, 0, []];
+  return PREFIX + (await pack([seed, start.servers.length, mode, position, actions, { start: packStart(start) }]));
+}

@@ -1,0 +1,124 @@
+import type { Socket } from 'node:net';
+import { ignore } from '../../wire/net/connections.js';
+import type { CallEvents } from '../../wire/http/httpCall.js';
+import type { FastPath } from '../../wire/http/fastPath.js';
+import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
+import type { Access } from './access.js';
+import { LineConnection, type LineTimeouts } from './lineConnection.js';
+import type { LineSurface } from '../api/surfaces.js';
+import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
+
+
+
+export interface SwitchTimeouts extends LineTimeouts, RequestTimeouts {
+  /** A connection that has not shown its protocol by then is closed, in milliseconds. */
+  readonly firstByteMs: number;
+}
+
+const NO_LINES = 'lines over TCP carry no token; send the message by POST to /messages, with a token';
+
+/** More white space than this before the first byte is left to the HTTP parser. */
+const WHITE_BYTES_MAX = 1_024;
+
+/**
+ * Lets two protocols share a port. A connection whose first byte after white space begins a JSON
+ * object, list or string is one of lines, with a byte order mark before it or not; any other is HTTP, and begins on the
+ * fast path.
+ */
+export class ProtocolSwitch {
+  private readonly undecided = new Set<Socket>();
+  private readonly lineConnections = new Set<LineConnection>();
+  private readonly lineSockets = new Set<Socket>();
+
+  constructor(
+    private readonly surface: LineSurface | undefined,
+    private readonly timeouts: SwitchTimeouts,
+    private readonly fastPath: FastPath,
+    private readonly limit: ConnectionLimit,
+    private readonly events?: CallEvents,
+    private readonly access?: Access,
+  ) {
+    access?.onChange(() => this.lineConnections.forEach((connection) => this.checkLines(connection)));
+  }
+
+  /** Ends the connections that are idle or undecided at once, and each of the others after its answers. */
+  close(): void {
+    for (const socket of this.undecided) socket.destroy();
+    for (const connection of this.lineConnections) connection.close();
+  }
+
+  /** Cuts all connections of lines. */
+  cut(): void {
+    for (const socket of this.lineSockets) socket.destroy();
+  }
+
+  /** @param socket new, with `allowHalfOpen` */
+  accept(socket: Socket): void {
+    let held: Buffer = Buffer.alloc(0);
+    const onData = (chunk: Buffer): void => {
+      held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
+      const protocol = this.surface === undefined ? 'http' : protocolOf(held);
+      if (protocol === undefined) return;
+      leave();
+      if (protocol === 'http' || this.surface === undefined) {
+        this.fastPath.accept(socket, held);
+        return;
+      }
+      this.serveLines(socket, this.surface);
+      // The socket keeps flowing, so its new reader gets these bytes synchronously. Pausing it, unshifting them and
+      // resuming it does the same, and makes a new connection cost a fifth more.
+      socket.emit('data', held.subarray(markBytesOf(held)));
+    };
+    const onEnd = (): void => void socket.end();
+    const giveUp = setTimeout(() => socket.destroy(), this.timeouts.firstByteMs);
+    const leave = (): void => {
+      clearTimeout(giveUp);
+      this.undecided.delete(socket);
+      socket.off('data', onData).off('end', onEnd).off('close', leave);
+    };
+    this.undecided.add(socket);
+    socket.on('error', ignore);
+    socket.on('data', onData).on('end', onEnd).on('close', leave);
+  }
+
+  private serveLines(socket: Socket, surface: LineSurface): void {
+    if (!this.limit.admits(socket)) {
+      this.limit.refuse(socket);
+      socket.end(`${JSON.stringify({ code: 'fail', payload: { message: TOO_MANY_CONNECTIONS } })}\n`);
+      return;
+    }
+    const connection = new LineConnection(socket, surface, this.timeouts, this.events);
+    this.lineConnections.add(connection);
+    this.lineSockets.add(socket);
+    socket.once('close', () => {
+      this.lineConnections.delete(connection);
+      this.lineSockets.delete(socket);
+    });
+    this.access?.count(undefined);
+    this.checkLines(connection);
+  }
+
+  private checkLines(connection: LineConnection): void {
+    if (this.access?.allows(undefined, 'write') === false) connection.refuseRest('notAllowed', NO_LINES);
+  }
+}
+
+/** Undefined when a byte order mark and white space are all there is so far, and no more than is allowed. */
+function protocolOf(bytes: Buffer): 'lines' | 'http' | undefined {
+  if (bytes.length < MARK.length && bytes.equals(MARK.subarray(0, bytes.length))) return undefined;
+  const text = bytes.subarray(markBytesOf(bytes));
+  const first = text.findIndex((byte) => !WHITE.has(byte));
+  if ((first < 0 ? text.length : first) > WHITE_BYTES_MAX) return 'http';
+  if (first < 0) return undefined;
+  return OPENING.has(text[first] ?? 0) ? 'lines' : 'http';
+}
+
+/** The length of the byte order mark that the bytes begin with, 0 without one. */
+function markBytesOf(bytes: Buffer): number {
+  return bytes.subarray(0, MARK.length).equals(MARK) ? MARK.length : 0;
+}
+
+/** Some tools write the byte order mark of UTF-8 before the first line. */
+const MARK = Buffer.of(0xef, 0xbb, 0xbf);
+const WHITE: ReadonlySet<number> = new Set(Buffer.from(' \t\r\n'));
+const OPENING: ReadonlySet<number> = new Set(Buffer.from('{["'));

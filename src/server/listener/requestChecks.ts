@@ -1,0 +1,40 @@
+import { mediaTypeOf, type Refusal, type ServerRequest } from '../../wire/http/message.js';
+
+
+
+/** Why a request is refused whatever surface it is for: it lacks its Host, or has lost its path. */
+export function misdirected(request: ServerRequest, path: string): Refusal | undefined {
+  return withoutHost(request) ?? jsonWithoutPath(request, path);
+}
+
+const PRECONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
+
+/**
+ * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold, and this server
+ * evaluates no conditions. PUT is exempt, because it only stores a block under its hash and so overwrites nothing.
+ */
+export function unsupportedPrecondition({ method, headers }: ServerRequest): Refusal | undefined {
+  if (method !== 'POST' && method !== 'DELETE') return undefined;
+  const header = PRECONDITIONS.find((name) => headers[name] !== undefined);
+  if (header === undefined) return undefined;
+  const reason =
+    `Conditional writes are not supported, so this request with the header ${header} was not executed. ` +
+    'Remove the header, or use updatefile, which checks the version of a file.';
+  return { status: 400, reason };
+}
+
+/** RFC 9112, section 3.2. */
+function withoutHost({ headers, httpVersion }: ServerRequest): Refusal | undefined {
+  if (httpVersion !== '1.1' || headers.host !== undefined) return undefined;
+  return { status: 400, reason: 'A request of HTTP/1.1 needs the header Host.' };
+}
+
+/** HTTP clients take dots for steps in the path: `/keys/..` arrives as `/`. */
+function jsonWithoutPath({ method, headers }: ServerRequest, path: string): Refusal | undefined {
+  if (method !== 'POST' || (path !== '/' && path !== '/RPC2')) return undefined;
+  if (mediaTypeOf(headers) !== 'application/json') return undefined;
+  const reason =
+    'Calls here are XML-RPC. JSON goes to /messages or /keys/KEY; "." and ".." cannot be keys, because HTTP clients ' +
+    'take them for steps in the path.';
+  return { status: 400, reason };
+}

@@ -1,0 +1,58 @@
+
+
+
+/** The number of slots. A slot that is reused gets its last number plus this. */
+export const UNDERWAY_MAX = 2 ** 20;
+/** After billions of uses a slot's numbers wrap around, since larger ones are not exact. */
+const NUMBERS_END = 2 ** 52;
+
+/**
+ * Calls, requests or replies in flight, each under a number that is not reused for years.
+ *
+ * Thousands come and go every second, which makes a `Map` or a `Set` expensive: it keeps moving to a new table, and V8
+ * keeps the new table alive for as long as the old one. Once one table has survived a few minor collections, so do all
+ * its successors, with everything that they held: garbage collection was half the cost of a read. This class reuses its
+ * slots instead.
+ */
+export class Underway<Item> {
+  private readonly items: (Item | undefined)[] = [];
+  private readonly numbers: number[] = [];
+  private readonly free: number[] = [];
+
+  get size(): number {
+    return this.items.length - this.free.length;
+  }
+
+  /** @returns its number */
+  add(item: Item): number {
+    const slot = this.free.pop() ?? this.items.length;
+    const number = ((this.numbers[slot] ?? slot) + UNDERWAY_MAX) % NUMBERS_END;
+    this.items[slot] = item;
+    this.numbers[slot] = number;
+    return number;
+  }
+
+  get(number: number): Item | undefined {
+    const slot = number % UNDERWAY_MAX;
+    return this.numbers[slot] === number ? this.items[slot] : undefined;
+  }
+
+  /** Removes and returns the item; undefined when it was already removed. */
+  take(number: number): Item | undefined {
+    const item = this.get(number);
+    if (item === undefined) return undefined;
+    const slot = number % UNDERWAY_MAX;
+    this.items[slot] = undefined;
+    this.free.push(slot);
+    return item;
+  }
+
+  /** The items in flight, with their numbers, in no particular order. */
+  all(): [number, Item][] {
+    const all: [number, Item][] = [];
+    this.items.forEach((item, slot) => {
+      if (item !== undefined) all.push([this.numbers[slot] ?? 0, item]);
+    });
+    return all;
+  }
+}
