@@ -1,6 +1,30 @@
 import js from '@eslint/js';
 import prettier from 'eslint-config-prettier';
+import { readFileSync } from 'node:fs';
 import tseslint from 'typescript-eslint';
+
+const { dependencies, optionalDependencies } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'));
+
+/** A rule that allows relative imports, and only those other specifiers that match one of these patterns. */
+function onlyImports(patterns, message) {
+  const regex = `^(?!${['\\.', ...patterns].join('|')})`;
+  return { 'no-restricted-imports': ['error', { patterns: [{ regex, message }] }] };
+}
+
+const unusedSyntax = [
+  { selector: 'TSEnumDeclaration', message: 'Use a union of string literals.' },
+  { selector: 'Decorator', message: 'Call a function.' },
+  {
+    selector: 'MemberExpression[object.name=/^(describe|context|it)$/][property.name=/^(only|skip)$/], Identifier[name=/^x(describe|it)$/]',
+    message: 'Do not disable tests.',
+  },
+];
+
+const DETERMINISTIC = 'The Raft core is deterministic: it has no clock, randomness, promises or I/O.';
+const impureGlobals = [
+  ...['AbortController', 'Date', 'FinalizationRegistry', 'Promise', 'WeakRef', 'console', 'crypto', 'eval', 'fetch'],
+  ...['globalThis', 'performance', 'process', 'queueMicrotask', 'setImmediate', 'setInterval', 'setTimeout'],
+];
 
 export default tseslint.config(
   { ignores: ['dist/', '.dist-*/', 'coverage/', 'node_modules/', 'test/compat/*/'] },
@@ -21,7 +45,35 @@ export default tseslint.config(
       ],
       '@typescript-eslint/no-confusing-void-expression': ['error', { ignoreArrowShorthand: true }],
       'no-restricted-exports': ['error', { restrictDefaultExports: { direct: true } }],
+      'no-restricted-syntax': ['error', ...unusedSyntax],
+      'no-warning-comments': 'error',
       eqeqeq: 'error',
+    },
+  },
+  {
+    // The code that is shipped.
+    files: ['{src,chaos}/**/*.ts', 'lab/*.ts', 'lab/{explore,linearizability,sim}/**/*.ts'],
+    ignores: ['lab/sim/sync/**'],
+    rules: onlyImports(
+      ['node:', ...Object.keys({ ...dependencies, ...optionalDependencies }).map((name) => `${name}(/|$)`)],
+      'Import only node: modules and the dependencies in package.json.',
+    ),
+  },
+  {
+    files: ['{src/dashboard,lab/playground}/**/*.{ts,tsx}'],
+    rules: onlyImports(['preact', '@preact/signals', 'uplot'], 'This code runs in the browser.'),
+  },
+  {
+    files: ['src/raft/**/*.ts'],
+    rules: {
+      ...onlyImports([], DETERMINISTIC),
+      'no-restricted-globals': ['error', ...impureGlobals.map((name) => ({ name, message: DETERMINISTIC }))],
+      'no-restricted-properties': ['error', { object: 'Math', property: 'random', message: DETERMINISTIC }],
+      'no-restricted-syntax': [
+        'error',
+        ...unusedSyntax,
+        { selector: '[async=true], AwaitExpression, [await=true], MetaProperty, ImportExpression', message: DETERMINISTIC },
+      ],
     },
   },
   {

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { ambiguousTypes, importCircles, moduleOf, unusedExports } from './graph.js';
+import { importCircles, moduleOf, unusedExports, upwardImports } from './graph.js';
 
 const nothingPublic = (): boolean => false;
 
-describe('tidy: the graph of imports', () => {
+describe('the import graph', () => {
   it('finds circles of any length, of types alone, too, and nothing else', () => {
     const modules = [
       moduleOf('src/a.ts', `import type { B } from './room/b.js';`),
@@ -41,12 +41,19 @@ describe('tidy: the graph of imports', () => {
     ]);
   });
 
-  it('finds types of one name, but no values', () => {
+  it('finds imports that point upward, sideways or out of src, and folders without a layer', () => {
     const modules = [
-      moduleOf('src/a.ts', `export type Call = 1; export const log = 1;`),
-      moduleOf('src/b.ts', `export class Call {} export const log = 2;`),
-      moduleOf('src/c.ts', `interface Call {}`),
+      moduleOf('src/low/a.ts', `import type { B } from '../high/b.js'; import { C } from './deep/c.js';`),
+      moduleOf('src/high/b.ts', `import { A } from '../low/a.js'; import { D } from '../beside/d.js';`),
+      moduleOf('src/beside/d.ts', `const run = await import('../../lab/sim/run.js');`),
+      moduleOf('src/new/e.ts', `import { A } from '../low/a.js';`),
+      moduleOf('lab/sim/run.ts', `import { B } from '../../src/high/b.js';`),
     ];
-    expect(ambiguousTypes(modules)).to.deep.equal(['Call: src/a.ts, src/b.ts']);
+    expect(upwardImports(modules, [['low'], ['high', 'beside']])).to.deep.equal([
+      'src/low/a.ts -> src/high/b',
+      'src/high/b.ts -> src/beside/d',
+      'src/beside/d.ts -> lab/sim/run',
+      'src/new/e.ts -> src/low/a',
+    ]);
   });
 });

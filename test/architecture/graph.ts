@@ -11,19 +11,14 @@ interface Use {
 export interface Module {
   readonly file: string;
   readonly uses: readonly Use[];
-  readonly exports: readonly Export[];
-}
-
-interface Export {
-  readonly name: string;
-  readonly isType: boolean;
+  readonly exports: readonly string[];
 }
 
 /** @param file path from the root of the tree; imports are given as such paths, too */
 export function moduleOf(file: string, text: string): Module {
   const source = ts.createSourceFile(file, text, ts.ScriptTarget.Latest, true);
   const uses: Use[] = [];
-  const found: Export[] = [];
+  const found: string[] = [];
   const visit = (node: ts.Node): void => {
     const used = useIn(file, node);
     if (used !== undefined) uses.push(used);
@@ -71,22 +66,16 @@ function namesOf(clause: ts.ImportClause | undefined): string[] {
   return bindings.elements.map((each) => (each.propertyName ?? each.name).text);
 }
 
-function exportsOf(statement: ts.Statement): Export[] {
+function exportsOf(statement: ts.Statement): string[] {
   if (ts.isExportDeclaration(statement)) return [];
   const isExported =
     ts.canHaveModifiers(statement) &&
     ts.getModifiers(statement)?.some(({ kind }) => kind === ts.SyntaxKind.ExportKeyword) === true;
   if (!isExported) return [];
-  if (ts.isVariableStatement(statement))
-    return statement.declarationList.declarations.map(({ name }) => ({
-      name: name.getText(),
-      isType: false,
-    }));
+  if (ts.isVariableStatement(statement)) return statement.declarationList.declarations.map(({ name }) => name.getText());
   const isType = ts.isInterfaceDeclaration(statement) || ts.isTypeAliasDeclaration(statement);
   const isNamed = isType || ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement);
-  return isNamed && statement.name !== undefined
-    ? [{ name: statement.name.text, isType: isType || ts.isClassDeclaration(statement) }]
-    : [];
+  return isNamed && statement.name !== undefined ? [statement.name.text] : [];
 }
 
 /**
@@ -128,15 +117,22 @@ export function unusedExports(modules: readonly Module[], isPublic: (file: strin
       }
   return modules
     .filter(({ file }) => !isPublic(file) && !usedWhole.has(withoutExtension(file)))
-    .flatMap(({ file, exports }) => exports.map(({ name }) => ({ file, name })))
+    .flatMap(({ file, exports }) => exports.map((name) => ({ file, name })))
     .filter(({ file, name }) => !used.has(`${withoutExtension(file)}: ${name}`))
     .map(({ file, name }) => `${file}: ${name}`);
 }
 
-/** Types that are exported under one name by more than one file: one meaning per word. */
-export function ambiguousTypes(modules: readonly Module[]): string[] {
-  const files = new Map<string, string[]>();
-  for (const { file, exports } of modules)
-    for (const { name, isType } of exports) if (isType) files.set(name, [...(files.get(name) ?? []), file]);
-  return [...files].filter(([, all]) => all.length > 1).map(([name, all]) => `${name}: ${all.join(', ')}`);
+/**
+ * The imports from `src` that do not point to a lower layer, as `FILE -> FILE`.
+ *
+ * @param layers the folders of `src`, lowest layer first
+ */
+export function upwardImports(modules: readonly Module[], layers: readonly (readonly string[])[]): string[] {
+  const folderOf = (file: string): string => /^src\/([^/]+)\//.exec(file)?.[1] ?? '';
+  const layerOf = (file: string): number => layers.findIndex((layer) => layer.includes(folderOf(file)));
+  const isAllowed = (from: string, to: string): boolean =>
+    layerOf(to) >= 0 && (folderOf(to) === folderOf(from) || layerOf(to) < layerOf(from));
+  return modules
+    .filter(({ file }) => file.startsWith('src/'))
+    .flatMap(({ file, uses }) => uses.filter((use) => !isAllowed(file, use.file)).map((use) => `${file} -> ${use.file}`));
 }

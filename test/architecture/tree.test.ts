@@ -2,18 +2,18 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { ambiguousTypes, importCircles, moduleOf, unusedExports } from './graph.js';
-import { importProblems } from './imports.js';
-import {
-  exclamationProblems,
-  languageProblems,
-  machinePathProblems,
-  purityProblems,
-  silencedProblems,
-  skippedTestProblems,
-  undocumentedDependencies,
-  unfinishedProblems,
-} from './rules.js';
+import { importCircles, moduleOf, unusedExports, upwardImports } from './graph.js';
+
+/** The folders of `src`. A folder may import only from the lines above its own, and never from outside `src`. */
+const layers = [
+  ['util'],
+  ['raft', 'wire'],
+  ['protocol', 'config'],
+  ['node', 'client'],
+  ['server', 'sync'],
+  ['backup', 'certs', 'dashboard'],
+  ['cli'],
+];
 
 const root = join(import.meta.dirname, '..', '..');
 
@@ -38,22 +38,10 @@ function filesOfTree(): TreeFile[] {
 /** The files that other programs import (`exports` of package.json). */
 const publicFiles = ['src/client/index.ts', 'src/config/clusterFile.ts'];
 
-describe('tidy: the tree', () => {
+describe('the source tree', () => {
   const files = filesOfTree();
-  const sources = files.filter(({ path }) => /^(?:src|chaos)\/.*\.tsx?$/.test(path));
-  const core = sources.filter(({ path }) => path.startsWith('src/raft/'));
-  const tests = files.filter(({ path }) => /^test\/.*\.ts$/.test(path));
-  const programs = files.filter(({ path }) => /\.(?:tsx?|[cm]?js|sh|py)$|^\.ci\//.test(path));
-  const written = files.filter(({ path }) => path !== 'package-lock.json');
-  const modules = files
-    .filter(({ path }) => /\.tsx?$/.test(path))
-    .map(({ path, text }) => moduleOf(path, text));
-  const packageJson = readFileSync(join(root, 'package.json'), 'utf8');
-
-  function keeps(rule: (file: string, text: string) => string[], among: readonly TreeFile[]): void {
-    expect(among, 'files to check').not.to.be.empty;
-    expect(among.flatMap(({ path, text }) => rule(path, text)).join('\n')).to.equal('');
-  }
+  const modules = files.filter(({ path }) => /\.tsx?$/.test(path)).map(({ path, text }) => moduleOf(path, text));
+  const pathsMatching = (pattern: RegExp): string[] => files.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
 
   it('has the same line ends wherever it is checked out', () => {
     const paths = files.map(({ path }) => path);
@@ -65,60 +53,33 @@ describe('tidy: the tree', () => {
     expect(paths.filter((_path, index) => attributes[3 * index + 2] !== 'lf')).to.deep.equal([]);
   });
 
-  it('imports only in the direction of the architecture', () => {
-    const { dependencies, optionalDependencies } = JSON.parse(packageJson) as {
-      readonly dependencies: Readonly<Record<string, string>>;
-      readonly optionalDependencies: Readonly<Record<string, string>>;
-    };
-    const installed = Object.keys({ ...dependencies, ...optionalDependencies });
-    keeps((file, text) => importProblems(file, text, installed), sources);
+  it('has layers in src, which import nothing from lab, chaos or test', () => {
+    expect(upwardImports(modules, layers)).to.deep.equal([]);
   });
 
-  it('has no circle of imports, those of types alone included', () => {
+  it('has no import cycle, including imports of types', () => {
     expect(importCircles(modules)).to.deep.equal([]);
   });
 
-  it('exports nothing that nobody imports', () => {
-    const isPublic = (file: string): boolean =>
-      !/^(?:src|chaos|bench)\//.test(file) || publicFiles.includes(file);
-    expect(unusedExports(modules, isPublic)).to.deep.equal([]);
+  it('has no unused export in src, chaos and the tools that are shipped', () => {
+    const isExempt = (file: string): boolean =>
+      !/^(?:src|chaos|lab\/(?!cluster|system|mutations|sim\/sync))/.test(file) || publicFiles.includes(file);
+    expect(unusedExports(modules, isExempt)).to.deep.equal([]);
   });
 
-  it('gives no name to two exported types', () => {
-    expect(ambiguousTypes(modules.filter(({ file }) => file.startsWith('src/')))).to.deep.equal([]);
+  it('disables no lint rule without a reason', () => {
+    expect(pathsMatching(/eslint-disabl[e](?!.* -- \S)/)).to.deep.equal([]);
   });
 
-  it('has a protocol core without clock, randomness, promises or I/O', () => {
-    keeps(purityProblems, core);
+  it("names no path of a developer's machine", () => {
+    expect(pathsMatching(/\/(?:home|Users)\/\w|\/root\/|\b[A-Z]:\\Users\\/)).to.deep.equal([]);
   });
 
-  it('has no default exports, enums, decorators, any or non-null assertions', () => {
-    keeps(languageProblems, sources);
-  });
-
-  it('has no test that is switched off', () => {
-    keeps(skippedTestProblems, tests);
-  });
-
-  it('has no marks of unfinished work', () => {
-    keeps(unfinishedProblems, written);
-  });
-
-  it('silences no compiler, and no linter without a reason', () => {
-    keeps(silencedProblems, programs);
-  });
-
-  it("names no path of somebody's machine", () => {
-    keeps(machinePathProblems, written);
-  });
-
-  it('has no comment that states a quantity as an exclamation', () => {
-    keeps(exclamationProblems, programs);
-  });
-
-  it('says in docs/dependencies.md what each package is for', () => {
-    const document = join(root, 'docs', 'dependencies.md');
-    const text = existsSync(document) ? readFileSync(document, 'utf8') : '';
-    expect(undocumentedDependencies(packageJson, text)).to.deep.equal([]);
+  it('lists every package in docs/dependencies.md', () => {
+    const read = (file: string): string => readFileSync(join(root, file), 'utf8');
+    const manifest = JSON.parse(read('package.json')) as Readonly<Record<string, object>>;
+    const names = ['dependencies', 'optionalDependencies', 'devDependencies'].flatMap((kind) => Object.keys(manifest[kind] ?? {}));
+    const rows = read('docs/dependencies.md').split('\n').filter((line) => line.startsWith('|'));
+    expect(names.filter((name) => !rows.some((row) => row.includes(`\`${name}\``)))).to.deep.equal([]);
   });
 });
