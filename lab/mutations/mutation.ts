@@ -1,4 +1,4 @@
-/** One replacement in a source file; `find` must occur there exactly once. */
+/** One replacement in a source file; `find` must occur there exactly once. White space is ignored. */
 export interface Edit {
   readonly file: string;
   readonly find: string;
@@ -28,7 +28,7 @@ export function mutate(mutation: Mutation, read: (file: string) => string): Map<
   const changed = new Map<string, string>();
   for (const { file, find, replace } of mutation.edits) {
     const text = changed.get(file) ?? read(file);
-    const parts = text.split(find);
+    const parts = text.includes(find) ? text.split(find) : text.split(patternOf(find));
     const [before, after] = parts;
     if (before === undefined || after === undefined || parts.length !== 2 || find === replace) {
       const times = parts.length - 1;
@@ -39,4 +39,11 @@ export function mutate(mutation: Mutation, read: (file: string) => string): Map<
     changed.set(file, before + replace + after);
   }
   return changed;
+}
+
+/** Matches the text however the formatter has wrapped it, which may also add or remove a trailing comma. */
+function patternOf(find: string): RegExp {
+  const tokens = find.replaceAll(/,(?=\s*[)\]}])/g, '').match(/\w+|\S/g) ?? [];
+  const escaped = tokens.map((token) => token.replace(/\W/, '\\$&').replace(/^\\[)\]}]/, ',?\\s*$&'));
+  return new RegExp(escaped.join('\\s*'));
 }
