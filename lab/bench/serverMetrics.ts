@@ -1,6 +1,6 @@
 import { credentialsOf } from '../../src/client/credentials.js';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
-import { questionTo, requestPatiently } from '../../src/wire/http/idleTimeoutRequest.js';
+import { questionTo, requestWithIdleTimeout } from '../../src/wire/http/idleTimeoutRequest.js';
 import type { Endpoint } from './connection.js';
 
 /**
@@ -50,7 +50,7 @@ async function read(server: Endpoint): Promise<RuntimeMetrics> {
     keepAlive: false,
     credentials: server.secrets && credentialsOf(server.secrets),
   });
-  const page = await requestPatiently(client, questionTo(server, '/metrics'), { silenceMs: 60_000 });
+  const page = await requestWithIdleTimeout(client, questionTo(server, '/metrics'), { silenceMs: 60_000 });
   if (page instanceof HttpError) throw page;
   return { takenAtMs: performance.now(), ...runtimeMetricsOf(page.body.toString()) };
 }

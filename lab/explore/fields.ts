@@ -2,9 +2,9 @@
 // abstraction of a state is in its table. A test fails when a field is missing there.
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
-import type { HandOver } from '../../src/raft/leadershipTransfer.js';
+import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';
 import type { Leader } from '../../src/raft/leader.js';
-import type { Membership } from '../../src/raft/identity/identityGuard.js';
+import type { IdentityGuard } from '../../src/raft/identity/identityGuard.js';
 import type { Candidacy, Roles } from '../../src/raft/roles.js';
 import type { RaftState } from '../../src/raft/state.js';
 import type { NodeId } from '../../src/raft/types.js';
@@ -13,9 +13,9 @@ import type { Safety, WatchedServer } from '../sim/safety.js';
 /** The private parts of a core. */
 interface CoreParts {
   readonly state: RaftState;
-  readonly membership: Membership;
+  readonly identityGuard: IdentityGuard;
   readonly roles: Roles;
-  readonly handOver: HandOver | null;
+  readonly handOver: LeadershipTransfer | null;
 }
 
 export function partsOf(core: RaftCore): CoreParts {
@@ -70,11 +70,11 @@ function byTerm(places: ReadonlyMap<number, number>): object {
 /** By class and field. */
 export const treatments: Readonly<Record<string, Readonly<Record<string, Treatment>>>> = {
   RaftCore: {
-    ...all('kept', 'state', 'membership', 'follower', 'roles', 'election', 'handOver'),
+    ...all('kept', 'state', 'identityGuard', 'follower', 'roles', 'election', 'handOver'),
     invariants: 'ignored',
   },
   RaftState: {
-    ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'handedIndex', 'role', 'leaderId'),
+    ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'applyingIndex', 'role', 'leaderId'),
     ...all('kept', 'electionTimer', 'isDiskSlow'),
     ...all('ignored', 'config', 'peers', 'majority', 'draft', 'changes', 'leaderHeardAt', 'persistedBatch'),
     ...all({ as: writesUntil }, 'batchNumber', 'voteBatch'),
@@ -87,22 +87,22 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     isShortened: always(false),
     drawTicks: 'ignored',
   },
-  Elections: all('ignored', 'state', 'membership', 'roles'),
+  Elections: all('ignored', 'state', 'identityGuard', 'roles'),
   Roles: {
     ...all('kept', 'leader', 'preCandidacy'),
-    ...all('ignored', 'state', 'membership', 'follower'),
+    ...all('ignored', 'state', 'identityGuard', 'follower'),
     candidacy: { atRest: (candidacy: Candidacy | null) => candidacy && { ...candidacy, retryElapsed: 0 } },
   },
-  Follower: { ...all('kept', 'promised', 'incoming'), ...all('ignored', 'state', 'membership', 'catchUpTo') },
+  Follower: { ...all('kept', 'promised', 'incoming'), ...all('ignored', 'state', 'identityGuard', 'catchUpTo') },
   Leader: {
     ...all('kept', 'followers', 'reads', 'pacing', 'admissions'),
-    ...all('kept', 'termStartIndex', 'promisedIndex', 'acknowledged', 'uncommittedBytes', 'successor'),
-    ...all('ignored', 'state', 'membership', 'hadQuorum'),
+    ...all('kept', 'termStartIndex', 'conditionalCommitIndex', 'acknowledged', 'uncommittedBytes', 'successor'),
+    ...all('ignored', 'state', 'identityGuard', 'hadQuorum'),
     isAppendPutOff: always(false),
     heartbeatElapsed: always(0),
     heartbeatLastIndex: { atRest: (_index, { state }) => state.log.lastIndex },
   },
-  HandOver: {
+  LeadershipTransfer: {
     ...all('kept', 'to', 'isLeaving', 'declined', 'firstRound', 'offerRound'),
     ...all('ignored', 'state', 'roles', 'isOver'),
     ...all({ as: (calls: readonly object[]) => calls.length }, 'held', 'refused'),
@@ -115,20 +115,20 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('ignored', 'state', 'followers'),
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
-  Membership: {
+  IdentityGuard: {
     ...all('kept', 'identity', 'life', 'admitted', 'identityIndex', 'acknowledgements', 'strangers'),
     ...all('kept', 'isRecognised', 'isReplaced'),
-    ...all('ignored', 'state', 'drawId', 'estrangements'),
+    ...all('ignored', 'state', 'drawId', 'mismatches'),
     identityBatch: { as: writesUntil },
     // Only the entry that founds a cluster reads it.
     sighted: {
-      as: (sighted: unknown, { membership }) =>
-        membership.identity?.standing === 'founder' ? sighted : null,
+      as: (sighted: unknown, { identityGuard }) =>
+        identityGuard.identity?.standing === 'founder' ? sighted : null,
     },
   },
   RaftLog: {
     ...all('kept', 'entries', 'base', 'stable'),
-    ...all('ignored', 'naming', 'namingVersion', 'completedBatch'),
+    ...all('ignored', 'identityEntries', 'identityEntriesVersion', 'completedBatch'),
     barrier: {
       as: ({ batch, index }: { batch: number; index: number }, core) =>
         writesUntil(batch, core) === 0 ? null : [writesUntil(batch, core), index],
@@ -151,7 +151,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     inFlight: { as: (inFlight: object | null) => inFlight && without(inFlight, 'sequence', 'ticks') },
     // They are only compared, by reference, with the newest lives.
     ...all(
-      { as: (lives: object | null, { membership }) => lives && lives === membership.identity?.met },
+      { as: (lives: object | null, { identityGuard }) => lives && lives === identityGuard.identity?.met },
       'tellingLives',
       'toldLives',
     ),
@@ -168,8 +168,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
         waiting.slice(head).map((read) => without(read, 'request')),
     },
   },
-  Admissions: { stored: 'kept', ...all('ignored', 'log', 'admissions', 'founders', 'version') },
-  Strangers: {
+  Promotions: { stored: 'kept', ...all('ignored', 'log', 'admissions', 'founders', 'version') },
+  RejectedPeers: {
     known: {
       as: (known: Map<NodeId, object>) =>
         new Map([...known].map(([peer, it]) => [peer, without(it, 'heardAt')])),

@@ -13,7 +13,7 @@ interface ServerHealth {
 }
 
 /** The state of a cluster in one sentence, with what to do next. */
-interface HealthVerdict {
+interface HealthStatus {
   readonly word: 'healthy' | 'degraded' | 'no leader' | 'no majority';
   readonly text: string;
 }
@@ -22,7 +22,7 @@ interface HealthVerdict {
 export function verdictOn(
   servers: readonly ServerHealth[],
   isCut: (from: NodeId, to: NodeId) => boolean,
-): HealthVerdict {
+): HealthStatus {
   const running = servers.filter(({ condition }) => condition === 'running');
   const down = servers.filter(({ condition }) => condition !== 'running');
   const needed = majorityOf(servers.length);

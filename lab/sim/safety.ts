@@ -1,4 +1,4 @@
-import { readAdmission } from '../../src/raft/identity/promotions.js';
+import { readPromotion } from '../../src/raft/identity/promotions.js';
 import { majorityOf } from '../../src/raft/config.js';
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId } from '../../src/raft/types.js';
@@ -262,7 +262,7 @@ export class Safety {
 
   private holdersOf({ index, term }: Entry, log: readonly Entry[]): number {
     const named = new Map(
-      log.filter(({ kind }) => kind === 'admit').map(({ command }) => readAdmission(command)),
+      log.filter(({ kind }) => kind === 'admit').map(({ command }) => readPromotion(command)),
     );
     const holders = this.servers.filter(({ id, directory, durableLog, isLost }) => {
       // Entries that one of them acknowledged before its disk was lost still count at the leader.

@@ -1,4 +1,4 @@
-import { readAdmission } from '../../src/raft/identity/promotions.js';
+import { readPromotion } from '../../src/raft/identity/promotions.js';
 import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
@@ -399,7 +399,7 @@ const REACTION_MS = 1_000;
 function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
   const admissions = logs
     .flat()
-    .filter(({ kind, command }) => kind === 'admit' && readAdmission(command)[0] === id);
+    .filter(({ kind, command }) => kind === 'admit' && readPromotion(command)[0] === id);
   const last = admissions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
-  return last && readAdmission(last.command)[1];
+  return last && readPromotion(last.command)[1];
 }

@@ -1,5 +1,5 @@
 import type { StorageBatch } from '../../src/raft/output.js';
-import type { Entry, EntryId, HardState, Identity, Snapshot, Standing } from '../../src/raft/types.js';
+import type { Entry, EntryId, HardState, Identity, Snapshot, MemberStatus } from '../../src/raft/types.js';
 import { StagedSnapshots } from '../../src/server/storage/storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
 import type { Prng } from './prng.js';
@@ -181,7 +181,7 @@ export class SimDisk {
   }
 
   /** The standing of this disk's directory in its cluster; null before it was written to. */
-  get durableStanding(): Standing | null {
+  get durableStanding(): MemberStatus | null {
     return this.identity?.standing ?? null;
   }
 

@@ -7,7 +7,7 @@ import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { type Backup, readBackup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
@@ -165,7 +165,7 @@ export class BackupSource {
   }
 
   private ask(request: HttpRequest, signal?: AbortSignal): Promise<HttpResponse | HttpError> {
-    return requestPatiently(this.client, request, { silenceMs: SILENCE_MS, ...(signal && { signal }) });
+    return requestWithIdleTimeout(this.client, request, { silenceMs: SILENCE_MS, ...(signal && { signal }) });
   }
 }
 

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
-import { founderOf } from '../raft/identity/bootstrap.js';
+import { bootstrapIdentityOf } from '../raft/identity/bootstrap.js';
 import type { Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
@@ -133,7 +133,7 @@ async function writeLog(
     await persist(storage, {
       number: 1,
       hardState: { term: last.term, votedFor: null },
-      identity: { ...founderOf(drawId(), clusterId), standing: isWholeCluster ? 'voter' : 'founder' },
+      identity: { ...bootstrapIdentityOf(drawId(), clusterId), standing: isWholeCluster ? 'voter' : 'founder' },
       snapshot: last,
       truncateFrom: null,
       compactTo: last,

@@ -4,7 +4,7 @@ import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
-import { isAnswered, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 
 /** Blocks are up to 8 MiB; other answers are shorter. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
@@ -148,7 +148,7 @@ export class BlockCalls {
     // Asks about no block: with a silent object store the server is still alive, and will report that itself.
     const question = questionTo(server, '/blocks/stored?local=1', { hashes: [] });
     const ping = (): Promise<boolean> => isAnswered(client, question, { silenceMs });
-    const outcome = await requestPatiently(
+    const outcome = await requestWithIdleTimeout(
       client,
       {
         ...{ method, host, port, path, headers },

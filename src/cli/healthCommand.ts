@@ -5,8 +5,8 @@ import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import { ANSWER_MS, readSample, reasonOf } from '../server/peers/dashboardCalls.js';
-import { Checkup, type SampleAnswer } from '../server/health/healthCheck.js';
-import type { HealthVerdict } from '../server/health/sample.js';
+import { HealthCheck, type SampleAnswer } from '../server/health/healthCheck.js';
+import type { HealthStatus } from '../server/health/sample.js';
 import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
@@ -28,7 +28,7 @@ const CHECK_STEP_MS = 1_000;
 /** How long a server may take for its restart check, which reads its whole log and snapshot. */
 const CHECK_MS = 60_000;
 
-const exitCodes: Readonly<Record<HealthVerdict['level'], ExitCode>> = {
+const exitCodes: Readonly<Record<HealthStatus['level'], ExitCode>> = {
   healthy: EXIT.ok,
   degraded: EXIT.failure,
   down: EXIT.noLeader,
@@ -57,10 +57,10 @@ export function healthCommand(program: Command): void {
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const cluster = readCluster(config);
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
-  const checkup = new Checkup(only);
+  const checkup = new HealthCheck(only);
   const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
   const endsAt = performance.now() + wait;
-  const isFinal = (verdict: HealthVerdict | undefined): verdict is HealthVerdict =>
+  const isFinal = (verdict: HealthStatus | undefined): verdict is HealthStatus =>
     verdict !== undefined && (verdict.level === 'healthy' || performance.now() >= endsAt);
   try {
     for (;;) {
@@ -143,7 +143,7 @@ async function withRestartCheck(
   }
 }
 
-function textOf({ headline, next, notes, warnings }: HealthVerdict): string {
+function textOf({ headline, next, notes, warnings }: HealthStatus): string {
   return [
     headline,
     ...notes.map((note) => `  ${note}`),

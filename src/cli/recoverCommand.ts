@@ -2,7 +2,7 @@ import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:f
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
 import { serverOf } from '../config/clusterFile.js';
-import { founderOf } from '../raft/identity/bootstrap.js';
+import { bootstrapIdentityOf } from '../raft/identity/bootstrap.js';
 import type { StorageBatch } from '../raft/output.js';
 import type { Entry } from '../raft/types.js';
 import { close, load, persist } from '../server/storage/promised.js';
@@ -112,7 +112,7 @@ function rewritten({ base, entries, hardState }: StoredState): StorageBatch {
   return {
     number: 1,
     hardState,
-    identity: founderOf(drawId(), drawId()),
+    identity: bootstrapIdentityOf(drawId(), drawId()),
     snapshot: null,
     truncateFrom: appended[0]?.index ?? null,
     compactTo: null,

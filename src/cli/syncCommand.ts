@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { ConfigError, readClusterFile } from '../config/clusterFile.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
-import { brakeKinds, type BrakeKind } from '../sync/safetyChecks.js';
+import { brakeKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
 import { parseAddress } from '../client/serverList.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
@@ -33,7 +33,7 @@ const BLOCK_SIZE_MAX = 8 * 1024 * 1024;
 const RETRY_MS = 30_000;
 
 interface SyncFlags {
-  readonly allow: readonly BrakeKind[];
+  readonly allow: readonly SafetyCheckKind[];
   readonly deadline?: number;
   readonly dryRun?: boolean;
   readonly json?: boolean;

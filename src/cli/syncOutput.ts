@@ -1,5 +1,5 @@
 import { Presets, SingleBar } from 'cli-progress';
-import type { Brake } from '../sync/safetyChecks.js';
+import type { SafetyCheck } from '../sync/safetyChecks.js';
 import type { AnyOperation, SyncEvent } from '../sync/plan.js';
 import type { SyncResult } from '../sync/syncFolder.js';
 import { terminalText } from './command.js';
@@ -9,7 +9,7 @@ import { coloured } from './table.js';
 export interface SyncReport {
   event(event: SyncEvent): void;
   waiting(reason: string | undefined): void;
-  brake(brake: Brake): void;
+  brake(brake: SafetyCheck): void;
   result(result: SyncResult, exitCode: number): void;
   note(text: string): void;
   end(): void;

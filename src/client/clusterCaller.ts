@@ -13,7 +13,7 @@ import {
   type Effect,
   type OperationDefaults,
   type OperationOptions,
-  Turns,
+  Semaphore,
 } from './operation.js';
 import type { ClusterClientOptions } from './options.js';
 import { ServerList } from './serverList.js';
@@ -46,7 +46,7 @@ export class ClusterCaller<Call, Answer> {
   private readonly defaults: OperationDefaults;
   private readonly attemptMs: number;
   private readonly operations = new Set<ClientOperation>();
-  private readonly turns = new Turns(OPERATIONS_AT_ONCE);
+  private readonly turns = new Semaphore(OPERATIONS_AT_ONCE);
   private isClosed = false;
 
   constructor(

@@ -165,7 +165,7 @@ function sleep(ms: number, signal: AbortSignal): Promise<void> {
 const NO_SERVER = -1;
 
 /** Limits the number of concurrent operations; the others wait, first come, first served. */
-export class Turns {
+export class Semaphore {
   private taken = 0;
   private readonly waiting = new Set<() => void>();
 

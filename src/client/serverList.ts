@@ -1,7 +1,7 @@
 import { areSameServers } from '../config/clusterFile.js';
 import { isMove } from '../config/moves.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
 import type { Failure } from './errors.js';
@@ -70,7 +70,7 @@ export class ServerList {
 
   private async adoptListOf(server: ServerInfo, named: string): Promise<void> {
     const question = questionTo(server, '/admin/status');
-    const answer = await requestPatiently(this.http, question, { silenceMs: SILENCE_MS });
+    const answer = await requestWithIdleTimeout(this.http, question, { silenceMs: SILENCE_MS });
     // A server that is busy or stopping may answer next time.
     if (answer instanceof HttpError || answer.status >= 500) return;
     const theirs = clusterIn(membersOf(answer), server) ?? [];

@@ -205,7 +205,7 @@ export function asStatus(value: ParsedValue): ServerStatus {
     logLength: int(status, 'logLength'),
     waitingCalls: int(status, 'waitingCalls'),
     unreachableFrom: asArray(status.get('unreachableFrom')).map(asInt),
-    estranged: Array.isArray(estranged) ? estranged.map(asEstranged) : [],
+    estranged: Array.isArray(estranged) ? estranged.map(asMismatch) : [],
     files: int(status, 'files'),
     uptimeSeconds: int(status, 'uptimeSeconds'),
     version: text(status, 'version'),
@@ -241,7 +241,7 @@ export function asTrace(value: ParsedValue): TracedStep[] {
   });
 }
 
-function asEstranged(value: ParsedValue): ServerStatus['estranged'][number] {
+function asMismatch(value: ParsedValue): ServerStatus['estranged'][number] {
   const server = asStruct(value);
   return { id: int(server, 'id'), reason: text(server, 'reason') };
 }

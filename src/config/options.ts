@@ -1,4 +1,4 @@
-import { UNDERWAY_MAX } from '../util/slotMap.js';
+import { SLOTS_MAX } from '../util/slotMap.js';
 import { ConfigError } from './clusterFile.js';
 import { allFlags, spellingOf, type FlagName, type ServerFlag, type serverFlags } from './flags.js';
 
@@ -82,7 +82,7 @@ export function withinBounds(options: ServerOptions): ServerOptions {
   return {
     ...options,
     rpcTimeoutMs: rpcTimeoutMs < electionMinMs ? rpcTimeoutMs : Math.floor((electionMinMs * 5) / 6),
-    waitingCallsMax: Math.min(waitingCallsMax, UNDERWAY_MAX),
+    waitingCallsMax: Math.min(waitingCallsMax, SLOTS_MAX),
   };
 }
 

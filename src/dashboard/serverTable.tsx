@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX } from 'preact';
-import { type HealthVerdict, PEER_RPC_BUDGET, type ServerView } from '../server/health/sample.js';
+import { type HealthStatus, PEER_RPC_BUDGET, type ServerView } from '../server/health/sample.js';
 import { bytes, duration, rate, whole } from './format.js';
 import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';
@@ -149,7 +149,7 @@ function RoleMark({ role }: { readonly role: ShownRole }): JSX.Element {
   );
 }
 
-const marks: Readonly<Record<HealthVerdict['level'], string>> = {
+const marks: Readonly<Record<HealthStatus['level'], string>> = {
   healthy: 'M5 12.5 10 17.5 19 7.5',
   degraded: 'M12 6v7.5M12 17.2v.6',
   down: 'M7 7l10 10M17 7 7 17',

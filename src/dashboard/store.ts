@@ -1,5 +1,5 @@
 import { batch, computed, signal } from '@preact/signals';
-import type { ClusterSample, HealthVerdict, Point, ServerView } from '../server/health/sample.js';
+import type { ClusterSample, HealthStatus, Point, ServerView } from '../server/health/sample.js';
 import type { StreamState } from './feed.js';
 import { roleOf } from './roles.js';
 import { followStream } from './stream.js';
@@ -16,7 +16,7 @@ export const busy = signal<ReadonlySet<number>>(new Set());
 export const servers = computed<readonly ServerView[]>(() => sample.value?.servers ?? []);
 
 /** The first line of the page: the word of the server, or that it has none. */
-export const verdict = computed<HealthVerdict>(() => {
+export const verdict = computed<HealthStatus>(() => {
   const { value: state } = stream;
   const told = sample.value;
   const server = told === null ? 'this server' : `server ${told.self}`;

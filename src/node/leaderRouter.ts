@@ -1,4 +1,4 @@
-import { Underway } from '../util/slotMap.js';
+import { SlotMap } from '../util/slotMap.js';
 import type { NodeId } from '../raft/types.js';
 import { ServiceError, shuttingDown, type ErrorKind } from '../protocol/errors.js';
 import { errorOf } from '../util/errors.js';
@@ -71,7 +71,7 @@ interface RouterLimits {
  * the deadline. A call may be sent more than once, so a command must carry a request id.
  */
 export class LeaderRouter<Result> {
-  private readonly open = new Underway<{ readonly isUnplaced: boolean; reconsider(): void }>();
+  private readonly open = new SlotMap<{ readonly isUnplaced: boolean; reconsider(): void }>();
   private readonly readIndexes = new Map<NodeId, SharedReadIndex>();
 
   private waitingChars = 0;

@@ -1,4 +1,4 @@
-import type { Estrangement, RoleChange, TraceRecord } from '../raft/output.js';
+import type { PeerMismatch, RoleChange, TraceRecord } from '../raft/output.js';
 import type { EntryId, Identity, NodeId, RequestMessage } from '../raft/types.js';
 import type { LifecycleState } from './lifecycle.js';
 
@@ -44,7 +44,7 @@ export interface NodeListener {
   /** At the first answer of a peer, and at the first one after an outage. */
   peerReachable?(peer: NodeId): void;
   /** This server and a peer have begun to ignore each other, or have stopped doing so. */
-  peerEstranged?(estrangement: Estrangement): void;
+  peerMismatchChanged?(estrangement: PeerMismatch): void;
   /** The identity of this server's directory has changed. */
   identityChanged?(identity: Identity): void;
   /** A write has been on its way to the disk for this many ticks; once per stall. */
@@ -96,7 +96,7 @@ export function listeners(
     lifecycleChanged: toAll('lifecycleChanged'),
     peerUnreachable: toAll('peerUnreachable'),
     peerReachable: toAll('peerReachable'),
-    peerEstranged: toAll('peerEstranged'),
+    peerMismatchChanged: toAll('peerMismatchChanged'),
     identityChanged: toAll('identityChanged'),
     diskSlow: toAll('diskSlow'),
     snapshotTaken: toAll('snapshotTaken'),

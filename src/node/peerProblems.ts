@@ -13,12 +13,12 @@ const OTHER_SERVERS =
  * A message for the operator: a server that is not on this one's list, or that mistakes this one for another server,
  * sends messages.
  */
-export function strangerText(stranger: NodeId): string {
+export function misconfiguredPeerText(stranger: NodeId): string {
   return `a server that calls itself server ${stranger} ${OTHER_SERVERS}`;
 }
 
 /** A message for the operator: why this server and another one ignore each other, and what to do about it. */
-export function estrangementText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
+export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
   switch (reason) {
     case 'roster':
       return `server ${peer} ${OTHER_SERVERS}`;
@@ -45,12 +45,12 @@ export function estrangementText(peer: NodeId, reason: MismatchReason | 'replace
 }
 
 /** The servers that this one ignores, and those that mistake it for another one, each with a readable reason. */
-export function estrangedOf(
+export function mismatchesOf(
   { estranged }: Pick<CoreStatus, 'estranged'>,
   strangers: ReadonlySet<NodeId>,
 ): { id: NodeId; reason: string }[] {
   return [
-    ...[...estranged].map(([id, reason]) => ({ id, reason: estrangementText(id, reason) })),
-    ...[...strangers].map((id) => ({ id, reason: strangerText(id) })),
+    ...[...estranged].map(([id, reason]) => ({ id, reason: mismatchText(id, reason) })),
+    ...[...strangers].map((id) => ({ id, reason: misconfiguredPeerText(id) })),
   ];
 }

@@ -2,7 +2,7 @@ import type { ReplyAfter, RequestNumber } from '../raft/output.js';
 import type { EntryId } from '../raft/types.js';
 import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
-import { Underway } from '../util/slotMap.js';
+import { SlotMap } from '../util/slotMap.js';
 
 
 
@@ -50,7 +50,7 @@ interface AppliedWrite<Result> {
  * entry by index and term: an entry of another leader at the same index is not its own.
  */
 export class PendingRequests<Result> {
-  private readonly waiting = new Underway<OpenCall<Result>>();
+  private readonly waiting = new SlotMap<OpenCall<Result>>();
   /** By index, and the position of the first that is not applied. */
   private logged: LoggedWrite[] = [];
   private firstLogged = 0;

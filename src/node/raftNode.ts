@@ -1,11 +1,11 @@
-import { Underway } from '../util/slotMap.js';
+import { SlotMap } from '../util/slotMap.js';
 import type { RaftConfig } from '../raft/config.js';
 import { RaftCore } from '../raft/core.js';
 import type { LogTail } from '../raft/log.js';
 import {
   answersRequest,
   NOTHING,
-  type HandOverEnd,
+  type LeadershipTransferResult,
   type Input,
   type Output,
   type Proposal,
@@ -53,7 +53,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private readonly snapshots: Snapshots;
   private readonly peers: Peers;
   /** Peers whose request has been taken in and waits for its answer. */
-  private readonly openReplies = new Underway<Reply>();
+  private readonly openReplies = new SlotMap<Reply>();
   /** Requests of clients, which the core gets in groups. */
   private readonly proposals: GroupCommit<Proposal>;
   private readonly reads: GroupCommit<ReadRequest>;
@@ -64,7 +64,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private lastTail: LogTail = { base: { term: 0, index: 0 }, entries: [] };
   private leading = false;
   private isLeaving = false;
-  private readonly handOverCallers: ((end: HandOverEnd | null) => void)[] = [];
+  private readonly handOverCallers: ((end: LeadershipTransferResult | null) => void)[] = [];
   /** Remaining ticks in which this process does not vote, because it may have forgotten a vote. */
   private voteDelayTicks: number;
 
@@ -233,7 +233,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
    * @param done called within the shortest election timeout; with null when this server is down, or goes down first
    * @param isLeaving whether it stops afterwards: then the others must be a majority without it
    */
-  handOver(to?: NodeId, done: (end: HandOverEnd | null) => void = () => undefined, isLeaving = false): void {
+  handOver(to?: NodeId, done: (end: LeadershipTransferResult | null) => void = () => undefined, isLeaving = false): void {
     this.handOverCallers.push(done);
     if (this.lifecycle.state === 'running') this.post({ type: 'handOver', to, isLeaving });
     else this.endHandOver(null);
@@ -278,7 +278,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.isLeaving && this.leading) throw shuttingDown();
   }
 
-  private endHandOver(end: HandOverEnd | null): void {
+  private endHandOver(end: LeadershipTransferResult | null): void {
     for (const done of this.handOverCallers.splice(0)) done(end);
   }
 
@@ -381,7 +381,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
     this.applyAndSettle(output);
-    if (output.handOverEnd !== null) this.endHandOver(output.handOverEnd);
+    if (output.leadershipTransferResult !== null) this.endHandOver(output.leadershipTransferResult);
     if (input.type === 'snapshotStaged') this.snapshots.settled(input.snapshot);
   }
 
@@ -399,7 +399,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       pending.fail(request, notTaken(reason, options.raft.id, leader));
     this.proposals.answered(pending.loggedWrites);
     this.reads.answered(this.core?.waitingReads ?? 0);
-    for (const estrangement of output.estranged) this.listener.peerEstranged?.(estrangement);
+    for (const estrangement of output.estranged) this.listener.peerMismatchChanged?.(estrangement);
     if (output.identity !== null) this.listener.identityChanged?.(output.identity);
     if (output.trace.length > 0) this.listener.traced?.(output.trace);
     if (output.role === null) return;

@@ -1,5 +1,5 @@
 import { cutOffText } from '../protocol/errors.js';
-import { estrangementText } from './peerProblems.js';
+import { mismatchText } from './peerProblems.js';
 import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 
@@ -19,7 +19,7 @@ export function whyNotReady(
   // While this server has a leader, a peer that it ignores is the odd one out.
   for (const [peer, reason] of core.estranged)
     if (core.leader === null || (reason === 'history' && peer === core.leader))
-      return `estranged: ${estrangementText(peer, reason)}`;
+      return `estranged: ${mismatchText(peer, reason)}`;
   if (core.isWaiting)
     return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files?';
   if (core.standing === 'learner')

@@ -1,10 +1,10 @@
 import { TERM_JUMP_MAX, validateRaftConfig, type RaftConfig } from './config.js';
 import { Elections } from './election.js';
 import { Follower } from './follower.js';
-import { HandOver } from './leadershipTransfer.js';
+import { LeadershipTransfer } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail } from './log.js';
-import { Membership } from './identity/identityGuard.js';
+import { IdentityGuard } from './identity/identityGuard.js';
 import { NOTHING, type Input, type Output, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';
@@ -65,13 +65,13 @@ const LAST_TICKS = 5;
  */
 export class RaftCore {
   private readonly state: RaftState;
-  private readonly membership: Membership;
+  private readonly identityGuard: IdentityGuard;
   private readonly follower: Follower;
   private readonly roles: Roles;
   private readonly election: Elections;
   private readonly invariants: Invariants;
   /** Outlasts the leadership, until the successor is known. */
-  private handOver: HandOver | null = null;
+  private handOver: LeadershipTransfer | null = null;
 
   /**
    * @param drawElectionTicks returns a new election timeout, in ticks, each time it is called
@@ -90,16 +90,16 @@ export class RaftCore {
     const { hardState, identity = null, snapshot = null, applied } = recovered;
     this.state = new RaftState(config, log, hardState, snapshot, applied, drawElectionTicks);
     if (recovered.presumeLeader === true) this.state.leaderContactTicks = 0;
-    this.membership = new Membership(this.state, identity, drawId);
-    this.follower = new Follower(this.state, this.membership);
-    this.roles = new Roles(this.state, this.membership, this.follower);
-    this.election = new Elections(this.state, this.membership, this.roles);
+    this.identityGuard = new IdentityGuard(this.state, identity, drawId);
+    this.follower = new Follower(this.state, this.identityGuard);
+    this.roles = new Roles(this.state, this.identityGuard, this.follower);
+    this.election = new Elections(this.state, this.identityGuard, this.roles);
     this.invariants = new Invariants(this.state);
   }
 
   /** A view for people and monitors; computed on demand. */
   get status(): CoreStatus {
-    return statusOf(this.state, this.membership, this.follower, this.roles.leader);
+    return statusOf(this.state, this.identityGuard, this.follower, this.roles.leader);
   }
 
   /** The number of ticks during which this server still neither votes nor campaigns. */
@@ -113,7 +113,7 @@ export class RaftCore {
    */
   get quietTicks(): number {
     const { config, role, electionTimer } = this.state;
-    if (this.membership.isChanged || config.checkQuorum) return 0;
+    if (this.identityGuard.isChanged || config.checkQuorum) return 0;
     if (this.handOver !== null) return 0;
     if (role === 'follower') return Math.max(0, electionTimer.ticksLeft - LAST_TICKS);
     return this.roles.leader?.quietTicks ?? 0;
@@ -131,7 +131,7 @@ export class RaftCore {
 
   /** Whether the server runs with another directory now, so that this process is no longer part of the cluster. */
   get isReplaced(): boolean {
-    return this.membership.isReplaced;
+    return this.identityGuard.isReplaced;
   }
 
   get logTail(): LogTail {
@@ -140,13 +140,13 @@ export class RaftCore {
 
   /** @throws InvariantViolation when a rule of Raft is broken: the caller must stop this server */
   step(input: Input): Output {
-    const { state, membership, follower, roles, election } = this;
+    const { state, identityGuard, follower, roles, election } = this;
     const { leader } = roles;
     switch (input.type) {
       case 'tick':
         this.handOver?.tick();
         // The life of a directory is stored at once, so that it is durable before it is needed.
-        if (!this.tick() && !membership.isChanged && this.handOver === null) return NOTHING;
+        if (!this.tick() && !identityGuard.isChanged && this.handOver === null) return NOTHING;
         break;
       case 'receive':
         this.receive(input.message);
@@ -168,8 +168,8 @@ export class RaftCore {
       case 'persisted':
         state.persistedBatch = input.batch;
         state.log.persisted(input.batch, input.last);
-        membership.persisted(input.batch);
-        follower.commitPromised();
+        identityGuard.persisted(input.batch);
+        follower.commitConditional();
         election.persisted();
         leader?.persisted();
         break;
@@ -183,7 +183,7 @@ export class RaftCore {
         election.campaignNow();
         break;
       case 'handOver':
-        this.beginHandOver(input.to ?? null, input.isLeaving === true);
+        this.beginLeadershipTransfer(input.to ?? null, input.isLeaving === true);
         break;
       case 'leaderLost':
         election.leaderLost(input.leader);
@@ -200,17 +200,17 @@ export class RaftCore {
   }
 
   private endStep(): Output {
-    const { state, membership, roles } = this;
+    const { state, identityGuard, roles } = this;
     const { draft } = state;
     roles.leader?.advance();
-    membership.followCommitted();
-    if (!membership.isMember) roles.stepDown();
+    identityGuard.followCommitted();
+    if (!identityGuard.isMember) roles.stepDown();
     this.handOver?.advance();
     if (this.handOver?.isOver === true) this.handOver = null;
     if (draft.messages.length > 0) this.sign(draft.messages);
     if (draft.messagesAfterPersist.length > 0) this.sign(draft.messagesAfterPersist);
-    draft.identity = membership.takeChange(state.nextBatch);
-    draft.estranged = membership.takeEstrangements();
+    draft.identity = identityGuard.takeChange(state.nextBatch);
+    draft.estranged = identityGuard.takeMismatches();
     const output = state.takeOutput();
     this.invariants.check(roles.leader?.followers);
     return output;
@@ -218,8 +218,8 @@ export class RaftCore {
 
   /** Adds the sender, as it is at the end of the step, and what the addressee may have forgotten with its disk. */
   private sign(messages: Message[]): void {
-    const { membership } = this;
-    const { sender } = membership;
+    const { identityGuard } = this;
+    const { sender } = identityGuard;
     const { leader } = this.roles;
     if (sender === undefined) return;
     messages.forEach((message, position) => {
@@ -227,7 +227,7 @@ export class RaftCore {
       const hasEntries = message.type === 'appendEntries' && message.entries.length > 0;
       // Appends with entries stay lean, unless the addressee does not answer them: it may need to hear of its other lives.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
-      const reminders = isLean ? {} : membership.remindersFor(to, (leader ?? membership).acknowledgedBy(to));
+      const reminders = isLean ? {} : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
       // A spread that adds members takes twice as long here, encoding included.
       messages[position] = Object.assign({}, message, { sender }, reminders);
     });
@@ -255,12 +255,12 @@ export class RaftCore {
   }
 
   /** While one is under way, its end answers this request, too. */
-  private beginHandOver(to: NodeId | null, isLeaving: boolean): void {
+  private beginLeadershipTransfer(to: NodeId | null, isLeaving: boolean): void {
     const { state, roles } = this;
     if (this.handOver !== null) return;
     if (roles.leader !== null && to !== state.id)
-      this.handOver = new HandOver(state, roles, roles.leader, to, isLeaving);
-    else state.draft.handOverEnd = { leader: state.leaderId, successor: to, failure: null };
+      this.handOver = new LeadershipTransfer(state, roles, roles.leader, to, isLeaving);
+    else state.draft.leadershipTransferResult = { leader: state.leaderId, successor: to, failure: null };
   }
 
   private snapshotStaged(snapshot: Snapshot): void {
@@ -269,7 +269,7 @@ export class RaftCore {
     const { index } = snapshot.last;
     const wasReceived = this.follower.takeReceived(snapshot);
     if (index <= (state.snapshot?.last.index ?? 0)) return;
-    if (index <= state.handedIndex) adoptSnapshot(state, snapshot, leader?.followers.values() ?? []);
+    if (index <= state.applyingIndex) adoptSnapshot(state, snapshot, leader?.followers.values() ?? []);
     // A leader's log holds all committed entries, so it catches up by itself.
     else if (wasReceived && leader === null) installSnapshot(state, snapshot);
   }
@@ -288,7 +288,7 @@ export class RaftCore {
     // Figure 2, all servers: "If RPC request or response contains term T > currentTerm: set currentTerm = T, convert to
     // follower".
     if (message.term > state.term && !isProspective(message)) {
-      if (message.type === 'requestVote' && this.election.protectsLeaderFrom(message)) {
+      if (message.type === 'requestVote' && this.election.isStickyAgainst(message)) {
         this.election.answerVote(message, 'leaderAlive');
         return;
       }
@@ -300,10 +300,10 @@ export class RaftCore {
   }
 
   private acceptsSender(message: Message): boolean {
-    const { membership, roles } = this;
+    const { identityGuard, roles } = this;
     const { from, sender } = message;
-    const refusal = membership.judge(message);
-    if (!membership.isMember) roles.stepDown();
+    const refusal = identityGuard.judge(message);
+    if (!identityGuard.isMember) roles.stepDown();
     if (isRequest(message)) {
       if (refusal !== null) this.refuse(message, refusal);
     } else if (refusal !== null) roles.leader?.followers.get(from)?.unreachable();
@@ -348,7 +348,7 @@ export class RaftCore {
         if (leader === null) this.follow(message);
         break;
       case 'appendEntriesResponse':
-        if (leader !== null && message.success) this.membership.reconcile(message.from);
+        if (leader !== null && message.success) this.identityGuard.reconcile(message.from);
         leader?.handleResponse(message);
         break;
       case 'heartbeatResponse':
@@ -362,13 +362,13 @@ export class RaftCore {
   }
 
   private follow(request: LeaderRequest): void {
-    const refusal = request.type === 'appendEntries' ? this.membership.judgeHistory(request) : null;
+    const refusal = request.type === 'appendEntries' ? this.identityGuard.judgeHistory(request) : null;
     if (refusal !== null) {
       this.refuse(request, refusal);
       return;
     }
     const hasQuorum = this.roles.heardFromLeader(request);
-    this.membership.learnFrom(request, hasQuorum);
+    this.identityGuard.learnFrom(request, hasQuorum);
     const takesOver = request.type === 'heartbeat' && this.election.mayTakeOver(request.handOver);
     this.follower.handle(request, takesOver);
     if (takesOver) this.election.takeOver();

@@ -1,5 +1,5 @@
 import { isBetween } from './config.js';
-import type { Membership } from './identity/identityGuard.js';
+import type { IdentityGuard } from './identity/identityGuard.js';
 import type { CampaignCause, VoteRefusal } from './output.js';
 import type { Candidacy, Roles } from './roles.js';
 import type { RaftState } from './state.js';
@@ -9,7 +9,7 @@ import type { EntryId, NodeId, PreVote, PreVoteResponse, RequestVote, RequestVot
 export class Elections {
   constructor(
     private readonly state: RaftState,
-    private readonly membership: Pick<Membership, 'isVoter' | 'isAnnounced' | 'isWaiting' | 'mayElect'>,
+    private readonly identityGuard: Pick<IdentityGuard, 'isVoter' | 'isAnnounced' | 'isWaiting' | 'mayElect'>,
     private readonly roles: Roles,
   ) {}
 
@@ -25,7 +25,7 @@ export class Elections {
   }
 
   /** A leader needs no protection from the successor that it has chosen. */
-  protectsLeaderFrom({ isHandedOver }: PreVote | RequestVote): boolean {
+  isStickyAgainst({ isHandedOver }: PreVote | RequestVote): boolean {
     return this.isSticky && isHandedOver !== true;
   }
 
@@ -47,8 +47,8 @@ export class Elections {
 
   private whyNoVote(request: RequestVote): VoteRefusal | null {
     const { state } = this;
-    if (this.protectsLeaderFrom(request)) return 'leaderAlive';
-    if (!this.membership.isVoter) return 'learner';
+    if (this.isStickyAgainst(request)) return 'leaderAlive';
+    if (!this.identityGuard.isVoter) return 'learner';
     if (state.votedFor !== null && state.votedFor !== request.from) return 'votedForOther';
     return this.whyNoBallot(request);
   }
@@ -91,8 +91,8 @@ export class Elections {
   private whyNoPreVote(request: PreVote): VoteRefusal | null {
     const { state } = this;
     if (request.term <= state.term) return 'olderTerm';
-    if (this.protectsLeaderFrom(request)) return 'leaderAlive';
-    if (!this.membership.isVoter) return 'learner';
+    if (this.isStickyAgainst(request)) return 'leaderAlive';
+    if (!this.identityGuard.isVoter) return 'learner';
     // A higher term would waste the vote that a slow disk is writing, and then the next one, too.
     if (state.isVoting) return 'voteBeingWritten';
     return this.whyNoBallot(request);
@@ -100,7 +100,7 @@ export class Elections {
 
   /** The reasons that hold for votes and pre-votes alike. */
   private whyNoBallot(request: PreVote | RequestVote): VoteRefusal | null {
-    if (!this.membership.mayElect(request)) return 'learner';
+    if (!this.identityGuard.mayElect(request)) return 'learner';
     if (this.mayHaveForgottenVote) return 'startedRecently';
     return this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex) ? null : 'olderLog';
   }
@@ -124,25 +124,25 @@ export class Elections {
    * @returns whether a timer has fired
    */
   tick(): boolean {
-    const { state, membership } = this;
+    const { state, identityGuard } = this;
     const hasAskedAgain = this.askAgain();
     // While its vote is being written the election cannot be decided: another campaign would only waste the term.
-    if (this.mayHaveForgottenVote || state.isVoting || !membership.isVoter) return hasAskedAgain;
+    if (this.mayHaveForgottenVote || state.isVoting || !identityGuard.isVoter) return hasAskedAgain;
     state.electionTimer.elapsed += 1;
-    if (state.electionTimer.ticksLeft > 0 || !membership.isAnnounced) return hasAskedAgain;
+    if (state.electionTimer.ticksLeft > 0 || !identityGuard.isAnnounced) return hasAskedAgain;
     this.campaign(state.electionTimer.isShortened ? 'leaderLost' : 'electionTimeout');
     return true;
   }
 
   /** Campaigns without waiting for the election timeout. */
   campaignNow(): void {
-    if (this.state.role !== 'leader' && this.membership.isVoter && !this.mayHaveForgottenVote)
+    if (this.state.role !== 'leader' && this.identityGuard.isVoter && !this.mayHaveForgottenVote)
       this.campaign('requested');
   }
 
   /** @param offered the last entry of a leader that hands over to this server, if it does */
   mayTakeOver(offered: EntryId | undefined): boolean {
-    if (offered === undefined || !this.membership.isVoter || this.mayHaveForgottenVote) return false;
+    if (offered === undefined || !this.identityGuard.isVoter || this.mayHaveForgottenVote) return false;
     const { lastIndex, lastTerm, stableIndex } = this.state.log;
     return offered.term === lastTerm && offered.index === lastIndex && stableIndex === lastIndex;
   }
@@ -171,7 +171,7 @@ export class Elections {
 
   /** Asks for pre-votes; the only server of a cluster becomes a candidate directly. */
   private campaign(cause: CampaignCause): void {
-    if (this.membership.isWaiting) return;
+    if (this.identityGuard.isWaiting) return;
     const { state } = this;
     const silentTicks = state.leaderHeardAt === null ? null : state.ticksSinceStart - state.leaderHeardAt;
     state.trace({ kind: 'campaign', term: state.term, cause, silentTicks });
@@ -186,7 +186,7 @@ export class Elections {
     const { preCandidacy } = this.roles;
     if (preCandidacy === null || !response.granted || response.term !== state.term + 1) return;
     preCandidacy.preVotes.add(response.from);
-    if (preCandidacy.preVotes.size >= state.majority && this.membership.isVoter) this.startElection();
+    if (preCandidacy.preVotes.size >= state.majority && this.identityGuard.isVoter) this.startElection();
   }
 
   /**
@@ -230,7 +230,7 @@ export class Elections {
     const { state, candidacy } = this;
     if (candidacy === null) return;
     const votes = candidacy.votes.add(voter);
-    if (!votes.has(state.id) || votes.size < state.majority || !this.membership.isVoter) return;
+    if (!votes.has(state.id) || votes.size < state.majority || !this.identityGuard.isVoter) return;
     state.trace({ kind: 'elected', term: state.term, votes: [...votes].sort((a, b) => a - b) });
     this.roles.becomeLeader();
   }

@@ -1,4 +1,4 @@
-import type { Membership } from './identity/identityGuard.js';
+import type { IdentityGuard } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
 import type {
   AppendEntries,
@@ -40,7 +40,7 @@ export class Follower {
 
   constructor(
     private readonly state: RaftState,
-    private readonly membership: Pick<Membership, 'isVoter' | 'mayBeOlderCopy'>,
+    private readonly identityGuard: Pick<IdentityGuard, 'isVoter' | 'mayBeRolledBack'>,
   ) {}
 
   /** Figure 2, AppendEntries 1: "Reply false if term < currentTerm". The answer confirms no read. */
@@ -74,7 +74,7 @@ export class Follower {
     const matchIndex = prevLogIndex + entries.length;
     // Figure 2, AppendEntries 5: entries beyond this append may still differ from the leader's.
     state.commitTo(Math.min(request.leaderCommit, matchIndex));
-    this.acceptsPromise(Math.min(request.commitOnceStored ?? 0, matchIndex));
+    this.acceptsConditionalCommit(Math.min(request.commitOnceStored ?? 0, matchIndex));
     if (this.incoming !== null && this.incoming.last.index <= state.commitIndex) this.forgetPartialSnapshot();
     this.answerAppend(request, true, matchIndex, null);
   }
@@ -140,7 +140,7 @@ export class Follower {
     this.noteLeaderCommit(request.commit.index);
     state.commitToEntry(request.commit);
     const { commitOnceStored = 0 } = request;
-    if (state.log.termAt(commitOnceStored) === state.term && this.acceptsPromise(commitOnceStored))
+    if (state.log.termAt(commitOnceStored) === state.term && this.acceptsConditionalCommit(commitOnceStored))
       state.sendAfterPersist(this.heartbeatResponse(request, this.commitIndexOnceStable));
     else this.answerHeartbeat(request, takesOver);
   }
@@ -169,11 +169,11 @@ export class Follower {
    * The leader says that `index` is on a majority once it is durable here. That holds only for a voter, and not for an
    * older copy, which may have forgotten a vote for the next leader.
    */
-  private acceptsPromise(index: number): boolean {
-    if (this.membership.mayBeOlderCopy) return false;
-    if (index <= this.state.commitIndex || !this.membership.isVoter) return false;
+  private acceptsConditionalCommit(index: number): boolean {
+    if (this.identityGuard.mayBeRolledBack) return false;
+    if (index <= this.state.commitIndex || !this.identityGuard.isVoter) return false;
     this.promised = { term: this.state.term, index };
-    this.commitPromised();
+    this.commitConditional();
     return true;
   }
 
@@ -184,7 +184,7 @@ export class Follower {
   }
 
   /** Commits the promised entry if it is durable by now. Another term means another leader, which voids the promise. */
-  commitPromised(): void {
+  commitConditional(): void {
     const { promised, state } = this;
     if (promised === null || promised.index > state.log.stableIndex) return;
     this.promised = null;

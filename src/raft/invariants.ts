@@ -7,7 +7,7 @@ interface Before {
   readonly votedFor: NodeId | null;
   readonly role: Role;
   readonly commitIndex: number;
-  readonly handedIndex: number;
+  readonly applyingIndex: number;
   readonly snapshotIndex: number;
   readonly lastIndex: number;
 }
@@ -33,16 +33,16 @@ export class Invariants {
       violated(`a second vote in term ${now.term}`);
     if (now.commitIndex < before.commitIndex)
       violated(`commit index went from ${before.commitIndex} to ${now.commitIndex}`);
-    if (now.handedIndex < before.handedIndex)
-      violated(`applied went from ${before.handedIndex} to ${now.handedIndex}`);
+    if (now.applyingIndex < before.applyingIndex)
+      violated(`applied went from ${before.applyingIndex} to ${now.applyingIndex}`);
     if (now.commitIndex > now.lastIndex)
       violated(`commit ${now.commitIndex} beyond the log's end ${now.lastIndex}`);
-    if (now.handedIndex > now.commitIndex)
-      violated(`applied ${now.handedIndex} beyond commit ${now.commitIndex}`);
+    if (now.applyingIndex > now.commitIndex)
+      violated(`applied ${now.applyingIndex} beyond commit ${now.commitIndex}`);
     if (now.snapshotIndex < before.snapshotIndex)
       violated(`snapshot went from ${before.snapshotIndex} to ${now.snapshotIndex}`);
-    if (now.snapshotIndex > now.handedIndex)
-      violated(`snapshot ${now.snapshotIndex} beyond applied ${now.handedIndex}`);
+    if (now.snapshotIndex > now.applyingIndex)
+      violated(`snapshot ${now.snapshotIndex} beyond applied ${now.applyingIndex}`);
     if (state.log.firstIndex > now.snapshotIndex + 1)
       violated(`the log begins at ${state.log.firstIndex}, the snapshot ends at ${now.snapshotIndex}`);
     if (state.log.stableIndex > now.lastIndex)
@@ -65,9 +65,9 @@ export class Invariants {
 }
 
 function snapshot(state: RaftState): Before {
-  const { term, votedFor, role, commitIndex, handedIndex } = state;
+  const { term, votedFor, role, commitIndex, applyingIndex } = state;
   const snapshotIndex = state.snapshot?.last.index ?? 0;
-  return { term, votedFor, role, commitIndex, handedIndex, snapshotIndex, lastIndex: state.log.lastIndex };
+  return { term, votedFor, role, commitIndex, applyingIndex, snapshotIndex, lastIndex: state.log.lastIndex };
 }
 
 function violated(rule: string): never {

@@ -1,14 +1,14 @@
-import { writeAdmission } from './identity/promotions.js';
+import { writePromotion } from './identity/promotions.js';
 import { majorityReached } from './config.js';
 import { entryBytes } from './log.js';
-import type { Membership } from './identity/identityGuard.js';
+import type { IdentityGuard } from './identity/identityGuard.js';
 import type { Proposal, ReadRequest, ReplyAfter } from './output.js';
 import { Pacing } from './pacing.js';
 import { Progress } from './progress.js';
 import { ReadIndex } from './readIndex.js';
 import type { RaftState } from './state.js';
 import type {
-  Admission,
+  Promotion,
   AppendEntries,
   AppendEntriesResponse,
   ConflictHint,
@@ -34,9 +34,9 @@ export class Leader {
   /** The follower to which every heartbeat offers the leadership; meanwhile the log does not grow. */
   successor: NodeId | null = null;
   /** The highest commit index that a follower may know from this leader: it is committed, or promised to be. */
-  private promisedIndex: number;
+  private conditionalCommitIndex: number;
   /** The entries that propose to take learners back, by server. */
-  private readonly admissions = new Map<NodeId, Admission>();
+  private readonly admissions = new Map<NodeId, Promotion>();
   private readonly pacing: Pacing;
   /** Whether an append waits for the next tick. */
   private isAppendPutOff = false;
@@ -48,13 +48,13 @@ export class Leader {
   /** @param termStartIndex the index of the entry that opens this term; reads wait for its commit */
   constructor(
     private readonly state: RaftState,
-    private readonly membership: Pick<Membership, 'identity' | 'acknowledgedBy'>,
+    private readonly identityGuard: Pick<IdentityGuard, 'identity' | 'acknowledgedBy'>,
     private readonly termStartIndex: number,
   ) {
     const { log, commitIndex } = state;
     for (const peer of state.peers) this.followers.set(peer, new Progress(log.lastIndex + 1));
     for (const entry of log.slice(commitIndex + 1, log.lastIndex)) this.uncommittedBytes += entryBytes(entry);
-    this.promisedIndex = commitIndex;
+    this.conditionalCommitIndex = commitIndex;
     this.pacing = new Pacing(state, this.followers, termStartIndex);
   }
 
@@ -86,7 +86,7 @@ export class Leader {
 
   /** The highest committed index that `server` is known to have acknowledged, to this leader or an earlier one. */
   acknowledgedBy(server: NodeId): number {
-    const reported = this.membership.acknowledgedBy(server);
+    const reported = this.identityGuard.acknowledgedBy(server);
     const progress = this.followers.get(server);
     if (!progress?.isVoter) return reported;
     return Math.max(reported, Math.min(progress.matchIndex, this.state.commitIndex));
@@ -119,7 +119,7 @@ export class Leader {
    * entries that a follower may have committed early and shown to a reader: the leader may not know of that yet.
    */
   read({ request, follower }: ReadRequest): void {
-    this.reads.add(request, Math.max(this.termStartIndex, this.promisedIndex));
+    this.reads.add(request, Math.max(this.termStartIndex, this.conditionalCommitIndex));
     if (follower !== undefined) this.followers.get(follower)?.awaited();
   }
 
@@ -150,7 +150,7 @@ export class Leader {
           this.handleConflict(response.from, progress, response.conflict);
         break;
       case 'heartbeatResponse':
-        progress.knowsCommit(Math.min(response.commitIndex, this.promisedIndex));
+        progress.knowsCommit(Math.min(response.commitIndex, this.conditionalCommitIndex));
         break;
       case 'installSnapshotResponse':
         this.handleChunkResponse(progress, response, inFlight !== null);
@@ -172,7 +172,7 @@ export class Leader {
     // The follower may know that this answer itself commits its entries.
     this.advanceCommit();
     // It may know of a commit that was promised to it before its leader does.
-    progress.knowsCommit(Math.min(commitIndex, this.promisedIndex, matchIndex));
+    progress.knowsCommit(Math.min(commitIndex, this.conditionalCommitIndex, matchIndex));
   }
 
   /**
@@ -219,7 +219,7 @@ export class Leader {
       const { lastIndex, promised: before } = progress.appendInFlight;
       const promised = this.committedWith(progress, lastIndex);
       if (promised <= Math.max(this.state.commitIndex, before)) continue;
-      this.promisedIndex = Math.max(this.promisedIndex, promised);
+      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, promised);
       progress.promises(promised);
       this.sendHeartbeat(peer, progress, promised);
     }
@@ -267,7 +267,7 @@ export class Leader {
   /** Runs after each step: commits, answers reads and sends whatever the step made possible. */
   advance(): void {
     this.advanceCommit();
-    if (this.successor === null) this.admitLearners();
+    if (this.successor === null) this.promoteLearners();
     this.sendAppends();
     this.advanceAcknowledged();
     this.releaseReads();
@@ -281,7 +281,7 @@ export class Leader {
     for (const entry of state.log.slice(state.commitIndex + 1, index))
       this.uncommittedBytes -= entryBytes(entry);
     state.commitTo(index);
-    this.promisedIndex = Math.max(this.promisedIndex, index);
+    this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, index);
   }
 
   /**
@@ -301,15 +301,15 @@ export class Leader {
   }
 
   /** Proposes a learner that has caught up; again if it has committed the entry and is still a learner. */
-  private admitLearners(): void {
-    if (this.membership.identity === null || this.state.commitIndex < this.termStartIndex) return;
+  private promoteLearners(): void {
+    if (this.identityGuard.identity === null || this.state.commitIndex < this.termStartIndex) return;
     for (const [peer, progress] of this.followers) {
       const { directory, isVoter, matchIndex } = progress;
       if (isVoter || directory === null || matchIndex < progress.catchUpIndex) continue;
       const proposed = this.admissions.get(peer);
       if (proposed?.directory === directory && progress.commitIndex < proposed.index) continue;
-      if (!this.hasVotersToAdmit) return;
-      const { index } = this.append('admit', writeAdmission(peer, directory));
+      if (!this.canCommitPromotion) return;
+      const { index } = this.append('admit', writePromotion(peer, directory));
       this.admissions.set(peer, { directory, index });
     }
   }
@@ -319,7 +319,7 @@ export class Leader {
    * committed. So it waits while the voters that can be reached could not commit it: the earlier one may be needed.
    * A follower whose append has failed is probed until it answers again.
    */
-  private get hasVotersToAdmit(): boolean {
+  private get canCommitPromotion(): boolean {
     const { electionMinTicks } = this.state.config;
     const reached = [...this.followers.values()].filter(
       ({ isVoter, isProbing, silentTicks }) => isVoter && !isProbing && silentTicks < electionMinTicks,
@@ -389,7 +389,7 @@ export class Leader {
     const lastIndex = prevLogIndex + entries.length;
     progress.isBehind = lastIndex < sendable;
     const commitOnceStored = this.committedWith(progress, lastIndex);
-    this.promisedIndex = Math.max(this.promisedIndex, commitOnceStored);
+    this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, commitOnceStored);
     const sequence = progress.sent(lastIndex, state.commitIndex, this.reads.round, commitOnceStored);
     state.send({
       type: 'appendEntries',
@@ -417,7 +417,7 @@ export class Leader {
     entries: readonly Entry[],
   ): Pick<AppendEntries, 'acknowledgements' | 'lives'> {
     const { state } = this;
-    const { identity } = this.membership;
+    const { identity } = this.identityGuard;
     if (identity === null) return {};
     const news = progress.tells(identity.met) ? { lives: identity.met } : {};
     if (entries.length > 0) return news;
@@ -464,7 +464,7 @@ export class Leader {
       transfer = progress.beginTransfer(state.snapshot);
     }
     const { snapshot, nextChunk } = transfer;
-    const admissions = this.membership.identity?.admitted;
+    const admissions = this.identityGuard.identity?.admitted;
     state.send({
       type: 'installSnapshot',
       from: state.id,

@@ -1,5 +1,5 @@
 import type { Leader } from './leader.js';
-import type { HandOverFailure, OutputDraft, Proposal } from './output.js';
+import type { LeadershipTransferFailure, OutputDraft, Proposal } from './output.js';
 import type { Progress } from './progress.js';
 import type { Roles } from './roles.js';
 import type { RaftState } from './state.js';
@@ -20,7 +20,7 @@ import type { HeartbeatResponse, NodeId } from './types.js';
  * After the shortest election timeout, or as soon as nobody can take over, the held proposals enter the log and the
  * leader leads on.
  */
-export class HandOver {
+export class LeadershipTransfer {
   isOver = false;
   private readonly held: Proposal[] = [];
   /** Refusals that wait for the successor's election, so that they can name it. */
@@ -81,9 +81,9 @@ export class HandOver {
     const { leader } = this;
     const voters = [...leader.followers].filter(([, each]) => each.isVoter && this.isPresent(each));
     const eligible = voters.filter(([peer]) => peer === (this.to ?? peer) && !this.declined.has(peer));
-    if (!this.isMajority(voters)) this.leadOn('noMajority');
-    else if (eligible.length === 0 || !this.canGoOn(voters)) this.leadOn(this.whyNobody);
-    else if (this.isOverdue) this.leadOn(leader.successor === null ? 'notCaughtUp' : 'notElected');
+    if (!this.isMajority(voters)) this.abortTransfer('noMajority');
+    else if (eligible.length === 0 || !this.canGoOn(voters)) this.abortTransfer(this.whyNobody);
+    else if (this.isOverdue) this.abortTransfer(leader.successor === null ? 'notCaughtUp' : 'notElected');
     else if (!eligible.some(([peer]) => peer === leader.successor)) {
       const hasMajority = this.canGoOn(voters.filter(([, each]) => this.hasAnswered(each)));
       const [ready] = eligible.find(([, each]) => this.hasAnswered(each) && this.isLevel(each)) ?? [];
@@ -114,7 +114,7 @@ export class HandOver {
     return !follower.isPaused || (this.hasAnswered(follower) && !this.isLevel(follower));
   }
 
-  private get whyNobody(): HandOverFailure {
+  private get whyNobody(): LeadershipTransferFailure {
     if (this.declined.size > 0) return 'declined';
     return this.to !== null && this.leader.followers.get(this.to)?.isVoter === false ? 'learner' : 'absent';
   }
@@ -128,7 +128,7 @@ export class HandOver {
     leader.offerTo(successor ?? null);
   }
 
-  private leadOn(failure: HandOverFailure): void {
+  private abortTransfer(failure: LeadershipTransferFailure): void {
     const { leader } = this;
     this.end(failure);
     leader.offerTo(null);
@@ -148,9 +148,9 @@ export class HandOver {
     this.end(leaderId === null ? 'notElected' : null);
   }
 
-  private end(failure: HandOverFailure | null): void {
+  private end(failure: LeadershipTransferFailure | null): void {
     const { draft, leaderId } = this.state;
     this.isOver = true;
-    draft.handOverEnd = { leader: leaderId, successor: this.leader.successor ?? this.to, failure };
+    draft.leadershipTransferResult = { leader: leaderId, successor: this.leader.successor ?? this.to, failure };
   }
 }

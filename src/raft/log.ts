@@ -22,9 +22,9 @@ export interface LogTail {
 export class RaftLog {
   private readonly entries: Entry[] = [];
   /** The entries that say which directories belong to the cluster. */
-  naming: readonly Entry[] = [];
+  identityEntries: readonly Entry[] = [];
   /** Grows whenever `naming` has changed. */
-  namingVersion = 0;
+  identityEntriesVersion = 0;
   private stable: number;
   /**
    * Batch `batch` truncates the log after `index`. Until it completes, completions of earlier batches must not mark
@@ -118,14 +118,14 @@ export class RaftLog {
         );
       }
       this.entries.push(entry);
-      if (entry.kind === 'admit' || entry.kind === 'cluster') this.nameBy([...this.naming, entry]);
+      if (entry.kind === 'admit' || entry.kind === 'cluster') this.setIdentityEntries([...this.identityEntries, entry]);
     }
   }
 
-  private nameBy(naming: readonly Entry[]): void {
-    if (naming.length === this.naming.length) return;
-    this.naming = naming;
-    this.namingVersion += 1;
+  private setIdentityEntries(identityEntries: readonly Entry[]): void {
+    if (identityEntries.length === this.identityEntries.length) return;
+    this.identityEntries = identityEntries;
+    this.identityEntriesVersion += 1;
   }
 
   /**
@@ -136,7 +136,7 @@ export class RaftLog {
   truncateFrom(index: number, batch: number): void {
     if (index < this.firstIndex) throw new InvariantViolation(`truncation at ${index}, before the log`);
     this.entries.length = index - this.firstIndex;
-    this.nameBy(this.naming.filter((entry) => entry.index < index));
+    this.setIdentityEntries(this.identityEntries.filter((entry) => entry.index < index));
     this.stable = Math.min(this.stable, index - 1);
     const isOpen = this.completedBatch < this.barrier.batch;
     this.barrier = { batch, index: isOpen ? Math.min(this.barrier.index, index - 1) : index - 1 };
@@ -150,7 +150,7 @@ export class RaftLog {
     if (term === undefined)
       throw new InvariantViolation(`compaction to ${index}, which the log does not hold`);
     this.entries.splice(0, index - this.base.index);
-    this.nameBy(this.naming.filter((entry) => entry.index > index));
+    this.setIdentityEntries(this.identityEntries.filter((entry) => entry.index > index));
     this.base = { term, index };
   }
 
@@ -161,7 +161,7 @@ export class RaftLog {
    */
   resetTo(last: EntryId, batch: number): void {
     this.entries.length = 0;
-    this.nameBy([]);
+    this.setIdentityEntries([]);
     this.base = last;
     this.stable = 0;
     this.barrier = { batch, index: 0 };

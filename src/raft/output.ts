@@ -58,7 +58,7 @@ export type Input =
   | { readonly type: 'snapshotUnusable' }
   /** As though the election timeout had passed. */
   | { readonly type: 'campaign' }
-  /** The leader is to pass its leadership to this server, or to any voter; `handOverEnd` tells the result. */
+  /** The leader is to pass its leadership to this server, or to any voter; `leadershipTransferResult` tells the result. */
   | { readonly type: 'handOver'; readonly to?: NodeId | undefined; readonly isLeaving?: boolean }
   /** There is evidence that this server is down: its connections have closed, and it refuses new ones. */
   | { readonly type: 'leaderLost'; readonly leader: NodeId }
@@ -98,22 +98,22 @@ export interface RoleChange {
  * The reason why a peer and this server ignore each other; null: they no longer do. `replaced`: a process of the peer
  * was heard whose directory no longer counts, beside the one that does.
  */
-export interface Estrangement {
+export interface PeerMismatch {
   readonly peer: NodeId;
   readonly reason: MismatchReason | 'replaced' | null;
 }
 
 /** Why no other server has taken over. */
-export type HandOverFailure = 'noMajority' | 'absent' | 'learner' | 'declined' | 'notCaughtUp' | 'notElected';
+export type LeadershipTransferFailure = 'noMajority' | 'absent' | 'learner' | 'declined' | 'notCaughtUp' | 'notElected';
 
 /** The result of the input `handOver`. */
-export interface HandOverEnd {
+export interface LeadershipTransferResult {
   /** The leader now, if it is known. */
   readonly leader: NodeId | null;
   /** The server that was asked for, or had the offer. */
   readonly successor: NodeId | null;
   /** Null: a leader was elected, or there was nothing to hand over. */
-  readonly failure: HandOverFailure | null;
+  readonly failure: LeadershipTransferFailure | null;
 }
 
 /** The work that one step asks of the driver, which handles the fields in this order. */
@@ -143,8 +143,8 @@ export interface Output {
     readonly leader: NodeId | null;
   }[];
   readonly role: RoleChange | null;
-  readonly handOverEnd: HandOverEnd | null;
-  readonly estranged: readonly Estrangement[];
+  readonly leadershipTransferResult: LeadershipTransferResult | null;
+  readonly estranged: readonly PeerMismatch[];
   /** The new identity of this directory; null: unchanged. */
   readonly identity: Identity | null;
   /** Reasons for the core's decisions. */
@@ -189,7 +189,7 @@ export function emptyDraft(): OutputDraft {
     readable: [],
     dropped: [],
     role: null,
-    handOverEnd: null,
+    leadershipTransferResult: null,
     estranged: [],
     identity: null,
     trace: [],

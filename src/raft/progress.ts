@@ -1,6 +1,6 @@
 import type { Identity, Snapshot } from './types.js';
 
-type Lives = Identity['met'];
+type Incarnations = Identity['met'];
 
 /**
  * A snapshot on its way to a follower, and the chunk to send next; equal to the number of chunks when all have arrived.
@@ -57,8 +57,8 @@ export class Progress {
   /** Ticks since its last answer, or since this leadership began. */
   silentTicks = 0;
   /** The lives in the append in flight, and those that the follower has acknowledged. */
-  private tellingLives: Lives | null = null;
-  private toldLives: Lives | null = null;
+  private tellingLives: Incarnations | null = null;
+  private toldLives: Incarnations | null = null;
 
   private replication: Replication = { mode: 'probe', isPaused: false };
   private inFlight: InFlight | null = null;
@@ -134,7 +134,7 @@ export class Progress {
   }
 
   /** Whether the next append must carry these lives, because the follower has not received them yet. */
-  tells(lives: Lives): boolean {
+  tells(lives: Incarnations): boolean {
     if (this.toldLives === lives) return false;
     this.tellingLives = lives;
     return true;

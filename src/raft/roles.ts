@@ -1,6 +1,6 @@
 import type { Follower } from './follower.js';
 import { Leader } from './leader.js';
-import type { Membership } from './identity/identityGuard.js';
+import type { IdentityGuard } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
 import { InvariantViolation, type LeaderRequest, type NodeId, type Role } from './types.js';
 
@@ -36,7 +36,7 @@ export class Roles {
 
   constructor(
     private readonly state: RaftState,
-    private readonly membership: Membership,
+    private readonly identityGuard: IdentityGuard,
     private readonly follower: Follower,
   ) {}
 
@@ -116,16 +116,16 @@ export class Roles {
    * trustworthy for reads (section 8).
    */
   becomeLeader(): void {
-    const { state, membership } = this;
+    const { state, identityGuard } = this;
     // A vote may come so late that its candidate is already asking for pre-votes for the next term.
     this.require('leader', ['candidate', 'preCandidate']);
     this.enter('leader', state.id);
     // It leads a term only once: late answers to its first leadership would confirm reads of the second.
     this.candidacy = null;
     this.follower.forgetPartialSnapshot();
-    membership.recognise();
-    this.leader = new Leader(state, membership, state.log.lastIndex + 1);
-    this.leader.append(...membership.openingEntry());
+    identityGuard.recognise();
+    this.leader = new Leader(state, identityGuard, state.log.lastIndex + 1);
+    this.leader.append(...identityGuard.openingEntry());
   }
 
   private enter(role: Role, leaderId: NodeId | null): void {

@@ -25,7 +25,7 @@ export function installSnapshot(state: RaftState, snapshot: Snapshot): void {
   if (state.log.lastIndex >= state.log.firstIndex) state.changes.truncateFrom = state.log.firstIndex;
   state.log.resetTo(last, state.nextBatch);
   state.commitTo(last.index);
-  state.handedIndex = last.index;
+  state.applyingIndex = last.index;
   state.changes.snapshot = last;
   state.changes.compactTo = last;
   state.draft.installed = snapshot;

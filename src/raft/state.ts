@@ -30,7 +30,7 @@ export class RaftState {
   // Volatile state on all servers.
   commitIndex: number;
   /** lastApplied: entries up to here have been handed to the driver, which applies them. */
-  handedIndex: number;
+  applyingIndex: number;
   role: Role = 'follower';
   /** The leader of the current term, if known. */
   leaderId: NodeId | null = null;
@@ -68,7 +68,7 @@ export class RaftState {
     this.term = hardState.term;
     this.votedFor = hardState.votedFor;
     this.commitIndex = applied;
-    this.handedIndex = applied;
+    this.applyingIndex = applied;
     this.peers = config.servers.filter((server) => server !== config.id);
     this.majority = majorityOf(config.servers.length);
     this.electionTimer = new ElectionTimer(drawElectionTicks);
@@ -133,9 +133,9 @@ export class RaftState {
     const draft = this.draft;
     this.draft = emptyDraft();
     const applicable = Math.min(this.commitIndex, this.log.stableIndex);
-    if (applicable > this.handedIndex) {
-      draft.committed = this.log.slice(this.handedIndex + 1, applicable);
-      this.handedIndex = applicable;
+    if (applicable > this.applyingIndex) {
+      draft.committed = this.log.slice(this.applyingIndex + 1, applicable);
+      this.applyingIndex = applicable;
     }
     draft.batch = this.takeBatch(draft.identity);
     return draft;

@@ -1,8 +1,8 @@
 import type { Follower } from './follower.js';
 import type { Leader } from './leader.js';
-import type { Membership } from './identity/identityGuard.js';
+import type { IdentityGuard } from './identity/identityGuard.js';
 import type { RaftState } from './state.js';
-import type { NodeId, MismatchReason, Role, Standing } from './types.js';
+import type { NodeId, MismatchReason, Role, MemberStatus } from './types.js';
 
 /** A leader's view of one peer. `contactTicks` is undefined while the peer has never answered this leader. */
 export interface PeerStatus {
@@ -35,7 +35,7 @@ export interface CoreStatus {
   /** How much of it has passed; does not advance on a leader. */
   readonly electionElapsedTicks: number;
   /** The standing of this server's directory in its cluster; null without a directory. */
-  readonly standing: Standing | null;
+  readonly standing: MemberStatus | null;
   /** Whether its directory is new, and it may only join a cluster, of which it has not heard yet. */
   readonly isWaiting: boolean;
   /** The id of the cluster; null while it is not founded, and without a directory. */
@@ -49,7 +49,7 @@ export interface CoreStatus {
 
 export function statusOf(
   state: RaftState,
-  { identity, isWaiting, strangers }: Membership,
+  { identity, isWaiting, strangers }: IdentityGuard,
   follower: Follower,
   leader: Leader | null,
 ): CoreStatus {

@@ -25,20 +25,20 @@ export interface Entry extends EntryId {
  * founders. A `learner` is new to an existing cluster, and neither votes nor counts until the cluster admits it. A
  * `voter` is a full member.
  */
-export type Standing = 'founder' | 'learner' | 'voter';
+export type MemberStatus = 'founder' | 'learner' | 'voter';
 
 /**
  * One life of a server on a directory: how often it has been started on it, and an id of that start. An older copy of a
  * directory has different lives from those that its peers remember.
  */
-export interface Life {
+export interface Incarnation {
   readonly directory: string;
   readonly starts: number;
   readonly run: string;
 }
 
 /** The directory with which a server counts since the `admit` entry at this index. */
-export interface Admission {
+export interface Promotion {
   readonly directory: string;
   readonly index: number;
 }
@@ -49,19 +49,19 @@ export interface Identity {
   readonly cluster: string | null;
   /** The id of this particular directory: an emptied one gets a new id. */
   readonly directory: string;
-  readonly standing: Standing;
+  readonly standing: MemberStatus;
   readonly starts: number;
   readonly run: string;
   /** The newest known life of each peer, met directly or reported by the leader, by the peer's id. */
-  readonly met: Readonly<Record<NodeId, Life>>;
+  readonly met: Readonly<Record<NodeId, Incarnation>>;
   /** The directories that existed when the cluster was founded, by server, as far as this server knows. */
   readonly founders: Readonly<Record<NodeId, string>>;
   /** The newest committed admission of each server; left out for those whose directory was never replaced. */
-  readonly admitted?: Readonly<Record<NodeId, Admission>>;
+  readonly admitted?: Readonly<Record<NodeId, Promotion>>;
 }
 
 /** The sender of a message, as its receiver judges it. */
-export interface Sender extends Life {
+export interface Sender extends Incarnation {
   /** A digest of the list of servers that it was started with. */
   readonly roster: string;
   /** Whether that digest is of a name that its user gave the cluster; left out when not, and without a directory. */
@@ -69,7 +69,7 @@ export interface Sender extends Life {
   /** The id of its cluster, or the one that it is about to found; null without either, or without a directory. */
   readonly cluster: string | null;
   /** Without a directory its id is empty. */
-  readonly standing: Standing;
+  readonly standing: MemberStatus;
   /** The feature level of its program; left out by those of level 0. */
   readonly level?: number;
   /** Its cluster has had a program of a lower level, and may go back to that. */
@@ -113,14 +113,14 @@ interface Envelope {
   /** The last committed index that the sender knows the addressee to have acknowledged; left out when 0. */
   readonly acknowledged?: number;
   /** The newest life of the addressee that the sender has met; left out without one, and with more than one entry. */
-  readonly met?: Life;
+  readonly met?: Incarnation;
   /** The directory with which the addressee founded the cluster; left out once another one of it is known. */
   readonly founder?: string;
   /**
    * The newest admission of the addressee in the sender's log: `acknowledged` is about this directory. Left out when
    * there is none, and with more than one entry.
    */
-  readonly admitted?: Admission & { readonly isCommitted: boolean };
+  readonly admitted?: Promotion & { readonly isCommitted: boolean };
 }
 
 /** `term` is the term the sender would campaign in, one above its own. */
@@ -179,7 +179,7 @@ export interface AppendEntries extends Envelope {
   /**
    * The newest lives of all servers that the leader has met, by server; left out once the follower has received them.
    */
-  readonly lives?: Readonly<Record<NodeId, Life>>;
+  readonly lives?: Readonly<Record<NodeId, Incarnation>>;
   readonly sequence: number;
   readonly readRound: number;
 }

@@ -13,7 +13,7 @@ import { ClusterBlocks, type BlockPeer } from './blocks/clusterBlocks.js';
 import { CollectedStore } from './blocks/collectedStore.js';
 import { DirectoryBlockStore } from './blocks/directoryBlockStore.js';
 import { S3BlockStore } from './blocks/s3BlockStore.js';
-import type { Concerns } from './health/sample.js';
+import type { AlertConditions } from './health/sample.js';
 import { RetriedCheck } from './health/retriedCheck.js';
 import type { BlockMetrics } from './metrics/serverMetrics.js';
 import type { Replica } from './replica.js';
@@ -30,7 +30,7 @@ const BLOCKS = 'blocks';
 export interface BlockService {
   readonly blocks: ClusterBlocks;
   readonly routes: readonly Route[];
-  concerns(): Pick<Concerns, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
+  concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
   /** Tries the store, and updates `blockStoreProblem`. Never rejects. */
   checkStore(): Promise<void>;
   close(): void;

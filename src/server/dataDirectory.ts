@@ -6,7 +6,7 @@ import type { DirectoryOwner } from './storage/directory.js';
 import { LEVEL, levelIn } from '../protocol/command.js';
 import { isNewerCommand } from './stateMachine/commandText.js';
 import type { SegmentSizes } from './storage/logFiles.js';
-import { LogStorage } from './storage/writeAheadLog.js';
+import { WriteAheadLog } from './storage/writeAheadLog.js';
 
 const ID_BYTES = 9;
 
@@ -27,8 +27,8 @@ export async function openDirectory(
   dataDir: string,
   clusterName?: string,
   sizes?: SegmentSizes,
-): Promise<{ storage: LogStorage; isEmpty: boolean }> {
-  const storage = await LogStorage.open(dataDir, ownerOf(cluster, server, clusterName), sizes);
+): Promise<{ storage: WriteAheadLog; isEmpty: boolean }> {
+  const storage = await WriteAheadLog.open(dataDir, ownerOf(cluster, server, clusterName), sizes);
   return { storage, isEmpty: storage.isFresh };
 }
 

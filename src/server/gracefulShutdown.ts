@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import { systemClock, type Clock } from '../node/clock.js';
 import type { LeaderRouter } from '../node/leaderRouter.js';
 import type { RaftNode } from '../node/raftNode.js';
-import type { HandOverEnd } from '../raft/output.js';
+import type { LeadershipTransferResult } from '../raft/output.js';
 import { handOverText } from './api/transfer.js';
 
 /** How long the calls that a stopping server has accepted may still take. */
@@ -10,7 +10,7 @@ const FINISH_MS = 500;
 const FINISH_STEP_MS = 2;
 
 /** The parts of a replica that hold calls. */
-interface LeavingReplica {
+interface DrainingReplica {
   readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginLeaving' | 'knownLeader'> & {
     readonly status: { readonly waitingCalls: number };
   };
@@ -23,10 +23,10 @@ interface LeavingReplica {
  */
 export async function leave(
   { options, log }: { readonly options: { readonly electionMinMs: number }; readonly log: Logger },
-  { node, router }: LeavingReplica,
+  { node, router }: DrainingReplica,
   clock: Clock = systemClock,
 ): Promise<void> {
-  const end = await new Promise<HandOverEnd | null>((resolve) => node.handOver(undefined, resolve, true));
+  const end = await new Promise<LeadershipTransferResult | null>((resolve) => node.handOver(undefined, resolve, true));
   if (end === null || end.failure === 'noMajority') return;
   if (end.failure !== null && end.failure !== 'absent')
     log.info(`not handed over: ${handOverText({ ...end, leader: null }, options.electionMinMs)}`);

@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { rosterOf } from '../config/clusterFile.js';
 import { GridTicker, systemClock, systemDefer } from '../node/clock.js';
-import { strangerText } from '../node/peerProblems.js';
+import { misconfiguredPeerText } from '../node/peerProblems.js';
 import { LeaderRouter } from '../node/leaderRouter.js';
 import { listeners, type NodeListener } from '../node/listener.js';
 import type { RaftNodeOptions } from '../node/nodeOptions.js';
@@ -29,7 +29,7 @@ import type { StateAndStorage } from './storedState.js';
 /** This server's copy of the replicated state, and the node that keeps it in step: all that a surface works with. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
-  readonly levels: Pick<Levels, 'keepsWayBack' | 'heldBackBy' | 'risesInMs' | 'fencedPeers'>;
+  readonly levels: Pick<Levels, 'canDowngrade' | 'heldBackBy' | 'risesInMs' | 'fencedPeers'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Takes a call to the leader, whichever server that is. */
@@ -146,7 +146,7 @@ export function buildReplica(
   const receiver = new RaftReceiver(
     { node, state, raft },
     peers,
-    (stranger) => log.warn({ stranger }, strangerText(stranger)),
+    (stranger) => log.warn({ stranger }, misconfiguredPeerText(stranger)),
     reports.receiving(node),
   );
   return {

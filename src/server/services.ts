@@ -15,14 +15,14 @@ import { KeyValueHttp } from './api/keyValueHttp.js';
 import { KeyValueService } from './api/keyValueService.js';
 import { FaultTranslator } from './api/method.js';
 import { MetricsPage, probePages } from './api/pages.js';
-import type { Surfaces } from './api/surfaces.js';
+import type { Apis } from './api/surfaces.js';
 import { surfstoreMethods } from './api/surfstoreMethods.js';
-import { XmlRpcSurface } from './api/xmlrpcSurface.js';
+import { XmlRpcApi } from './api/xmlrpcSurface.js';
 import type { ClusterBlocks } from './blocks/clusterBlocks.js';
 import { openBlockService } from './blockService.js';
-import { concernsOf } from './health/alertConditions.js';
+import { alertConditionsOf } from './health/alertConditions.js';
 import { Dashboard } from './dashboard/dashboard.js';
-import type { Concerns, FailedCall } from './health/sample.js';
+import type { AlertConditions, FailedCall } from './health/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
 import { drawDigits, type Replica } from './replica.js';
 import { RestartCheck } from './health/restartCheck.js';
@@ -31,7 +31,7 @@ import type { Storage } from '../node/storage.js';
 
 /** All that a server offers on its port: files, keys, blocks, pages, and the methods for its peers. */
 export interface Services {
-  readonly surfaces: Surfaces;
+  readonly surfaces: Apis;
   close(): void;
 }
 
@@ -50,10 +50,10 @@ export async function buildServices(
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes);
-  const concerns = (): Concerns => concernsOf(setup, replica, blockService, restart);
+  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blockService, restart);
   const checkRestart = async (): Promise<FailedCall[]> =>
     (await Promise.all([restart.run(), blockService.checkStore()]))[0];
-  metrics.watchConcerns(concerns, replica.elections);
+  metrics.watchAlertConditions(concerns, replica.elections);
   const dashboard = buildDashboard(setup, replica, peers, metrics, {
     blocks: blockService.blocks,
     concerns,
@@ -67,8 +67,8 @@ export async function buildServices(
     options,
     peerMethods(replica, dashboard, peers.reached),
   );
-  const xmlrpc = new XmlRpcSurface(methods, new FaultTranslator(status.servers), access);
-  const surfaces: Surfaces = {
+  const xmlrpc = new XmlRpcApi(methods, new FaultTranslator(status.servers), access);
+  const surfaces: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
       // The log of a peer may hold what was accepted under a higher limit.
@@ -111,7 +111,7 @@ function buildKeyValueService({ node, levels, router, state, salt, proposals }: 
     sessions: new ClientSessions(),
     ownDigits: drawDigits() + drawDigits(),
     lastApplied: () => state.lastApplied,
-    opensByEntry: () => levels.keepsWayBack,
+    opensByEntry: () => levels.canDowngrade,
     salt,
     proposals,
     requireRunning: () => node.requireRunning(),
@@ -129,7 +129,7 @@ function buildDashboard(
     checkRestart,
   }: {
     readonly blocks: ClusterBlocks;
-    readonly concerns: () => Concerns;
+    readonly concerns: () => AlertConditions;
     readonly checkRestart: () => Promise<FailedCall[]>;
   },
 ): Dashboard {

@@ -1,6 +1,6 @@
 import { PEER_HEADER } from './peers/peerClient.js';
 import { PeerNetwork } from './peers/peerNetwork.js';
-import { HttpFront } from './listener/listener.js';
+import { HttpListener } from './listener/listener.js';
 import { checkRegularly } from './health/checks.js';
 import { keepUp } from './upgrade/upkeep.js';
 import { leave } from './gracefulShutdown.js';
@@ -64,7 +64,7 @@ function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'>
 async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningServer> {
   const { server, options, log } = setup;
   const { stored, shares, peers, metrics, replica, services } = built;
-  const front = new HttpFront(
+  const front = new HttpListener(
     services.surfaces,
     {},
     { ...shares, peerHeader: PEER_HEADER },

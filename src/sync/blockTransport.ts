@@ -12,7 +12,7 @@ import {
   membersOf,
   questionTo,
   reasonIn,
-  requestPatiently,
+  requestWithIdleTimeout,
 } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import { travelMsOf } from '../wire/net/silence.js';
@@ -195,7 +195,7 @@ export class HttpBlocks implements BlockTransport {
     const ping = (): Promise<boolean> =>
       isAnswered(client, questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
     const patience = { silenceMs, signal, busy: { forMs: travelMsOf(bytes), ping } };
-    return this.connections.run(0, () => requestPatiently(client, request, patience));
+    return this.connections.run(0, () => requestWithIdleTimeout(client, request, patience));
   }
 }
 

@@ -12,7 +12,7 @@ import {
 } from '../client/index.js';
 import { clusterIn, parseAddress } from '../client/serverList.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, reasonIn, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import {
   type BlockTransport,
@@ -324,7 +324,7 @@ export async function findServers(
     // The size of the cluster is not known yet: one denial is enough when no other server answers.
     const denials = new Denials(1);
     for (const at of addresses.flatMap((address) => parseAddress(address) ?? [])) {
-      const answer = await requestPatiently(client, questionTo(at, '/admin/status'), { silenceMs, signal });
+      const answer = await requestWithIdleTimeout(client, questionTo(at, '/admin/status'), { silenceMs, signal });
       signal.throwIfAborted();
       if (denials.addIfDenial(at, answer)) continue;
       if (answer instanceof HttpError) failures.push(answer);

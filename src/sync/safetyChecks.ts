@@ -11,11 +11,11 @@ export const brakeKinds = [
   'lost-base',
 ] as const;
 
-export type BrakeKind = (typeof brakeKinds)[number];
+export type SafetyCheckKind = (typeof brakeKinds)[number];
 
 /** Why the sync stops: a sentence for the user. */
-export interface Brake {
-  readonly kind: BrakeKind;
+export interface SafetyCheck {
+  readonly kind: SafetyCheckKind;
   readonly reason: string;
 }
 
@@ -38,10 +38,10 @@ const DELETIONS_FREE = 10;
  * The brakes that apply before a plan is made: the folder, the store or the base is not what it was. Overriding any of
  * them makes the client forget its base; see {@link usableBase}.
  */
-export function brakesBefore(trees: Trees, circumstances: Circumstances): Brake[] {
+export function checksBeforePlan(trees: Trees, circumstances: Circumstances): SafetyCheck[] {
   const { baseProblem, isOtherFolder, hasOtherFiles, clusters } = circumstances;
-  const brakes: Brake[] = [];
-  const add = (kind: BrakeKind, reason: string): void => void brakes.push({ kind, reason });
+  const brakes: SafetyCheck[] = [];
+  const add = (kind: SafetyCheckKind, reason: string): void => void brakes.push({ kind, reason });
   if (baseProblem !== undefined)
     add('lost-base', `the record of the last sync cannot be read: ${baseProblem}`);
   if (isOtherFolder === true)
@@ -96,16 +96,16 @@ export function renamesIn(operations: readonly SyncOperation[], trees: Trees): M
 }
 
 /** The brake on a plan that deletes more than half of the files on either side. Renamed files do not count. */
-export function brakesOn(
+export function checksOnPlan(
   operations: readonly SyncOperation[],
   trees: Trees,
   renames: ReadonlyMap<string, string> = new Map(),
-): Brake[] {
+): SafetyCheck[] {
   const sides = [
     { kind: 'deleteLocal', side: 'folder', files: trees.local.size },
     { kind: 'deleteRemote', side: 'store', files: liveFiles(trees.remote).length },
   ] as const;
-  return sides.flatMap(({ kind, side, files }): Brake[] => {
+  return sides.flatMap(({ kind, side, files }): SafetyCheck[] => {
     const deletions = operations.filter(
       (operation) => operation.kind === kind && !renames.has(operation.name),
     ).length;
@@ -120,8 +120,8 @@ export function brakesOn(
  * The base that a plan may rely on once the brakes have been overridden: none at all when the folder, the store or the
  * base has been replaced, and none for files whose version went back. Without a base nothing is deleted.
  */
-export function usableBase(trees: Trees, brakes: readonly Brake[]): ReadonlyMap<string, BaseFile> {
-  const forgetting: readonly BrakeKind[] = ['other-folder', 'empty-store', 'other-cluster', 'lost-base'];
+export function usableBase(trees: Trees, brakes: readonly SafetyCheck[]): ReadonlyMap<string, BaseFile> {
+  const forgetting: readonly SafetyCheckKind[] = ['other-folder', 'empty-store', 'other-cluster', 'lost-base'];
   if (brakes.some(({ kind }) => forgetting.includes(kind))) return new Map();
   if (!brakes.some(({ kind }) => kind === 'rollback')) return trees.base;
   return new Map([...trees.base].filter(([name, base]) => !isBehind(base, trees.remote.get(name))));

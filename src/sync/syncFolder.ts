@@ -1,6 +1,6 @@
 import { shown } from '../config/savedText.js';
 import { AttributeSync } from './attributeSync.js';
-import { brakesBefore, brakesOn, renamesIn, usableBase, type Brake, type BrakeKind } from './safetyChecks.js';
+import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck, type SafetyCheckKind } from './safetyChecks.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';
@@ -43,7 +43,7 @@ export interface SyncOptions extends IgnoreRules {
   /** The name of this machine, for conflict copies. */
   readonly host: string;
   /** The brakes that the user has overridden. */
-  readonly allowed: ReadonlySet<BrakeKind>;
+  readonly allowed: ReadonlySet<SafetyCheckKind>;
   /** Only the plan is made; nothing changes anywhere. */
   readonly isDryRun: boolean;
   /**
@@ -73,7 +73,7 @@ export interface SyncResult {
   /** Files that were left alone, and why. */
   readonly left: readonly LeftFile[];
   /** The brakes that stopped the sync before it changed anything. */
-  readonly brakes: readonly Brake[];
+  readonly brakes: readonly SafetyCheck[];
   /** It was asked to stop before everything was done. */
   readonly isStopped: boolean;
 }
@@ -161,7 +161,7 @@ class Sync {
       ({ left } = judged);
       const operations = plan(judged.trees, { host });
       const renames = renamesIn(operations, judged.wanted);
-      const held = brakesOn(operations, judged.trees, renames);
+      const held = checksOnPlan(operations, judged.trees, renames);
       if (this.isHeld(held)) return this.result(left, held);
       this.announce(operations, scan);
       last = operations.length === 0 || isDryRun ? { scan, map, trees: judged.trees } : undefined;
@@ -189,7 +189,7 @@ class Sync {
   }
 
   /** Loads the base and settles what an earlier sync left open. @returns the brakes, if any apply */
-  private async begin(): Promise<Session | Brake[]> {
+  private async begin(): Promise<Session | SafetyCheck[]> {
     const { files, store, profile, registry, allowed, isDryRun, servers, newId, nowMs } = this.options;
     const fresh = { id: newId(), profile, cluster: undefined, servers: [] };
     const { state, marker, problem } = await SyncState.load(files, fresh);
@@ -201,7 +201,7 @@ class Sync {
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
     const selection = this.judge(view.scan, view.map, state);
     const { trees } = selection;
-    const brakes = brakesBefore(trees, {
+    const brakes = checksBeforePlan(trees, {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
       hasOtherFiles:
@@ -339,7 +339,7 @@ class Sync {
     return { scan, map };
   }
 
-  private isHeld(brakes: readonly Brake[]): boolean {
+  private isHeld(brakes: readonly SafetyCheck[]): boolean {
     return brakes.some(({ kind }) => !this.options.allowed.has(kind));
   }
 
@@ -405,7 +405,7 @@ class Sync {
       { ...options, state, scan, arrivals, temporaries, trash, renames, isFirstSurprise },
       {
         smallFilesAtOnce: options.smallFilesAtOnce,
-        isHeld: (renamed) => this.isHeld(brakesOn(operations, trees, renamed)),
+        isHeld: (renamed) => this.isHeld(checksOnPlan(operations, trees, renamed)),
       },
     );
     for (const operation of outcome.done) this.done.push(operation);
@@ -430,7 +430,7 @@ class Sync {
     return [...this.failed].filter(([name]) => !known.has(name)).map(([name, reason]) => ({ name, reason }));
   }
 
-  private result(left: readonly LeftFile[], brakes: readonly Brake[]): SyncResult {
+  private result(left: readonly LeftFile[], brakes: readonly SafetyCheck[]): SyncResult {
     return { operations: this.done, left, brakes, isStopped: this.options.isStopping() };
   }
 }

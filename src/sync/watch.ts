@@ -5,7 +5,7 @@ import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerInfo } from '../client/index.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, requestPatiently } from '../wire/http/idleTimeoutRequest.js';
+import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { messageOf } from '../util/errors.js';
 import { INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
 
@@ -218,7 +218,7 @@ async function askForChanges(
   since: number,
 ): Promise<{ readonly index: number; readonly changed: boolean } | 'silent' | 'unknown'> {
   const question = questionTo(server, `/changes?since=${since}`);
-  const answer = await requestPatiently(client, question, { silenceMs: QUESTION_MS });
+  const answer = await requestWithIdleTimeout(client, question, { silenceMs: QUESTION_MS });
   if (answer instanceof HttpError || (answer.status >= 500 && answer.status !== 501)) return 'silent';
   const { index, changed } = membersOf(answer);
   return typeof index === 'number' && typeof changed === 'boolean' ? { index, changed } : 'unknown';

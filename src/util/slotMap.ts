@@ -2,7 +2,7 @@
 
 
 /** The number of slots. A slot that is reused gets its last number plus this. */
-export const UNDERWAY_MAX = 2 ** 20;
+export const SLOTS_MAX = 2 ** 20;
 /** After billions of uses a slot's numbers wrap around, since larger ones are not exact. */
 const NUMBERS_END = 2 ** 52;
 
@@ -14,7 +14,7 @@ const NUMBERS_END = 2 ** 52;
  * its successors, with everything that they held: garbage collection was half the cost of a read. This class reuses its
  * slots instead.
  */
-export class Underway<Item> {
+export class SlotMap<Item> {
   private readonly items: (Item | undefined)[] = [];
   private readonly numbers: number[] = [];
   private readonly free: number[] = [];
@@ -26,14 +26,14 @@ export class Underway<Item> {
   /** @returns its number */
   add(item: Item): number {
     const slot = this.free.pop() ?? this.items.length;
-    const number = ((this.numbers[slot] ?? slot) + UNDERWAY_MAX) % NUMBERS_END;
+    const number = ((this.numbers[slot] ?? slot) + SLOTS_MAX) % NUMBERS_END;
     this.items[slot] = item;
     this.numbers[slot] = number;
     return number;
   }
 
   get(number: number): Item | undefined {
-    const slot = number % UNDERWAY_MAX;
+    const slot = number % SLOTS_MAX;
     return this.numbers[slot] === number ? this.items[slot] : undefined;
   }
 
@@ -41,7 +41,7 @@ export class Underway<Item> {
   take(number: number): Item | undefined {
     const item = this.get(number);
     if (item === undefined) return undefined;
-    const slot = number % UNDERWAY_MAX;
+    const slot = number % SLOTS_MAX;
     this.items[slot] = undefined;
     this.free.push(slot);
     return item;

@@ -11,7 +11,7 @@ import { ServiceError } from '../../src/protocol/errors.js';
 import { CutLinks } from '../../src/node/cutLinks.js';
 import { BackupHttp } from '../../src/server/api/backupHttp.js';
 import { BlocksHttp } from '../../src/server/api/blocksHttp.js';
-import { HttpFront } from '../../src/server/listener/listener.js';
+import { HttpListener } from '../../src/server/listener/listener.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { type BlockPeer, ClusterBlocks } from '../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../src/server/blocks/collectedStore.js';
@@ -62,7 +62,7 @@ export class SavedServer {
       new BackupHttp(replica, { program: '0.1.0', bucket: false }),
       new BlocksHttp(replica, new ClusterBlocks(0, own, peers), own),
     ];
-    const front = new HttpFront({ xmlrpc: { dispatch: () => true }, routes });
+    const front = new HttpListener({ xmlrpc: { dispatch: () => true }, routes });
     await front.listen('127.0.0.1', port, '127.0.0.1');
     cleanups.push(() => front.close());
     server.state.apply({ term: 1, index: 1, kind: 'noop', command: '' });

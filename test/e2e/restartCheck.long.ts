@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { HttpClient, HttpError } from '../../src/wire/http/client.js';
-import { questionTo, requestPatiently } from '../../src/wire/http/idleTimeoutRequest.js';
+import { questionTo, requestWithIdleTimeout } from '../../src/wire/http/idleTimeoutRequest.js';
 import { FakeS3 } from '../support/fakeS3.js';
 import { Scrape } from '../server/metrics/scrape.js';
 import { removeFolders, TestFolder } from '../server/listener/tls/folders.js';
@@ -24,7 +24,7 @@ class Operator {
     const credentials = { token: () => token, ca: ca === undefined ? ca : () => readFileSync(ca, 'utf8') };
     const question = questionTo({ host: 'localhost', port: this.cluster.port(id) }, path);
     const client = new HttpClient({ keepAlive: false, credentials });
-    const answer = await requestPatiently(client, question, { silenceMs: PATIENCE_MS });
+    const answer = await requestWithIdleTimeout(client, question, { silenceMs: PATIENCE_MS });
     if (answer instanceof HttpError) throw answer;
     return `${answer.status}\n${answer.body.toString()}`;
   }

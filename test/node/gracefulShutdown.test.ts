@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { pino } from 'pino';
-import type { HandOverEnd } from '../../src/raft/output.js';
+import type { LeadershipTransferResult } from '../../src/raft/output.js';
 import { leave } from '../../src/server/gracefulShutdown.js';
 import { errorKind } from '../support/calls.js';
 import { ManualCluster } from '../support/manualCluster.js';
@@ -8,10 +8,10 @@ import { failure, RouterBench, turn } from './routerBench.js';
 
 describe('a server that is about to stop', () => {
   /** Begins to leave; returns whether it may stop by now. Its handover ends like this, or as that of a follower. */
-  function leaving(bench: RouterBench, failed: HandOverEnd['failure'] = null): () => Promise<boolean> {
+  function leaving(bench: RouterBench, failed: LeadershipTransferResult['failure'] = null): () => Promise<boolean> {
     let hasLeft = false;
     const node = {
-      handOver: (_to: unknown, done?: (end: HandOverEnd) => void) =>
+      handOver: (_to: unknown, done?: (end: LeadershipTransferResult) => void) =>
         done?.({ leader: bench.knownLeader, successor: null, failure: failed }),
       beginLeaving: () => undefined,
       knownLeader: bench.knownLeader,

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import type { Identity, Message, NodeId, Standing } from '../../src/raft/types.js';
+import type { Identity, Message, NodeId, MemberStatus } from '../../src/raft/types.js';
 import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
 import { from, leader, member, Server } from '../support/directories.js';
 
@@ -185,7 +185,7 @@ describe('a directory and its cluster', () => {
 
     it('does not find out by itself that an entry is on a majority', () => {
       const promised = { entries: entriesOf([1]), commitOnceStored: 1 };
-      const commitOf = (standing: Standing): number => {
+      const commitOf = (standing: MemberStatus): number => {
         const server = new Server(0, member('X', 'mine', standing));
         // Until a leader has recognised its directory, not even a voter takes a promise.
         server.receive(from(heartbeat({ id: 0, term: 1 }, 1), {}));

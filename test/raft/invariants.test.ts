@@ -22,7 +22,7 @@ describe('invariants', () => {
     const state = healthy();
     const invariants = new Invariants(state);
     state.commitIndex = 3;
-    state.handedIndex = 3;
+    state.applyingIndex = 3;
     invariants.check();
     state.role = 'follower';
     state.setHardState(3, null);
@@ -43,13 +43,13 @@ describe('invariants', () => {
       state.commitIndex = 1;
     },
     'applied went from 1 to 0': (state) => {
-      state.handedIndex = 0;
+      state.applyingIndex = 0;
     },
     'commit 4 beyond the log': (state) => {
       state.commitIndex = 4;
     },
     'applied 3 beyond commit 2': (state) => {
-      state.handedIndex = 3;
+      state.applyingIndex = 3;
     },
     'without its own vote': (state) => {
       state.setHardState(3, 1);

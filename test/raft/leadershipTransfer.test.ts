@@ -60,7 +60,7 @@ function offering(to?: NodeId): { leader: CoreHarness; offer: Heartbeat } {
 function runOut(leader: CoreHarness, ...peers: NodeId[]): { end: Outcome; ticks: number } {
   for (let ticks = 1; ticks <= 2 * electionMinTicks; ticks += 1) {
     const end = leader.step({ type: 'tick' });
-    if (end.handOverEnd !== null) return { end, ticks };
+    if (end.leadershipTransferResult !== null) return { end, ticks };
     answer(leader, end, ...peers);
     for (const sent of sentOf(end, 'heartbeat')) leader.receive(responseTo(sent, true));
   }
@@ -80,9 +80,9 @@ describe('a leader that hands over before it stops', () => {
     const asked = leader.step({ type: 'handOver', isLeaving: true });
     expect(answer(leader, asked, 1)).to.deep.equal([]);
     const lost = leader.step({ type: 'unreachable', peer: 2 });
-    expect(lost.handOverEnd).to.deep.equal({ leader: 0, successor: null, failure: 'absent' });
+    expect(lost.leadershipTransferResult).to.deep.equal({ leader: 0, successor: null, failure: 'absent' });
     expect(
-      CoreHarness.leader({ size: 2 }).step({ type: 'handOver', isLeaving: true }).handOverEnd,
+      CoreHarness.leader({ size: 2 }).step({ type: 'handOver', isLeaving: true }).leadershipTransferResult,
     ).to.include({ failure: 'absent' });
   });
 });
@@ -134,7 +134,7 @@ describe('a leader that hands over', () => {
         .flatMap(offersIn)
         .map(({ to }) => to),
     ).to.deep.equal([2]);
-    expect(withLearner(1)[0]?.handOverEnd).to.deep.equal({ leader: 0, successor: 1, failure: 'learner' });
+    expect(withLearner(1)[0]?.leadershipTransferResult).to.deep.equal({ leader: 0, successor: 1, failure: 'learner' });
   });
 
   it('waits until a majority knows of the commit for which a client waits', () => {
@@ -166,9 +166,9 @@ describe('a leader that hands over', () => {
     const voted = leader.receive(request);
     expect(only(voted, 'requestVoteResponse').granted).to.equal(true);
     expect([...voted.dropped, ...leader.propose(9).dropped]).to.deep.equal([]);
-    const { dropped, handOverEnd } = leader.receive(heartbeat(leader.status, 1));
+    const { dropped, leadershipTransferResult } = leader.receive(heartbeat(leader.status, 1));
     expect(dropped).to.deep.equal([7, 8, 9].map((request) => ({ request, reason: 'notLeader', leader: 1 })));
-    expect(handOverEnd).to.deep.equal({ leader: 1, successor: 1, failure: null });
+    expect(leadershipTransferResult).to.deep.equal({ leader: 1, successor: 1, failure: null });
   });
 
   it('refuses what waits after the shortest election timeout if the successor is not heard', () => {
@@ -185,7 +185,7 @@ describe('a leader that hands over', () => {
     leader.propose(7);
     const { end, ticks } = runOut(leader, 1, 2);
     expect(ticks).to.equal(electionMinTicks);
-    expect(end.handOverEnd).to.deep.equal({ leader: 0, successor: 1, failure: 'notElected' });
+    expect(end.leadershipTransferResult).to.deep.equal({ leader: 0, successor: 1, failure: 'notElected' });
     expect(leader.core.entryAt(2)?.kind).to.equal('noop');
     expect(end.accepted).to.deep.equal([{ request: 7, entry: { term: 1, index: 3 } }]);
     expect(offersIn(leader.tick(electionMinTicks))).to.deep.equal([]);
@@ -197,7 +197,7 @@ describe('a leader that hands over', () => {
     answer(leader, leader.propose(), 2);
     expect(answer(leader, leader.step({ type: 'handOver', to: 1 }), 2)).to.deep.equal([]);
     const { end } = runOut(leader, 2);
-    expect(end.handOverEnd).to.deep.equal({ leader: 0, successor: 1, failure: 'notCaughtUp' });
+    expect(end.leadershipTransferResult).to.deep.equal({ leader: 0, successor: 1, failure: 'notCaughtUp' });
     expect(leader.status.lastIndex).to.equal(2);
   });
 
@@ -209,7 +209,7 @@ describe('a leader that hands over', () => {
   it('turns to the next server when one answers the offer without standing, as older versions do', () => {
     const { leader, offer } = offering();
     const next = only(offersIn(leader.receive(responseTo(offer, false))), 'heartbeat', 2);
-    expect(leader.receive(responseTo(next, false)).handOverEnd).to.include({
+    expect(leader.receive(responseTo(next, false)).leadershipTransferResult).to.include({
       leader: 0,
       failure: 'declined',
     });
@@ -218,27 +218,27 @@ describe('a leader that hands over', () => {
   it('does not mistake the answer to an earlier heartbeat for that', () => {
     const { leader, offer } = offering(1);
     const earlier = { ...offer, readRound: offer.readRound - 1 };
-    expect(leader.receive(responseTo(earlier, false)).handOverEnd).to.equal(null);
+    expect(leader.receive(responseTo(earlier, false)).leadershipTransferResult).to.equal(null);
   });
 
   it('ends at once when it has no majority, or finds that it has just lost it', () => {
     const silent = CoreHarness.leader();
     silent.tick(electionMinTicks);
-    expect(silent.step({ type: 'handOver' }).handOverEnd).to.include({ failure: 'noMajority' });
+    expect(silent.step({ type: 'handOver' }).leadershipTransferResult).to.include({ failure: 'noMajority' });
     const { leader } = offering();
-    expect(leader.step({ type: 'unreachable', peer: 1 }).handOverEnd).to.equal(null);
-    expect(leader.step({ type: 'unreachable', peer: 2 }).handOverEnd).to.include({ failure: 'noMajority' });
+    expect(leader.step({ type: 'unreachable', peer: 1 }).leadershipTransferResult).to.equal(null);
+    expect(leader.step({ type: 'unreachable', peer: 2 }).leadershipTransferResult).to.include({ failure: 'noMajority' });
   });
 
   it('ends at once on the only server, on a follower, and when it is asked for itself', () => {
-    expect(CoreHarness.leader({ size: 1 }).step({ type: 'handOver' }).handOverEnd).to.include({
+    expect(CoreHarness.leader({ size: 1 }).step({ type: 'handOver' }).leadershipTransferResult).to.include({
       failure: 'absent',
     });
-    expect(new CoreHarness().step({ type: 'handOver' }).handOverEnd).to.include({
+    expect(new CoreHarness().step({ type: 'handOver' }).leadershipTransferResult).to.include({
       leader: null,
       failure: null,
     });
-    expect(CoreHarness.leader().step({ type: 'handOver', to: 0 }).handOverEnd).to.include({
+    expect(CoreHarness.leader().step({ type: 'handOver', to: 0 }).leadershipTransferResult).to.include({
       leader: 0,
       failure: null,
     });

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
-import { Strangers } from '../../src/raft/identity/rejectedPeers.js';
+import { RejectedPeers } from '../../src/raft/identity/rejectedPeers.js';
 
 const HOUR = 360_000;
 
 describe('strangers', () => {
   it('a foreign server with the number of a good one is told of once, however long both take turns', () => {
-    const strangers = new Strangers();
+    const strangers = new RejectedPeers();
     const told: string[] = [];
     for (let tick = 0; tick < HOUR; tick += 50) {
       strangers.ignored(1, 'roster', 'theirs', tick);
@@ -16,7 +16,7 @@ describe('strangers', () => {
   });
 
   it('a server that was started with the right file is one of the cluster again, and news when it goes wrong again', () => {
-    const strangers = new Strangers();
+    const strangers = new RejectedPeers();
     strangers.ignored(1, 'roster', 'theirs', 0);
     expect(strangers.isNews({ peer: 1, reason: 'roster' }, 'theirs')).to.equal(true);
     expect([strangers.accepted(1, 2_000), strangers.accepted(1, 2_100)]).to.deep.equal([true, false]);
@@ -26,14 +26,14 @@ describe('strangers', () => {
   });
 
   it('one that was stopped is gone after a minute', () => {
-    const strangers = new Strangers();
+    const strangers = new RejectedPeers();
     strangers.ignored(1, 'roster', 'theirs', 0);
     expect([...strangers.present(5_000)]).to.deep.equal([[1, 'roster']]);
     expect([...strangers.present(7_000)]).to.deep.equal([]);
   });
 
   it('whoever sends any list fills neither memory nor log', () => {
-    const strangers = new Strangers();
+    const strangers = new RejectedPeers();
     const news = Array.from({ length: 5_000 }, (_, list) =>
       strangers.isNews({ peer: 1, reason: 'roster' }, `list ${list}`),
     );

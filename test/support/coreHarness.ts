@@ -197,7 +197,7 @@ function joined(first: Outcome, second: Outcome): Outcome {
     readable: [...first.readable, ...second.readable],
     dropped: [...first.dropped, ...second.dropped],
     role: second.role ?? first.role,
-    handOverEnd: second.handOverEnd ?? first.handOverEnd,
+    leadershipTransferResult: second.leadershipTransferResult ?? first.leadershipTransferResult,
     estranged: [...first.estranged, ...second.estranged],
     identity: second.identity ?? first.identity,
     trace: [...first.trace, ...second.trace],

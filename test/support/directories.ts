@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import { RaftCore } from '../../src/raft/core.js';
 import type { Input, Output } from '../../src/raft/output.js';
-import type { Identity, Message, NodeId, Sender, Snapshot, Standing } from '../../src/raft/types.js';
+import type { Identity, Message, NodeId, Sender, Snapshot, MemberStatus } from '../../src/raft/types.js';
 import { accept, entriesOf } from './coreHarness.js';
 
 /** A server with a directory, whose disk is quick. */
@@ -53,7 +53,7 @@ export class Server {
   }
 }
 
-export function member(cluster: string | null, directory: string, standing: Standing = 'voter'): Identity {
+export function member(cluster: string | null, directory: string, standing: MemberStatus = 'voter'): Identity {
   return { cluster, directory, standing, starts: 1, run: 'r1', met: {}, founders: {} };
 }
 

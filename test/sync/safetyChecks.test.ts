@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { brakesBefore, brakesOn, usableBase } from '../../src/sync/safetyChecks.js';
+import { checksBeforePlan, checksOnPlan, usableBase } from '../../src/sync/safetyChecks.js';
 import { plan, type RemoteFile, type Trees } from '../../src/sync/plan.js';
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, index) => `f${index}`);
@@ -28,14 +28,14 @@ function onDeletions(files: number, inFolder: number, inStore: number): string[]
     remote: new Map([...stored(all), ...stored(all.slice(files - inStore), 2, null)]),
     base: stored(all),
   };
-  return brakesOn(plan(trees, { host: 'h' }), trees).map(({ reason }) => reason);
+  return checksOnPlan(plan(trees, { host: 'h' }), trees).map(({ reason }) => reason);
 }
 
 describe('brakes', () => {
   it('let an ordinary sync through', () => {
     const trees = { local: local(names(3)), remote: stored(names(3)), base: stored(names(2)) };
-    expect(brakesBefore(trees, {})).to.deep.equal([]);
-    expect(brakesBefore({ ...trees, base: new Map() }, {})).to.deep.equal([]);
+    expect(checksBeforePlan(trees, {})).to.deep.equal([]);
+    expect(checksBeforePlan({ ...trees, base: new Map() }, {})).to.deep.equal([]);
   });
 
   it('stop when more than half of the files would go, if these are more than ten', () => {
@@ -49,29 +49,29 @@ describe('brakes', () => {
 
   it('stop before an empty folder that had files', () => {
     const trees = { local: local([]), remote: stored(names(2)), base: stored(names(2)) };
-    expect(kindsOf(brakesBefore(trees, {}))).to.deep.equal(['empty-folder']);
+    expect(kindsOf(checksBeforePlan(trees, {}))).to.deep.equal(['empty-folder']);
     const deleted = { ...trees, remote: stored(names(2), 2, null), base: stored(names(2), 2, null) };
-    expect(brakesBefore(deleted, {})).to.deep.equal([]);
+    expect(checksBeforePlan(deleted, {})).to.deep.equal([]);
   });
 
   it('stop before an empty store, and before one that has gone back in time', () => {
     const trees = { local: local(names(2)), remote: stored([]), base: stored(names(2), 4) };
-    expect(kindsOf(brakesBefore(trees, {}))).to.deep.equal(['empty-store']);
-    expect(kindsOf(brakesBefore({ ...trees, remote: stored(names(2), 3) }, {}))).to.deep.equal(['rollback']);
-    expect(kindsOf(brakesBefore({ ...trees, remote: stored(['f0'], 4) }, {}))).to.deep.equal(['rollback']);
+    expect(kindsOf(checksBeforePlan(trees, {}))).to.deep.equal(['empty-store']);
+    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(names(2), 3) }, {}))).to.deep.equal(['rollback']);
+    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(['f0'], 4) }, {}))).to.deep.equal(['rollback']);
     const rewritten = stored(names(2), 4, ['other']);
-    expect(kindsOf(brakesBefore({ ...trees, remote: rewritten }, {}))).to.deep.equal(['rollback']);
-    expect(brakesBefore({ ...trees, remote: stored(names(2), 4) }, {})).to.deep.equal([]);
+    expect(kindsOf(checksBeforePlan({ ...trees, remote: rewritten }, {}))).to.deep.equal(['rollback']);
+    expect(checksBeforePlan({ ...trees, remote: stored(names(2), 4) }, {})).to.deep.equal([]);
   });
 
   it('stop before another folder, another cluster, and a base that cannot be read', () => {
     const trees = { local: local(names(1)), remote: stored(names(1)), base: new Map() };
-    expect(kindsOf(brakesBefore(trees, { isOtherFolder: true }))).to.deep.equal(['other-folder']);
-    expect(kindsOf(brakesBefore(trees, { clusters: { last: 'a', now: 'b' } }))).to.deep.equal([
+    expect(kindsOf(checksBeforePlan(trees, { isOtherFolder: true }))).to.deep.equal(['other-folder']);
+    expect(kindsOf(checksBeforePlan(trees, { clusters: { last: 'a', now: 'b' } }))).to.deep.equal([
       'other-cluster',
     ]);
-    expect(brakesBefore(trees, { clusters: { last: 'a', now: 'a' } })).to.deep.equal([]);
-    const lost = brakesBefore(trees, { baseProblem: 'line 3 is not JSON' });
+    expect(checksBeforePlan(trees, { clusters: { last: 'a', now: 'a' } })).to.deep.equal([]);
+    const lost = checksBeforePlan(trees, { baseProblem: 'line 3 is not JSON' });
     expect(lost).to.deep.equal([
       { kind: 'lost-base', reason: 'the record of the last sync cannot be read: line 3 is not JSON' },
     ]);

@@ -72,6 +72,6 @@ export const commit: readonly Mutation[] = [
     id: 't16c',
     title: 'a restore applies again what was applied before the crash',
     source: 'qdrant PR#1172',
-    edits: [{ file: state, find: 'this.handedIndex = applied;', replace: 'this.handedIndex = 0;' }],
+    edits: [{ file: state, find: 'this.applyingIndex = applied;', replace: 'this.applyingIndex = 0;' }],
   },
 ];

@@ -49,7 +49,7 @@ export const earlyCommits: readonly Mutation[] = [
     title: 'a learner commits as though it were a voter',
     source,
     edits: [
-      { file: follower, find: ' || !this.membership.isVoter) return false;', replace: ') return false;' },
+      { file: follower, find: ' || !this.identityGuard.isVoter) return false;', replace: ') return false;' },
     ],
   },
   {
@@ -91,7 +91,7 @@ export const earlyCommits: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: 'Math.max(this.termStartIndex, this.promisedIndex)',
+        find: 'Math.max(this.termStartIndex, this.conditionalCommitIndex)',
         replace: 'Math.max(this.state.commitIndex, this.termStartIndex)',
       },
     ],
@@ -133,7 +133,7 @@ export const earlyCommits: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: '      this.promisedIndex = Math.max(this.promisedIndex, promised);\n',
+        find: '      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, promised);\n',
         replace: '',
       },
     ],

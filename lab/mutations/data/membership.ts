@@ -150,7 +150,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: "    if (!this.membership.isVoter) return 'learner';\n    if (state.votedFor",
+        find: "    if (!this.identityGuard.isVoter) return 'learner';\n    if (state.votedFor",
         replace: '    if (state.votedFor',
       },
     ],
@@ -162,7 +162,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: "    if (!this.membership.isVoter) return 'learner';\n    // A higher",
+        find: "    if (!this.identityGuard.isVoter) return 'learner';\n    // A higher",
         replace: '    // A higher',
       },
     ],
@@ -174,7 +174,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'state.isVoting || !membership.isVoter) return',
+        find: 'state.isVoting || !identityGuard.isVoter) return',
         replace: 'state.isVoting) return',
       },
     ],
@@ -210,7 +210,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'entry.command === writeAdmission(state.id, identity.directory)',
+        find: 'entry.command === writePromotion(state.id, identity.directory)',
         replace: 'entry.command.startsWith(`${state.id} `)',
       },
     ],
@@ -265,8 +265,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: 'this.foundingId === sender.cluster;',
-        replace: '(this.foundingId !== null || this.state.log.lastIndex === 0);',
+        find: 'this.bootstrapId === sender.cluster;',
+        replace: '(this.bootstrapId !== null || this.state.log.lastIndex === 0);',
       },
     ],
   },
@@ -522,7 +522,7 @@ export const membershipMutations: readonly Mutation[] = [
     id: 'q46',
     title: 'a server campaigns before its life is durable',
     source: ours,
-    edits: [{ file: election, find: ' || !membership.isAnnounced', replace: '' }],
+    edits: [{ file: election, find: ' || !identityGuard.isAnnounced', replace: '' }],
   },
   {
     id: 'q50',
@@ -616,7 +616,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: "    if (request.type === 'installSnapshot') this.adoptAdmissions(request.admissions);\n",
+        find: "    if (request.type === 'installSnapshot') this.adoptPromotions(request.admissions);\n",
         replace: '',
       },
     ],

@@ -43,7 +43,7 @@ export const moveMutations: readonly Mutation[] = [
     'mv06',
     'a joining server campaigns',
     'src/raft/election.ts',
-    '    if (this.membership.isWaiting) return;\n',
+    '    if (this.identityGuard.isWaiting) return;\n',
     '',
   ),
   mutation(

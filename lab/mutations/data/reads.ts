@@ -15,7 +15,7 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: 'Math.max(this.termStartIndex, this.promisedIndex)',
+        find: 'Math.max(this.termStartIndex, this.conditionalCommitIndex)',
         replace: 'this.state.commitIndex',
       },
     ],

@@ -45,8 +45,8 @@ export const replies: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: 'Math.min(commitIndex, this.promisedIndex, matchIndex)',
-        replace: 'Math.min(commitIndex, this.promisedIndex)',
+        find: 'Math.min(commitIndex, this.conditionalCommitIndex, matchIndex)',
+        replace: 'Math.min(commitIndex, this.conditionalCommitIndex)',
       },
     ],
   },
@@ -57,7 +57,7 @@ export const replies: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: 'Math.min(commitIndex, this.promisedIndex, matchIndex)',
+        find: 'Math.min(commitIndex, this.conditionalCommitIndex, matchIndex)',
         replace: 'Math.min(commitIndex, matchIndex)',
       },
     ],
@@ -173,7 +173,7 @@ export const replies: readonly Mutation[] = [
     edits: [
       {
         file: core,
-        find: "if (message.type === 'requestVote' && this.election.protectsLeaderFrom(message)) {",
+        find: "if (message.type === 'requestVote' && this.election.isStickyAgainst(message)) {",
         replace: 'if (state.term < 0) {',
       },
     ],

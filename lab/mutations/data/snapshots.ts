@@ -120,7 +120,7 @@ export const snapshotMutations: readonly Mutation[] = [
       {
         file: snapshot,
         find: 'tailStart(state, snapshot.last.index)',
-        replace: 'tailStart(state, state.handedIndex)',
+        replace: 'tailStart(state, state.applyingIndex)',
       },
     ],
   },

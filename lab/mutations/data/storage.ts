@@ -265,7 +265,7 @@ export const storageMutations: readonly Mutation[] = [
       {
         file: recovery,
         find: '  replay.isTorn = true;\n',
-        replace: "  throw new Damage('something is behind the end');\n",
+        replace: "  throw new Corruption('something is behind the end');\n",
       },
     ],
   },
@@ -307,7 +307,7 @@ export const storageMutations: readonly Mutation[] = [
       {
         file: 'src/server/storage/storage.ts',
         find: 'export class NewerData extends Error {}',
-        replace: 'export class NewerData extends Damage {}',
+        replace: 'export class NewerData extends Corruption {}',
       },
     ],
   },

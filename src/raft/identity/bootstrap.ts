@@ -4,7 +4,7 @@ import type { Identity, NodeId, Sender } from '../types.js';
  * The identity of a directory with no history. With `cluster` it founds the cluster of that id, otherwise the one whose
  * id its leader draws.
  */
-export function founderOf(directory: string, cluster: string | null = null): Identity {
+export function bootstrapIdentityOf(directory: string, cluster: string | null = null): Identity {
   return { cluster, directory, standing: 'founder', starts: 0, run: '', met: {}, founders: {} };
 }
 
@@ -28,7 +28,7 @@ export function areOneCluster(
 }
 
 /** The content of the entry that founds a cluster: its id, and the directories that existed then, by server. */
-interface Founding {
+interface BootstrapEntry {
   readonly cluster: string;
   readonly founders: Identity['founders'];
 }
@@ -39,7 +39,7 @@ interface Founding {
  * of three that loses its leader meanwhile has no majority of voters. If a server has two directories, the stored one
  * is named, since it may have voted.
  */
-export function writeFounding(
+export function writeBootstrapEntry(
   self: NodeId,
   { directory, met }: Identity,
   sighted: ReadonlyMap<NodeId, string>,
@@ -52,7 +52,7 @@ export function writeFounding(
   );
 }
 
-export function readFounding(command: string): Founding {
+export function readBootstrapEntry(command: string): BootstrapEntry {
   const [cluster = '', ...named] = command.split(' ');
   const founders = named.map((each): [string, string] => {
     const colon = each.indexOf(':');

@@ -1,16 +1,16 @@
-import { Admissions, newestOf, withAdmission, writeAdmission } from './promotions.js';
-import { areOneCluster, founderOf, readFounding, writeFounding } from './bootstrap.js';
-import type { Estrangement } from '../output.js';
+import { Promotions, newestOf, withPromotion, writePromotion } from './promotions.js';
+import { areOneCluster, bootstrapIdentityOf, readBootstrapEntry, writeBootstrapEntry } from './bootstrap.js';
+import type { PeerMismatch } from '../output.js';
 import type { RaftState } from '../state.js';
-import { Strangers } from './rejectedPeers.js';
+import { RejectedPeers } from './rejectedPeers.js';
 import {
   isRequest,
-  type Admission,
+  type Promotion,
   type AppendEntries,
   type Entry,
   type Identity,
   type LeaderRequest,
-  type Life,
+  type Incarnation,
   type Message,
   type MismatchReason,
   type NodeId,
@@ -24,7 +24,7 @@ type StateView = Readonly<
 >;
 
 /** Facts about the addressee of a message that it may have forgotten with its disk. */
-type Reminders = Pick<Message, 'acknowledged' | 'met' | 'founder' | 'admitted'>;
+type PeerMetadata = Pick<Message, 'acknowledged' | 'met' | 'founder' | 'admitted'>;
 
 /**
  * Which data directories count, and whose messages are refused. None of this is in the paper, which assumes that a disk
@@ -52,12 +52,12 @@ type Reminders = Pick<Message, 'acknowledged' | 'met' | 'founder' | 'admitted'>;
  * them and has never been restarted has lost nothing: it counts at once, even if it has missed everything that happened
  * since.
  */
-export class Membership {
+export class IdentityGuard {
   /** The identity of this server's directory; null without one. */
   identity: Identity | null = null;
   /** The server runs with another directory now; this process must stop. */
   isReplaced = false;
-  readonly strangers = new Strangers();
+  readonly strangers = new RejectedPeers();
   /** The storage batch that holds the identity; infinite until the step that changed it ends. */
   private identityBatch = 0;
   /** The newest durable life of this server, which its messages carry. */
@@ -66,12 +66,12 @@ export class Membership {
   private isRecognised = false;
   /** Committed entries up to here have had their effect on the identity. */
   private identityIndex: number;
-  private readonly admitted: Admissions;
+  private readonly admitted: Promotions;
   /** Directories seen in pre-votes alone, which are not stored; the founding entry may name them. */
   private readonly sighted = new Map<NodeId, string>();
   /** The last committed index that each server has acknowledged, as leaders report it. */
   private readonly acknowledgements = new Map<NodeId, number>();
-  private readonly estrangements: Estrangement[] = [];
+  private readonly mismatches: PeerMismatch[] = [];
 
   /**
    * @param stored null for a new directory
@@ -82,13 +82,13 @@ export class Membership {
     stored: Identity | null,
     private readonly drawId: () => string,
   ) {
-    this.admitted = new Admissions(state.log);
+    this.admitted = new Promotions(state.log);
     this.identityIndex = state.log.firstIndex - 1;
     if (!state.config.hasDirectory) return;
-    const known = stored ?? founderOf(drawId());
+    const known = stored ?? bootstrapIdentityOf(drawId());
     this.life = { starts: known.starts, run: known.run };
     this.setIdentity({ ...known, starts: known.starts + 1, run: drawId() });
-    if (!this.isVoter) this.loseStanding();
+    if (!this.isVoter) this.demote();
   }
 
   /** Whether this server may keep leading or campaigning: it is not a learner, and is not known to be replaced. */
@@ -103,7 +103,7 @@ export class Membership {
   }
 
   /** Whether this directory was in use before this start, and no leader has said since what it remembers of that. */
-  get mayBeOlderCopy(): boolean {
+  get mayBeRolledBack(): boolean {
     return !this.isRecognised && (this.identity?.starts ?? 0) > 1;
   }
 
@@ -112,7 +112,7 @@ export class Membership {
    * a recovered server: until the founding entry is here, its log may lack some of what was recovered.
    */
   get isWaiting(): boolean {
-    return this.state.config.joins === true && this.identity?.cluster === null && this.foundingId === null;
+    return this.state.config.joins === true && this.identity?.cluster === null && this.bootstrapId === null;
   }
 
   /**
@@ -145,7 +145,7 @@ export class Membership {
     if (identity === null && roster === '') return undefined;
     const sender: { -readonly [Member in keyof Sender]: Sender[Member] } = {
       roster,
-      cluster: identity === null ? null : (identity.cluster ?? this.foundingId),
+      cluster: identity === null ? null : (identity.cluster ?? this.bootstrapId),
       directory: identity?.directory ?? '',
       standing: identity?.standing ?? 'voter',
       starts: this.life.starts,
@@ -157,9 +157,9 @@ export class Membership {
   }
 
   /** The id in the founding entry, the first one of a new log and a late one of a recovered log; null without one. */
-  private get foundingId(): string | null {
-    const founding = this.state.log.naming.findLast(({ kind }) => kind === 'cluster');
-    return founding === undefined ? null : readFounding(founding.command).cluster;
+  private get bootstrapId(): string | null {
+    const founding = this.state.log.identityEntries.findLast(({ kind }) => kind === 'cluster');
+    return founding === undefined ? null : readBootstrapEntry(founding.command).cluster;
   }
 
   /** The last committed index that `server` has acknowledged, as far as leaders have reported it. */
@@ -167,7 +167,7 @@ export class Membership {
     return this.acknowledgements.get(server) ?? 0;
   }
 
-  remindersFor(server: NodeId, acknowledged: number): Reminders {
+  metadataFor(server: NodeId, acknowledged: number): PeerMetadata {
     const { identity } = this;
     if (identity === null) return {};
     const [life, founder] = [identity.met[server], identity.founders[server]];
@@ -188,10 +188,10 @@ export class Membership {
    */
   openingEntry(): [kind: 'noop' | 'cluster', command: string] {
     const { identity } = this;
-    if (identity?.standing !== 'founder' || this.foundingId !== null) return ['noop', ''];
+    if (identity?.standing !== 'founder' || this.bootstrapId !== null) return ['noop', ''];
     return [
       'cluster',
-      writeFounding(this.state.id, identity, this.sighted, identity.cluster ?? this.drawId()),
+      writeBootstrapEntry(this.state.id, identity, this.sighted, identity.cluster ?? this.drawId()),
     ];
   }
 
@@ -202,8 +202,8 @@ export class Membership {
     return this.identity;
   }
 
-  takeEstrangements(): Estrangement[] {
-    return this.estrangements.splice(0);
+  takeMismatches(): PeerMismatch[] {
+    return this.mismatches.splice(0);
   }
 
   /** A life is announced only once it is durable: a server that forgot it would look like an older copy. */
@@ -222,11 +222,11 @@ export class Membership {
   judge(message: Message): RefusalReason | null {
     const { sender, from } = message;
     // Also a learner needs a new id then: its peers would refuse the old one for ever.
-    if (this.hasForgottenLife(message)) this.startOver();
-    else if (this.hasForgottenEntries(message)) this.loseStanding();
+    if (this.isRolledBack(message)) this.startOver();
+    else if (this.hasLostEntries(message)) this.demote();
     const diskless = this.disklessSide(message);
     if (diskless !== null) {
-      this.estrange(message, diskless);
+      this.reportMismatch(message, diskless);
       return 'cluster';
     }
     if (message.type === 'refusal') {
@@ -235,15 +235,15 @@ export class Membership {
         this.join(sender, message);
         if (sender.cluster !== null && sender.cluster === this.identity?.cluster) return message.reason;
       }
-      return this.estrange(message, message.reason);
+      return this.reportMismatch(message, message.reason);
     }
     if (sender === undefined) return null;
     const reason = this.reasonToRefuse(sender);
-    if (reason !== null) return reason === 'stranger' ? 'cluster' : this.estrange(message, reason);
+    if (reason !== null) return reason === 'stranger' ? 'cluster' : this.reportMismatch(message, reason);
     // A different history stays different until an append proves the contrary.
     if (!this.strangers.isKnown(from, 'history')) this.reconcile(from);
     this.join(sender, message);
-    if (message.admitted?.isCommitted === true) this.heedAdmission(message.admitted);
+    if (message.admitted?.isCommitted === true) this.applyPromotion(message.admitted);
     if (this.isSuperseded(from, sender)) {
       this.reportSuperseded(from, sender);
       // Its requests do no harm: it lacks the entry that names the other directory, or knows that it does not count.
@@ -268,7 +268,7 @@ export class Membership {
       return own !== undefined && own !== term;
     };
     if (isOther(prevLogIndex, prevLogTerm) || entries.some(({ index, term }) => isOther(index, term)))
-      return this.estrange(append, 'history');
+      return this.reportMismatch(append, 'history');
     this.reconcile(append.from);
     return null;
   }
@@ -276,7 +276,7 @@ export class Membership {
   /** Ends the estrangement from `peer`. */
   reconcile(peer: NodeId): void {
     if (this.strangers.accepted(peer, this.state.ticksSinceStart))
-      this.estrangements.push({ peer, reason: null });
+      this.mismatches.push({ peer, reason: null });
   }
 
   /** A majority counts this server's directory. */
@@ -291,7 +291,7 @@ export class Membership {
     const namesDirectory = request.type !== 'appendEntries' || request.entries.length === 0;
     if (hasQuorum && namesDirectory && (request.admitted?.directory ?? directory) === directory)
       this.recognise();
-    if (request.type === 'installSnapshot') this.adoptAdmissions(request.admissions);
+    if (request.type === 'installSnapshot') this.adoptPromotions(request.admissions);
     if (request.type !== 'appendEntries') return;
     request.acknowledgements?.forEach((index, position) => {
       const server = this.state.config.servers[position];
@@ -305,7 +305,7 @@ export class Membership {
   followCommitted(): void {
     const { log, commitIndex } = this.state;
     if (commitIndex === this.identityIndex) return;
-    for (const entry of log.naming) {
+    for (const entry of log.identityEntries) {
       if (entry.index <= this.identityIndex || entry.index > commitIndex) continue;
       if (entry.kind === 'cluster') this.found(entry.command);
       else this.admit(entry);
@@ -364,7 +364,7 @@ export class Membership {
         this.setIdentity({ ...identity, standing: 'voter' });
       return;
     }
-    const tookPart = identity.standing === 'founder' && this.foundingId === sender.cluster;
+    const tookPart = identity.standing === 'founder' && this.bootstrapId === sender.cluster;
     const standing = isNamed || tookPart ? 'voter' : 'learner';
     this.setIdentity({ ...identity, cluster: sender.cluster, standing });
   }
@@ -374,7 +374,7 @@ export class Membership {
     const { identity } = this;
     // After a restart the log is read once more.
     if (identity === null || Object.keys(identity.founders).length > 0) return;
-    const { cluster, founders } = readFounding(command);
+    const { cluster, founders } = readBootstrapEntry(command);
     if (identity.cluster === null ? identity.standing !== 'founder' : identity.cluster !== cluster) return;
     const standing = identity.standing === 'founder' ? 'voter' : identity.standing;
     this.setIdentity({ ...identity, cluster, founders, standing });
@@ -383,17 +383,17 @@ export class Membership {
   private admit(entry: Entry): void {
     const { identity, state } = this;
     if (identity === null) return;
-    const isIt = entry.command === writeAdmission(state.id, identity.directory);
+    const isIt = entry.command === writePromotion(state.id, identity.directory);
     const standing = isIt && identity.standing === 'learner' ? 'voter' : identity.standing;
-    const admitted = withAdmission(identity.admitted, entry);
+    const admitted = withPromotion(identity.admitted, entry);
     if (standing !== identity.standing || admitted !== identity.admitted)
       this.setIdentity({ ...identity, standing, admitted });
     const own = admitted[state.id];
-    if (own?.index === entry.index) this.heedAdmission(own);
+    if (own?.index === entry.index) this.applyPromotion(own);
   }
 
   /** Remembers committed admissions whose entries this server will never see. */
-  private adoptAdmissions(admissions: Identity['admitted']): void {
+  private adoptPromotions(admissions: Identity['admitted']): void {
     const { identity } = this;
     if (identity === null || admissions === undefined) return;
     const admitted = newestOf(identity.admitted, admissions);
@@ -404,13 +404,13 @@ export class Membership {
    * Another directory of this server has been admitted. That is final once it is committed; before that the entry may be
    * lost, and this server be needed. An admission from before its own is ignored.
    */
-  private heedAdmission({ directory, index }: Admission): void {
+  private applyPromotion({ directory, index }: Promotion): void {
     const { identity } = this;
     if (identity?.standing !== 'voter' || directory === identity.directory) return;
     const own = this.admitted.of(this.state.id);
     if (own?.directory === identity.directory && own.index > index) return;
     if (this.isRecognised) this.isReplaced = true;
-    else this.loseStanding();
+    else this.demote();
   }
 
   /** Whether the log names another directory for the sender than the one with which it wants to count. */
@@ -425,7 +425,7 @@ export class Membership {
   }
 
   /** Whether this directory holds less than its server has acknowledged. Acknowledgements of another directory say nothing. */
-  private hasForgottenEntries({ acknowledged = 0, admitted }: Message): boolean {
+  private hasLostEntries({ acknowledged = 0, admitted }: Message): boolean {
     const { identity } = this;
     if (identity === null) return false;
     const isAboutThis = admitted === undefined || admitted.directory === identity.directory;
@@ -433,14 +433,14 @@ export class Membership {
   }
 
   /** Whether this directory does not know of a life of its own that others have met. */
-  private hasForgottenLife({ met }: Message): boolean {
+  private isRolledBack({ met }: Message): boolean {
     const { identity } = this;
     if (identity === null || met?.directory !== identity.directory) return false;
     return met.starts > identity.starts || (met.starts === identity.starts && met.run !== identity.run);
   }
 
   /** This directory is an older copy or a replaced one, and is treated as a new directory unless it is one. */
-  private loseStanding(): void {
+  private demote(): void {
     if (this.identity?.standing !== 'learner') this.startOver();
   }
 
@@ -472,7 +472,7 @@ export class Membership {
     return true;
   }
 
-  private meetAll(lives: Readonly<Record<NodeId, Life>>): void {
+  private meetAll(lives: Readonly<Record<NodeId, Incarnation>>): void {
     const { identity } = this;
     if (identity === null) return;
     const newer = this.state.peers.flatMap((peer) => {
@@ -488,14 +488,14 @@ export class Membership {
   }
 
   /** Records that this server and the sender ignore each other; returns the reason. */
-  private estrange<Reason extends MismatchReason>({ from: peer, sender }: Message, reason: Reason): Reason {
+  private reportMismatch<Reason extends MismatchReason>({ from: peer, sender }: Message, reason: Reason): Reason {
     const claim = (reason === 'roster' ? sender?.roster : sender?.cluster) ?? '';
     this.strangers.ignored(peer, reason, claim, this.state.ticksSinceStart);
     this.report({ peer, reason }, claim);
     return reason;
   }
 
-  private report(estrangement: Estrangement, claim: string): void {
-    if (this.strangers.isNews(estrangement, claim)) this.estrangements.push(estrangement);
+  private report(estrangement: PeerMismatch, claim: string): void {
+    if (this.strangers.isNews(estrangement, claim)) this.mismatches.push(estrangement);
   }
 }

@@ -1,13 +1,13 @@
-import { readFounding } from './bootstrap.js';
+import { readBootstrapEntry } from './bootstrap.js';
 import type { RaftLog } from '../log.js';
-import type { Admission, Identity, NodeId } from '../types.js';
+import type { Promotion, Identity, NodeId } from '../types.js';
 
 /** The command of the entry that takes a server back with this directory. */
-export function writeAdmission(server: NodeId, directory: string): string {
+export function writePromotion(server: NodeId, directory: string): string {
   return `${server} ${directory}`;
 }
 
-export function readAdmission(command: string): [server: NodeId, directory: string] {
+export function readPromotion(command: string): [server: NodeId, directory: string] {
   const [server, directory = ''] = command.split(' ');
   return [Number(server), directory];
 }
@@ -22,7 +22,7 @@ export function readAdmission(command: string): [server: NodeId, directory: stri
  * So the newest entry of one's own log that names a directory decides, committed or not, as with every change of
  * membership (dissertation, section 4.1). Where no entry names one, any directory counts that calls itself a voter.
  */
-export class Admissions {
+export class Promotions {
   private admissions: NonNullable<Identity['admitted']> = {};
   private founders: Identity['founders'] = {};
   private version = -1;
@@ -31,8 +31,8 @@ export class Admissions {
   constructor(private readonly log: RaftLog) {}
 
   /** The newest admission of a server; undefined when its directory was never replaced. */
-  of(server: NodeId): Admission | undefined {
-    if (this.version !== this.log.namingVersion) this.read();
+  of(server: NodeId): Promotion | undefined {
+    if (this.version !== this.log.identityEntriesVersion) this.read();
     return this.admissions[server];
   }
 
@@ -50,21 +50,21 @@ export class Admissions {
   }
 
   private read(): void {
-    this.version = this.log.namingVersion;
+    this.version = this.log.identityEntriesVersion;
     this.admissions = this.stored ?? {};
     this.founders = {};
-    for (const entry of this.log.naming)
-      if (entry.kind === 'cluster') this.founders = readFounding(entry.command).founders;
-      else this.admissions = withAdmission(this.admissions, entry);
+    for (const entry of this.log.identityEntries)
+      if (entry.kind === 'cluster') this.founders = readBootstrapEntry(entry.command).founders;
+      else this.admissions = withPromotion(this.admissions, entry);
   }
 }
 
 /** These admissions plus the one in a further entry. */
-export function withAdmission(
+export function withPromotion(
   admitted: Identity['admitted'],
   { command, index }: { readonly command: string; readonly index: number },
 ): NonNullable<Identity['admitted']> {
-  const [server, directory] = readAdmission(command);
+  const [server, directory] = readPromotion(command);
   return newestOf(admitted, { [server]: { directory, index } });
 }
 

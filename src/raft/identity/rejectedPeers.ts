@@ -1,4 +1,4 @@
-import type { Estrangement } from '../output.js';
+import type { PeerMismatch } from '../output.js';
 import type { NodeId, MismatchReason } from '../types.js';
 
 /** A stranger that was heard within this time is still there: its number may be that of two servers. */
@@ -8,7 +8,7 @@ const GONE_TICKS = 6_000;
 /** The number of strangers that are reported: a message can claim any list. */
 const REPORTED_MAX = 1_000;
 
-interface Stranger {
+interface RejectedPeer {
   readonly reason: MismatchReason;
   readonly claim: string;
   readonly heardAt: number;
@@ -18,8 +18,8 @@ interface Stranger {
  * The servers that this one ignores, and why. A stranger is identified by what it claims to be, and not by its number
  * alone: with a mistake in a cluster file a foreign server has the number of a member, and both are heard in turn.
  */
-export class Strangers {
-  private readonly known = new Map<NodeId, Stranger>();
+export class RejectedPeers {
+  private readonly known = new Map<NodeId, RejectedPeer>();
   private readonly reported = new Set<string>();
 
   isKnown(peer: NodeId, reason: MismatchReason): boolean {
@@ -36,7 +36,7 @@ export class Strangers {
   }
 
   /** Whether this has not been reported yet. */
-  isNews({ peer, reason }: Estrangement, claim: string): boolean {
+  isNews({ peer, reason }: PeerMismatch, claim: string): boolean {
     const key = `${peer} ${reason} ${claim}`;
     if (this.reported.has(key) || this.reported.size >= REPORTED_MAX) return false;
     this.reported.add(key);

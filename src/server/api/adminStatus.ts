@@ -1,13 +1,13 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type LeaderAddress, cutOffText } from '../../protocol/errors.js';
-import { estrangedOf } from '../../node/peerProblems.js';
+import { mismatchesOf } from '../../node/peerProblems.js';
 import type { TracedEvent } from '../../node/traceRing.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Role } from '../../raft/types.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
-import type { ResultSum } from '../stateMachine/stateChecksums.js';
+import type { StateChecksum } from '../stateMachine/stateChecksums.js';
 import { sendJson } from './jsonCall.js';
 import type { Route } from './surfaces.js';
 
@@ -106,7 +106,7 @@ function adminStatus(
     cluster: core.cluster,
     standing: core.standing,
     learners: core.learners,
-    estranged: estrangedOf(core, source.strangers),
+    estranged: mismatchesOf(core, source.strangers),
     explanation: explanation(status, leader, connected.size + 1, servers.length),
   };
 }
@@ -180,7 +180,7 @@ interface LevelStatus {
   /** Only a leader reports these two, during an upgrade or when the level is overdue; otherwise none, and -1. */
   readonly levelHeldBackBy: readonly number[];
   readonly levelRisesInSeconds: number;
-  readonly resultSums: readonly ResultSum[];
+  readonly resultSums: readonly StateChecksum[];
 }
 
 /** The source of a status. */
@@ -238,7 +238,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     standing: core.standing ?? '',
     ...(core.isWaiting ? { isJoining: true } : {}),
     learners: [...core.learners],
-    estranged: estrangedOf(core, source.strangers).map(struct),
+    estranged: mismatchesOf(core, source.strangers).map(struct),
     ...source.counts(),
     ...levels,
     resultSums: resultSums.map(({ index, crc }) => struct({ index, crc })),

@@ -5,7 +5,7 @@ import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access } from '../listener/access.js';
 
 /** Everything that one port serves. */
-export interface Surfaces {
+export interface Apis {
   /** POSTs to `/RPC2` and `/`. */
   readonly xmlrpc: XmlRpcServerOptions;
   /** The pages that GET and HEAD of their paths return. */
@@ -13,7 +13,7 @@ export interface Surfaces {
   /** Other HTTP surfaces: the first that matches a path gets all its requests, whatever the method. */
   readonly routes?: readonly Route[];
   /** JSON lines over plain TCP. Without it every connection is HTTP. */
-  readonly lines?: LineSurface;
+  readonly lines?: LineApi;
   /** Without it every caller may do everything. */
   readonly access?: Access | undefined;
   /** Receives the events of every call on any surface. */
@@ -44,7 +44,7 @@ export interface Route {
 }
 
 /** A surface of one JSON message per line, and one line for each as the answer. */
-export interface LineSurface {
+export interface LineApi {
   /** A longer line, its line feed not counted, gets a fail reply, and its connection is ended. */
   readonly lineBytesMax: number;
   /** The budget for lines that are incomplete or waiting. @default the process-wide one */

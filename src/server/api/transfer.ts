@@ -1,6 +1,6 @@
 import { notTaken, ServiceError } from '../../protocol/errors.js';
 import type { RaftNode } from '../../node/raftNode.js';
-import type { HandOverEnd, HandOverFailure } from '../../raft/output.js';
+import type { LeadershipTransferResult, LeadershipTransferFailure } from '../../raft/output.js';
 import type { NodeId } from '../../raft/types.js';
 
 type LeadingNode = Pick<RaftNode<unknown>, 'handOver' | 'requireRunning' | 'isLeader' | 'knownLeader'>;
@@ -21,7 +21,7 @@ export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId
   node.requireRunning();
   if (!node.isLeader) throw notTaken('notLeader', id, node.knownLeader);
   if (to === id) return id;
-  const end = await new Promise<HandOverEnd | null>((resolve) => node.handOver(to, resolve));
+  const end = await new Promise<LeadershipTransferResult | null>((resolve) => node.handOver(to, resolve));
   const leader = end?.leader ?? null;
   if (end === null || leader === null)
     throw new ServiceError('steppedDown', 'this server stopped leading, and knows of no successor yet');
@@ -30,9 +30,9 @@ export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId
 }
 
 /** Why a handover did not end as it was meant to. */
-export function handOverText({ leader, successor, failure }: HandOverEnd, limitMs: number): string {
+export function handOverText({ leader, successor, failure }: LeadershipTransferResult, limitMs: number): string {
   if (failure === null) return `server ${leader ?? ''} was elected meanwhile`;
-  const reasons: Readonly<Record<HandOverFailure, string>> = {
+  const reasons: Readonly<Record<LeadershipTransferFailure, string>> = {
     noMajority: 'no majority of the servers answers',
     absent: successor === null ? 'no other voter answers' : `server ${successor} does not answer`,
     learner: `server ${successor ?? ''} is a learner: wait until it is admitted`,

@@ -29,7 +29,7 @@ const UNKNOWN = 'unknown';
  * Finds and calls methods by name. The prefix `surfstore.` may be left out and letter case does not matter:
  * clients of this assignment differ in both.
  */
-export class XmlRpcSurface implements MethodDirectory {
+export class XmlRpcApi implements MethodDirectory {
   readonly methods: readonly Method[];
   private readonly byKey = new Map<string, Method>();
 

@@ -22,7 +22,7 @@ import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
 import type { DashboardCalls } from '../peers/dashboardCalls.js';
-import { faultActions, type Concerns, type DiskSample, type FailedCall, type FaultAction } from '../health/sample.js';
+import { faultActions, type AlertConditions, type DiskSample, type FailedCall, type FaultAction } from '../health/sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';
@@ -50,7 +50,7 @@ interface DashboardOptions {
   /** Undefined: the state is kept in memory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
-  readonly concerns?: () => Concerns;
+  readonly concerns?: () => AlertConditions;
   /** Brings `concerns` up to date, and probes the peers. */
   readonly checkRestart?: () => Promise<readonly FailedCall[]>;
   /** @default those of the node */

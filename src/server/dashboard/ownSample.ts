@@ -1,8 +1,8 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { StatusSource } from '../api/adminStatus.js';
-import { estrangedOf } from '../../node/peerProblems.js';
+import { mismatchesOf } from '../../node/peerProblems.js';
 import type { ElectionLog } from '../health/electionLog.js';
-import type { Concerns, DiskSample, Readings, ServerSample } from '../health/sample.js';
+import type { AlertConditions, DiskSample, Readings, ServerSample } from '../health/sample.js';
 
 /** The counters of a server. */
 export interface ReadingsSource {
@@ -18,7 +18,7 @@ interface OwnSampleOptions {
   /** Undefined: the state is kept in memory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
-  readonly concerns?: () => Concerns;
+  readonly concerns?: () => AlertConditions;
 }
 
 /** Makes the samples of this very server. Nothing is measured before the first one is asked for. */
@@ -58,7 +58,7 @@ export class OwnSample {
         oldestIsWrite: oldestCall?.kind === 'write',
       },
       unreachableFrom,
-      estranged: estrangedOf(core, source.strangers),
+      estranged: mismatchesOf(core, source.strangers),
       isLearner: core.standing === 'learner',
       isJoining: core.isWaiting,
       peers: core.peers.map(({ id, matchIndex, contactTicks }) => ({

@@ -1,18 +1,18 @@
 import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
 import { isLoopbackOnly } from '../listener/listener.js';
 import type { BlockService } from '../blockService.js';
-import type { Concerns } from './sample.js';
+import type { AlertConditions } from './sample.js';
 import type { Replica } from '../replica.js';
 import type { RestartCheck } from './restartCheck.js';
 import type { ServerSetup } from '../setup.js';
 
 /** Looks at what may need an operator's attention; tokens and certificates change while the server runs. */
-export function concernsOf(
+export function alertConditionsOf(
   setup: ServerSetup,
   { state, levels, elections, checksums }: Replica,
   blocks: BlockService,
   restart: RestartCheck,
-): Concerns {
+): AlertConditions {
   const { tokens, tls, options } = setup;
   return {
     ...blocks.concerns(),

@@ -1,5 +1,5 @@
 import type { PeerNetwork } from '../peers/peerNetwork.js';
-import type { HttpFront } from '../listener/listener.js';
+import type { HttpListener } from '../listener/listener.js';
 import type { Replica } from '../replica.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../storedState.js';
@@ -12,7 +12,7 @@ export function checkRegularly(
   { disk, diskLimit }: StateAndStorage,
   { node }: Replica,
   peers: PeerNetwork,
-  front: HttpFront,
+  front: HttpListener,
 ): () => void {
   const { servers } = cluster;
   const { electionMaxMs } = options;

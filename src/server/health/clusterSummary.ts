@@ -11,7 +11,7 @@ export const LOST_MS = 1_500;
 export type Sample = NonNullable<ServerView['sample']>;
 
 /** The servers by what they are good for. */
-export interface Census {
+export interface ClusterSummary {
   readonly all: readonly ServerView[];
   /** They run, whether or not anybody hears them. */
   readonly up: readonly Sample[];
@@ -27,7 +27,7 @@ export interface Census {
   readonly leader: Sample | undefined;
 }
 
-export function censusOf(all: readonly ServerView[]): Census {
+export function summarize(all: readonly ServerView[]): ClusterSummary {
   const answering = all.filter(({ failure }) => failure === null);
   const samples = answering.flatMap(({ sample }) => sample ?? []);
   const up = samples.filter(({ lifecycle }) => lifecycle === 'running');

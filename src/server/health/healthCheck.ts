@@ -1,8 +1,8 @@
-import { censusOf, type Sample } from './clusterSummary.js';
+import { summarize, type Sample } from './clusterSummary.js';
 import { mergedElections } from './electionLog.js';
 import { CommitHistory } from '../dashboard/knownServer.js';
-import type { HealthVerdict, ServerSample, ServerView } from './sample.js';
-import { verdictOf, verdictOnServer, type Evidence } from './healthStatus.js';
+import type { HealthStatus, ServerSample, ServerView } from './sample.js';
+import { verdictOf, healthOfServer, type Evidence } from './healthStatus.js';
 
 /** A server's sample, or why there is none. */
 export type SampleAnswer = { readonly id: number; readonly address: string } & (
@@ -17,7 +17,7 @@ export type SampleAnswer = { readonly id: number; readonly address: string } & (
  * until the followers have stored and applied all that the leader had in the first healthy round. A stuck one never does,
  * and the verdict soon finds it behind.
  */
-export class Checkup {
+export class HealthCheck {
   private readonly history = new CommitHistory();
   /** The term of the leader whose log the history describes. */
   private term: number | undefined;
@@ -31,18 +31,18 @@ export class Checkup {
    * @param nowMs by a clock that only goes forward
    * @returns undefined when it takes another round
    */
-  judge(answers: readonly SampleAnswer[], nowMs: number): HealthVerdict | undefined {
-    const misdirected = verdictOnOtherCluster(answers);
+  judge(answers: readonly SampleAnswer[], nowMs: number): HealthStatus | undefined {
+    const misdirected = healthOfOtherCluster(answers);
     if (misdirected !== undefined) return misdirected;
     const { only } = this;
     const views = answers.map(viewOf);
-    const { leader, up } = censusOf(views);
+    const { leader, up } = summarize(views);
     const evidence: Evidence = {
       servers: this.withLags(views, leader, nowMs),
       elections: mergedElections(answers.flatMap((answer) => ('sample' in answer ? answer.sample : []))),
       leaderlessMs: this.leaderlessMs(leader, nowMs),
     };
-    const verdict = only === undefined ? verdictOf(evidence) : verdictOnServer(evidence, only);
+    const verdict = only === undefined ? verdictOf(evidence) : healthOfServer(evidence, only);
     if (verdict.level !== 'healthy' || leader === undefined) {
       this.goal = undefined;
       return verdict;
@@ -75,7 +75,7 @@ export class Checkup {
 }
 
 /** The verdict when the only servers that answer belong to a cluster of another size; otherwise undefined. */
-function verdictOnOtherCluster(answers: readonly SampleAnswer[]): HealthVerdict | undefined {
+function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | undefined {
   const [other] = answers.flatMap((answer) =>
     'failure' in answer && answer.isOfOtherCluster === true ? answer : [],
   );

@@ -1,15 +1,15 @@
 import {
-  censusOf,
+  summarize,
   hasLost,
   ignoredBy,
   isFull,
   isLow,
   serverNames,
-  type Census,
+  type ClusterSummary,
   type Sample,
 } from './clusterSummary.js';
 import { notesOf, warningsOf } from './notes.js';
-import type { ClusterElection, HealthVerdict, ServerView } from './sample.js';
+import type { ClusterElection, HealthStatus, ServerView } from './sample.js';
 
 /** An election takes less than this, unless something is wrong. */
 const ELECTION_MS = 5_000;
@@ -22,11 +22,11 @@ export interface Evidence {
   readonly leaderlessMs: number | null;
 }
 
-type Summary = Pick<HealthVerdict, 'level' | 'headline' | 'next'>;
+type Summary = Pick<HealthStatus, 'level' | 'headline' | 'next'>;
 
 /** How the cluster is and what to do next, in words. */
-export function verdictOf({ servers, elections, leaderlessMs }: Evidence): HealthVerdict {
-  const census = censusOf(servers);
+export function verdictOf({ servers, elections, leaderlessMs }: Evidence): HealthStatus {
+  const census = summarize(servers);
   const notes = notesOf(census).map(({ text }) => text);
   const summary = summaryOf(census, leaderlessMs, notes.length > 0);
   const mayNotStart =
@@ -36,9 +36,9 @@ export function verdictOf({ servers, elections, leaderlessMs }: Evidence): Healt
 }
 
 /** The verdict on one server: while the cluster has a leader, the troubles of the others do not count. */
-export function verdictOnServer(evidence: Evidence, id: number): HealthVerdict {
+export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
   const whole = verdictOf(evidence);
-  const census = censusOf(evidence.servers);
+  const census = summarize(evidence.servers);
   const { leader } = census;
   if (leader === undefined || whole.level === 'unknown') return whole;
   const notes = notesOf(census).flatMap(({ about, text }) => (about.includes(id) ? text : []));
@@ -49,7 +49,7 @@ export function verdictOnServer(evidence: Evidence, id: number): HealthVerdict {
   return { ...whole, level: 'healthy', headline, next: null, notes };
 }
 
-function summaryOf(census: Census, leaderlessMs: number | null, hasNotes: boolean): Summary {
+function summaryOf(census: ClusterSummary, leaderlessMs: number | null, hasNotes: boolean): Summary {
   const unasked = census.all.filter(({ sample, failure }) => sample === null && failure === null);
   if (census.leader !== undefined) return led(census, census.leader, unasked, hasNotes);
   const denied = deniedOf(census);
@@ -62,10 +62,10 @@ function summaryOf(census: Census, leaderlessMs: number | null, hasNotes: boolea
 
 /** Whether there is a leader, and a majority has answered it a short while ago. */
 export function isLed(servers: readonly ServerView[]): boolean {
-  return censusOf(servers).leader !== undefined;
+  return summarize(servers).leader !== undefined;
 }
 
-function led(census: Census, leader: Sample, unasked: readonly ServerView[], hasNotes: boolean): Summary {
+function led(census: ClusterSummary, leader: Sample, unasked: readonly ServerView[], hasNotes: boolean): Summary {
   const { all, up, inTouch, majority } = census;
   const leads = `server ${leader.id} leads in term ${leader.term}`;
   if (unasked.length > 0) return { level: 'unknown', headline: `${leads}; ${asking(unasked)}`, next: null };
@@ -84,7 +84,7 @@ function led(census: Census, leader: Sample, unasked: readonly ServerView[], has
 }
 
 /** No server that can be asked leads, but one that cannot may. */
-function notJudged(census: Census, denied: readonly ServerView[]): Summary {
+function notJudged(census: ClusterSummary, denied: readonly ServerView[]): Summary {
   const named = denied.find(({ id }) => census.up.some(({ leader }) => leader === id));
   const headline =
     named === undefined
@@ -93,7 +93,7 @@ function notJudged(census: Census, denied: readonly ServerView[]): Summary {
   return { level: 'unknown', headline, next: sentence(repairs(census)) };
 }
 
-function deniedOf({ gone }: Census): ServerView[] {
+function deniedOf({ gone }: ClusterSummary): ServerView[] {
   return gone.filter(({ isDenied }) => isDenied === true);
 }
 
@@ -101,7 +101,7 @@ function hasEnded({ failure, isDenied }: ServerView): boolean {
   return isDenied !== true && failure?.includes('refused') === true;
 }
 
-function noMajority(census: Census): Summary {
+function noMajority(census: ClusterSummary): Summary {
   const { all, up, inTouch, gone, majority } = census;
   const present = inTouch.filter(mayVote).length;
   const calls = callsOf(up);
@@ -118,7 +118,7 @@ function noMajority(census: Census): Summary {
   return { level: 'down', headline, next };
 }
 
-function noLeader(census: Census, leaderlessMs: number | null): Summary {
+function noLeader(census: ClusterSummary, leaderlessMs: number | null): Summary {
   const { up, inTouch, all } = census;
   const since = leaderlessMs === null ? '' : ` for ${(leaderlessMs / 1000).toFixed(1)} s`;
   const headline = `no leader${since}: ${inTouch.length} of ${all.length} answer, ${waitingText(callsOf(up))}`;
@@ -131,7 +131,7 @@ function noLeader(census: Census, leaderlessMs: number | null): Summary {
 }
 
 /** The advice for when so many directories are new that all others together are no majority; otherwise undefined. */
-function afterLoss(census: Census): string | undefined {
+function afterLoss(census: ClusterSummary): string | undefined {
   const { all, up, majority } = census;
   const fresh = up.filter((sample) => !mayVote(sample));
   if (all.length - fresh.length >= majority) return undefined;
@@ -149,7 +149,7 @@ function mayVote({ isLearner, isJoining }: Sample): boolean {
 }
 
 /** The servers that do not count, and what brings any of them back. */
-function missingOf({ up, crashed, gone, isolated }: Census): {
+function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
   readonly ids: readonly number[];
   readonly verb: string;
 } {
@@ -164,7 +164,7 @@ function missingOf({ up, crashed, gone, isolated }: Census): {
 }
 
 /** All that would make the cluster whole. */
-function repairs(census: Census): string[] {
+function repairs(census: ClusterSummary): string[] {
   const { up, crashed } = census;
   const steps: string[] = [];
   const full = census.gone.flatMap(({ sample }) => (sample !== null && isFull(sample) ? sample : []));
@@ -204,7 +204,7 @@ function repairs(census: Census): string[] {
 
 /** The servers that are cut off or have a cut link of their own. Those that only ignore an isolated one are healed with it. */
 export function serversToHeal(servers: readonly ServerView[]): number[] {
-  const { up, isolated } = censusOf(servers);
+  const { up, isolated } = summarize(servers);
   return [...isolated, ...up.filter((sample) => ignoredBy(sample, isolated).length > 0).map(({ id }) => id)];
 }
 

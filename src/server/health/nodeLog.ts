@@ -1,8 +1,8 @@
 import type { Logger } from 'pino';
-import { estrangementText } from '../../node/peerProblems.js';
+import { mismatchText } from '../../node/peerProblems.js';
 import { type LifecycleState, REPLACED } from '../../node/lifecycle.js';
 import type { NodeListener } from '../../node/listener.js';
-import { type Estrangement, type RoleChange, type TraceRecord, traceText } from '../../raft/output.js';
+import { type PeerMismatch, type RoleChange, type TraceRecord, traceText } from '../../raft/output.js';
 import type { EntryId, Identity, NodeId } from '../../raft/types.js';
 import { NewerVersionError } from '../stateMachine/stateMachine.js';
 import { StorageError } from '../storage/storage.js';
@@ -75,9 +75,9 @@ export class NodeLog implements NodeListener {
     this.log[this.missed.delete(peer) ? 'info' : 'debug']({ peer }, 'peer is reachable');
   }
 
-  peerEstranged({ peer, reason }: Estrangement): void {
+  peerMismatchChanged({ peer, reason }: PeerMismatch): void {
     if (reason === null) this.log.warn({ peer }, 'the peer is one of this cluster again');
-    else this.log.warn({ peer, reason }, estrangementText(peer, reason));
+    else this.log.warn({ peer, reason }, mismatchText(peer, reason));
   }
 
   identityChanged({ cluster, directory, standing }: Identity): void {

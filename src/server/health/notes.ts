@@ -5,7 +5,7 @@ import {
   isFull,
   isLow,
   serverNames,
-  type Census,
+  type ClusterSummary,
   type Sample,
 } from './clusterSummary.js';
 import { RECENT_MINUTES } from './electionLog.js';
@@ -30,7 +30,7 @@ interface Note {
 }
 
 /** All that speaks against stopping a server now. */
-export function notesOf(census: Census): Note[] {
+export function notesOf(census: ClusterSummary): Note[] {
   const { all, up, crashed, gone, isolated, leader } = census;
   const on = (id: number, texts: readonly string[]): Note[] => texts.map((text) => ({ about: [id], text }));
   return [
@@ -139,7 +139,7 @@ function notesOfResults(up: readonly Sample[]): Note[] {
 }
 
 /** Findings that deserve a look but hold up no restart, since one mends most of them. */
-export function warningsOf({ up }: Census, elections: readonly ClusterElection[]): string[] {
+export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterElection[]): string[] {
   const warnings: string[] = [];
   const warn = (
     applies: (sample: Sample) => boolean,

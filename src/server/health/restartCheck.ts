@@ -10,7 +10,7 @@ import { ownerOf } from '../dataDirectory.js';
 import { RetriedCheck } from './retriedCheck.js';
 import type { ServerSetup } from '../setup.js';
 import { acknowledgedPathOf } from '../storage/directory.js';
-import { LogStorage } from '../storage/writeAheadLog.js';
+import { WriteAheadLog } from '../storage/writeAheadLog.js';
 import type { Storage } from '../../node/storage.js';
 
 /** How often the server looks whether its data directory is still in place. */
@@ -30,7 +30,7 @@ export class RestartCheck {
     private readonly probes: Pick<PeerProbes, 'probeAll'>,
   ) {
     const { options, log } = setup;
-    if (options.dataDir !== undefined && storage instanceof LogStorage)
+    if (options.dataDir !== undefined && storage instanceof WriteAheadLog)
       this.directory = this.watchDirectory(options.dataDir, storage);
     this.clusterFile = watchClusterFile(setup);
     this.stopWatching = this.clusterFile?.watch({
@@ -86,7 +86,7 @@ export class RestartCheck {
    * A server keeps writing to its open files when their directory is removed or replaced, even by an exact copy. The
    * file `acknowledged` stays open while the server runs, so its inode identifies the directory.
    */
-  private watchDirectory(path: string, storage: LogStorage): RetriedCheck {
+  private watchDirectory(path: string, storage: WriteAheadLog): RetriedCheck {
     const { server, options, log } = this.setup;
     const opened = statSync(acknowledgedPathOf(path), { bigint: true });
     const requireInPlace = async (): Promise<void> => {

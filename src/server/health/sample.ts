@@ -84,7 +84,7 @@ interface WaitingSample {
 }
 
 /** Conditions that may need an operator's attention, beside Raft and resources. */
-export interface Concerns {
+export interface AlertConditions {
   /** Whether it has yet to make sure, since its start, that it has its share of the blocks. */
   readonly isFetchingBlocks: boolean;
   /** Blocks that it should have, and lacked when it last looked. */
@@ -159,7 +159,7 @@ export interface ServerSample {
   /** The longest that its event loop was late within the last seconds; null until it has been measured. */
   readonly eventLoopMs: number | null;
   /** Absent in servers of earlier versions. */
-  readonly concerns?: Concerns | undefined;
+  readonly concerns?: AlertConditions | undefined;
   /** Only after a restart check: the servers that it could not call. */
   readonly failedCalls?: readonly FailedCall[] | undefined;
   /** Set by the caller of a restart check that gave no result. */
@@ -225,7 +225,7 @@ export interface ClusterElection extends Election {
 }
 
 /** How the cluster is, in words. */
-export interface HealthVerdict {
+export interface HealthStatus {
   readonly level: 'healthy' | 'degraded' | 'down' | 'unknown';
   readonly headline: string;
   /** The next thing to do; null when there is nothing to do. */
@@ -271,7 +271,7 @@ export interface ClusterSample {
   /** The server that tells it. */
   readonly self: number;
   readonly servers: readonly ServerView[];
-  readonly verdict: HealthVerdict;
+  readonly verdict: HealthStatus;
   /** The newest first. */
   readonly elections: readonly ClusterElection[];
   readonly latency: Latency | null;

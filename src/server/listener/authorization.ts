@@ -10,7 +10,7 @@ import type { RequestLevels, Route } from '../api/surfaces.js';
  * Lets a request in, or refuses it, by its head alone: a long body of a refused request is never held. XML-RPC
  * calls and JSON messages say in their bodies what they want, so their surfaces check again.
  */
-export class Gate {
+export class Authorization {
   /** @param peerHeader lifts the limits of bodies and connections, so only peers may send it */
   constructor(
     private readonly access: Access,

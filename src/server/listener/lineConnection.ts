@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
 import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
-import type { LineSurface } from '../api/surfaces.js';
+import type { LineApi } from '../api/surfaces.js';
 
 /** How long a connection of lines may do nothing, in milliseconds. */
 export interface LineTimeouts {
@@ -52,7 +52,7 @@ export class LineConnection {
   /** @param socket with `allowHalfOpen` and a listener for `error`; nothing else reads from it or writes to it */
   constructor(
     private readonly socket: Socket,
-    private readonly surface: LineSurface,
+    private readonly surface: LineApi,
     private readonly timeouts: LineTimeouts,
     private readonly events: CallEvents = noCallEvents,
   ) {

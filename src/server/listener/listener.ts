@@ -11,9 +11,9 @@ import { answersPreflight, PageOrigins } from './cors.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
-import { Gate } from './authorization.js';
+import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/pages.js';
-import type { Surfaces } from '../api/surfaces.js';
+import type { Apis } from '../api/surfaces.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
 
 /** An idle connection is kept this long: peers and clients come back to it. */
@@ -43,7 +43,7 @@ export class ListenError extends Error {
 }
 
 /** One listener for all surfaces: routes requests by path, and holds the limits that every surface shares. */
-export class HttpFront {
+export class HttpListener {
   private readonly servers: Server[] = [];
   private readonly batch = new ConnectionBatch((socket) =>
     (this.tlsSwitch ?? this.protocolSwitch).accept(socket),
@@ -55,7 +55,7 @@ export class HttpFront {
   private readonly fastPath: FastPath;
   private readonly origins: PageOrigins;
   private readonly hosts: AllowedHosts | undefined;
-  private readonly gate: Gate | undefined;
+  private readonly gate: Authorization | undefined;
 
   /**
    * @param surfaces what it serves; POSTs to `/` are XML-RPC calls even when there is a page
@@ -64,7 +64,7 @@ export class HttpFront {
    * @param tls without it, all connections are plain
    */
   constructor(
-    private readonly surfaces: Surfaces,
+    private readonly surfaces: Apis,
     timeouts: Partial<SwitchTimeouts & TlsTimeouts> = {},
     limits: ConnectionLimits = NO_CONNECTION_LIMITS,
     tls?: TlsOffer,
@@ -72,7 +72,7 @@ export class HttpFront {
     this.origins = new PageOrigins(surfaces.allowedOrigins);
     this.hosts = surfaces.allowedHosts && new AllowedHosts(surfaces.allowedHosts);
     const { access } = surfaces;
-    this.gate = access && new Gate(access, limits.peerHeader);
+    this.gate = access && new Authorization(access, limits.peerHeader);
     this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
     this.beyondLimit = new BeyondLimit(this.connections, surfaces.xmlrpc);
     const times = { ...SWITCH_TIMEOUTS, ...timeouts };

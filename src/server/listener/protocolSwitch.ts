@@ -5,7 +5,7 @@ import type { FastPath } from '../../wire/http/fastPath.js';
 import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
 import type { Access } from './access.js';
 import { LineConnection, type LineTimeouts } from './lineConnection.js';
-import type { LineSurface } from '../api/surfaces.js';
+import type { LineApi } from '../api/surfaces.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
 
@@ -31,7 +31,7 @@ export class ProtocolSwitch {
   private readonly lineSockets = new Set<Socket>();
 
   constructor(
-    private readonly surface: LineSurface | undefined,
+    private readonly surface: LineApi | undefined,
     private readonly timeouts: SwitchTimeouts,
     private readonly fastPath: FastPath,
     private readonly limit: ConnectionLimit,
@@ -81,7 +81,7 @@ export class ProtocolSwitch {
     socket.on('data', onData).on('end', onEnd).on('close', leave);
   }
 
-  private serveLines(socket: Socket, surface: LineSurface): void {
+  private serveLines(socket: Socket, surface: LineApi): void {
     if (!this.limit.admits(socket)) {
       this.limit.refuse(socket);
       socket.end(`${JSON.stringify({ code: 'fail', payload: { message: TOO_MANY_CONNECTIONS } })}\n`);

@@ -1,7 +1,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { Concerns } from '../health/sample.js';
+import type { AlertConditions } from '../health/sample.js';
 
-const gauges: readonly (readonly [name: string, help: string, read: (concerns: Concerns) => number])[] = [
+const gauges: readonly (readonly [name: string, help: string, read: (concerns: AlertConditions) => number])[] = [
   [
     'server_hooks_open',
     'Whether other machines may call the crash hooks without a token',
@@ -56,7 +56,7 @@ const gauges: readonly (readonly [name: string, help: string, read: (concerns: C
  */
 export function concernMetrics(
   registry: Registry,
-  concerns: () => Concerns,
+  concerns: () => AlertConditions,
   elections: { readonly leadersLost: number },
 ): () => void {
   const all = gauges.map(([name, help, read]) => ({

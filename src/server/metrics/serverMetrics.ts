@@ -4,7 +4,7 @@ import type { StatusSource } from '../api/adminStatus.js';
 import type { MetricsSource } from '../api/pages.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
 import type { BlockEvents } from '../blocks/clusterBlocks.js';
-import type { Concerns, Readings } from '../health/sample.js';
+import type { AlertConditions, Readings } from '../health/sample.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './concernMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
@@ -44,7 +44,7 @@ export class ServerMetrics implements MetricsSource {
   }
 
   /** Adds the metrics behind the warnings of the verdict. To be called once. */
-  watchConcerns(concerns: () => Concerns, elections: { readonly leadersLost: number }): void {
+  watchAlertConditions(concerns: () => AlertConditions, elections: { readonly leadersLost: number }): void {
     this.updates.push(concernMetrics(this.registry, concerns, elections));
   }
 

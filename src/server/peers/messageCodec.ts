@@ -1,5 +1,5 @@
 import type {
-  Admission,
+  Promotion,
   AppendEntries,
   AppendEntriesResponse,
   ConflictHint,
@@ -9,13 +9,13 @@ import type {
   HeartbeatResponse,
   InstallSnapshot,
   InstallSnapshotResponse,
-  Life,
+  Incarnation,
   Message,
   RefusalReason,
   RequestMessage,
   ResponseMessage,
   Sender,
-  Standing,
+  MemberStatus,
 } from '../../raft/types.js';
 import type { RecentElection, ResultChecksum } from '../health/sample.js';
 import { levelIn } from '../../protocol/command.js';
@@ -146,9 +146,9 @@ interface Address {
   readonly term: number;
   readonly sender?: Sender;
   readonly acknowledged?: number;
-  readonly met?: Life;
+  readonly met?: Incarnation;
   readonly founder?: string;
-  readonly admitted?: Admission & { readonly isCommitted: boolean };
+  readonly admitted?: Promotion & { readonly isCommitted: boolean };
   readonly report?: PeerReport;
 }
 
@@ -196,7 +196,7 @@ function report(fields: Fields): Pick<Address, 'report'> {
   };
 }
 
-const standings: readonly Standing[] = ['founder', 'learner', 'voter'];
+const standings: readonly MemberStatus[] = ['founder', 'learner', 'voter'];
 
 function senderOf(value: unknown): Sender {
   const fields = fieldsOf(value, 'sender');
@@ -215,7 +215,7 @@ function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
   return fields['isUpgrading'] === true ? { level, isUpgrading: true } : { level };
 }
 
-function lifeOf(fields: Fields): Life {
+function lifeOf(fields: Fields): Incarnation {
   const { directory, run } = fields;
   if (!isId(directory) || !isId(run)) throw new MessageError('a life names no directory or run');
   return { directory, starts: count(fields, 'starts'), run };
@@ -227,7 +227,7 @@ function admitted(fields: Fields): Pick<Address, 'admitted'> {
   return { admitted: { ...admissionOf(named), isCommitted: flag(named, 'isCommitted') } };
 }
 
-function admissionOf(fields: Fields): Admission {
+function admissionOf(fields: Fields): Promotion {
   const { directory } = fields;
   if (!isId(directory)) throw new MessageError('an admission names no directory');
   return { directory, index: count(fields, 'index') };
@@ -270,7 +270,7 @@ function acknowledgements(fields: Fields): { readonly acknowledgements?: readonl
   return { acknowledgements: value };
 }
 
-function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Life>> } {
+function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Incarnation>> } {
   return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', lifeOf) };
 }
 

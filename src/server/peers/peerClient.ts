@@ -3,7 +3,7 @@ import type { PendingCall } from '../../node/pendingRequests.js';
 import type { NodeId } from '../../raft/types.js';
 import { HttpClient, HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
-import { isAnswered, requestPatiently } from '../../wire/http/idleTimeoutRequest.js';
+import { isAnswered, requestWithIdleTimeout } from '../../wire/http/idleTimeoutRequest.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import type { SilenceLimit } from '../../wire/net/silence.js';
 import { XmlRpcClient, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
@@ -104,7 +104,7 @@ export class PeerClient {
 
   /** Sends a request about blocks, which may take any time while the peer is alive; rejects with HttpError or LinkCutError. */
   async requestBlocks(request: HttpRequest, limit: SilenceLimit): Promise<HttpResponse> {
-    const outcome = await requestPatiently(this.blocks, asPeer(request), limit);
+    const outcome = await requestWithIdleTimeout(this.blocks, asPeer(request), limit);
     return new Promise((resolve, reject) =>
       this.deliver(() => (outcome instanceof HttpError ? reject(outcome) : resolve(outcome)), reject),
     );

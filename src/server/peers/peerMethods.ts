@@ -5,7 +5,7 @@ import { flag, serverOf, text } from '../api/validate.js';
 import type { Replica } from '../replica.js';
 import { whenReady } from '../../wire/http/inSlices.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
-import type { ReachedServers } from './peerResolver.js';
+import type { PeerResolver } from './peerResolver.js';
 
 /** This server as the dashboards of other servers see it, in JSON. */
 interface OwnDashboard {
@@ -17,7 +17,7 @@ interface OwnDashboard {
 export function peerMethods(
   replica: Replica,
   dashboard: OwnDashboard,
-  reached: Pick<ReachedServers, 'tell'>,
+  reached: Pick<PeerResolver, 'tell'>,
 ): MethodsForPeers {
   return {
     reports: reportMethods(dashboard, reached),
@@ -25,7 +25,7 @@ export function peerMethods(
   };
 }
 
-function reportMethods(dashboard: OwnDashboard, reached: Pick<ReachedServers, 'tell'>): Method[] {
+function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tell'>): Method[] {
   return [
     method(
       'surfstore.sample',

@@ -10,7 +10,7 @@ import { DenialLog } from './denialLog.js';
 import { RpcLeaderCalls } from './leaderCalls.js';
 import { PeerClient, type PeerClients } from './peerClient.js';
 import { PeerProbes } from './peerProbes.js';
-import { nameOfServer, ReachedServers } from './peerResolver.js';
+import { nameOfServer, PeerResolver } from './peerResolver.js';
 import { RpcTransport } from './rpcTransport.js';
 
 /** Everything that one server asks of the others, over one client for each peer. `peerMethods.ts` is the other end. */
@@ -22,7 +22,7 @@ export class PeerNetwork {
   readonly leaderCalls: RpcLeaderCalls;
   readonly blockStores: readonly BlockPeer[];
   readonly dashboardCalls: DashboardCalls;
-  readonly reached: ReachedServers;
+  readonly reached: PeerResolver;
   readonly probes: PeerProbes;
   private readonly clients: PeerClients;
 
@@ -56,7 +56,7 @@ export class PeerNetwork {
     this.leaderCalls = new RpcLeaderCalls(server.id, this.clients);
     this.blockStores = [...this.clients.values()].map((client) => new HttpBlockPeer(server.id, client));
     this.dashboardCalls = new DashboardCalls(this.clients);
-    this.reached = new ReachedServers(
+    this.reached = new PeerResolver(
       {
         id: server.id,
         name: nameOfServer(addressOf(server), options.bind),

@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import type { Message, NodeId, Sender } from '../../raft/types.js';
 
 /** A server's answer to peers whose cluster file differs from its own. */
-interface Account {
+interface ReachabilityReport {
   /** The server itself: no other one has this name. */
   readonly name: string;
   readonly roster: string;
@@ -49,10 +49,10 @@ export function nameOfServer(address: string, bind = '', machine = hostname()): 
  * notice at once. One that neither side has reached yet is no evidence against them; one that only one side has reached
  * leaves the decision to the lists, unless the other side has belonged to the cluster before.
  */
-export class ReachedServers {
+export class PeerResolver {
   /** Whether the core accepts a sender whatever its list: then its messages need not wait for a verdict. */
   isKnownById: (sender: Sender) => boolean = () => false;
-  private readonly accounts = new Map<NodeId, Account>();
+  private readonly accounts = new Map<NodeId, ReachabilityReport>();
   private readonly reached: (readonly string[])[];
   /** When each list that differs was first seen. */
   private readonly seenAt = new Map<string, number>();
@@ -61,7 +61,7 @@ export class ReachedServers {
   /** The peers with a probe in flight. They get no second one, so that probes never add to an overload. */
   private readonly asking = new Set<NodeId>();
   /** The answers of the current round, oldest first. */
-  private answers: { readonly peer: NodeId; readonly account: Account; readonly atMs: number }[] = [];
+  private answers: { readonly peer: NodeId; readonly account: ReachabilityReport; readonly atMs: number }[] = [];
   /** Whether every server has reached every other. */
   private isComplete = false;
 
@@ -92,7 +92,7 @@ export class ReachedServers {
     this.endRound();
     if (isInDoubt && !isNamed) this.askAll(isWhole(this.reached) ? REFRESH_MS : SOON_MS, false);
     const reached = isNamed ? [] : this.reached;
-    return JSON.stringify({ name, roster, reached, sameLists: [...this.sameLists] } satisfies Account);
+    return JSON.stringify({ name, roster, reached, sameLists: [...this.sameLists] } satisfies ReachabilityReport);
   }
 
   /**
@@ -142,7 +142,7 @@ export class ReachedServers {
     this.compare();
   }
 
-  private remember(peer: NodeId, account: Account): void {
+  private remember(peer: NodeId, account: ReachabilityReport): void {
     this.accounts.set(peer, account);
     this.reached[peer] = [...new Set([account.name, ...(this.reached[peer] ?? [])])].slice(0, NAMES_MAX);
   }
@@ -159,7 +159,7 @@ export class ReachedServers {
   }
 
   /** Undefined: the servers that were reached do not settle it. */
-  private isSameCluster({ reached, sameLists }: Account): boolean | undefined {
+  private isSameCluster({ reached, sameLists }: ReachabilityReport): boolean | undefined {
     // Two of three servers and three of five need not share one.
     if (reached.length !== this.reached.length) return false;
     let areEqual = true;
@@ -173,23 +173,23 @@ export class ReachedServers {
   }
 }
 
-function isWhole(reached: Account['reached']): boolean {
+function isWhole(reached: ReachabilityReport['reached']): boolean {
   return reached.every((names) => names.length > 0);
 }
 
-function accountOf(text: string): Account | undefined {
+function accountOf(text: string): ReachabilityReport | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
     return undefined;
   }
-  const { name, roster, reached, sameLists } = (value ?? {}) as Partial<Record<keyof Account, unknown>>;
+  const { name, roster, reached, sameLists } = (value ?? {}) as Partial<Record<keyof ReachabilityReport, unknown>>;
   const isAccount =
     typeof name === 'string' &&
     typeof roster === 'string' &&
     Array.isArray(reached) &&
     reached.every(Array.isArray) &&
     Array.isArray(sameLists);
-  return isAccount ? (value as Account) : undefined;
+  return isAccount ? (value as ReachabilityReport) : undefined;
 }

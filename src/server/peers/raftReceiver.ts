@@ -11,12 +11,12 @@ import type { PeerRequestHandler } from '../../node/transport.js';
 
 /** The receiving end of `RpcTransport`: hands requests to the node, and tells it when the leader's connections are gone. */
 export class RaftReceiver {
-  private readonly strangerCheck: StrangerCheck;
+  private readonly misconfiguredPeerCheck: MisconfiguredPeerCheck;
   private readonly watch: PeerWatch;
   private readonly state: CommandDecoder;
 
   /**
-   * @param foundStranger called once for each server of another cluster that sends messages here
+   * @param onMisconfiguredPeer called once for each server of another cluster that sends messages here
    * @param receive hands a request to the node
    */
   constructor(
@@ -26,12 +26,12 @@ export class RaftReceiver {
       raft,
     }: { readonly node: RaftNode<unknown>; readonly state: CommandDecoder; readonly raft: RaftConfig },
     { reached, leaderCalls }: Pick<PeerNetwork, 'reached' | 'leaderCalls'>,
-    foundStranger: (stranger: NodeId) => void,
+    onMisconfiguredPeer: (stranger: NodeId) => void,
     receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
   ) {
     this.state = state;
     const handler = { receive, requireRunning: () => node.requireRunning() };
-    this.strangerCheck = new StrangerCheck(handler, raft, foundStranger, (request) =>
+    this.misconfiguredPeerCheck = new MisconfiguredPeerCheck(handler, raft, onMisconfiguredPeer, (request) =>
       reached.judged(request),
     );
     this.watch = new PeerWatch(
@@ -43,7 +43,7 @@ export class RaftReceiver {
 
   /** The numbers that servers of other clusters give themselves. */
   get strangers(): ReadonlySet<NodeId> {
-    return this.strangerCheck.strangers;
+    return this.misconfiguredPeerCheck.strangers;
   }
 
   /** As {@link answerPeer}, for a request that came over this connection. */
@@ -51,7 +51,7 @@ export class RaftReceiver {
     const heard = ({ type, from }: RequestMessage): void => {
       if (type === 'appendEntries' || type === 'heartbeat') this.watch.heard(from, connection);
     };
-    return answerPeer(this.strangerCheck, text, heard, this.state);
+    return answerPeer(this.misconfiguredPeerCheck, text, heard, this.state);
   }
 }
 
@@ -97,14 +97,14 @@ function* readLong(text: string, state?: CommandDecoder): Sliced<RequestMessage>
 }
 
 /** The number of strangers that are remembered: any caller can send any number. */
-const STRANGERS_MAX = 10;
+const MISCONFIGURED_PEERS_MAX = 10;
 
 /**
  * Answers servers whose list has another number for this one, or that this one's list does not name. The core ignores
  * what is not addressed to it by a peer, and their operators would wait for a leader forever without knowing why. Any
  * other message goes to the node.
  */
-export class StrangerCheck implements PeerRequestHandler {
+export class MisconfiguredPeerCheck implements PeerRequestHandler {
   /** The numbers that strangers give themselves. */
   readonly strangers = new Set<NodeId>();
 
@@ -121,7 +121,7 @@ export class StrangerCheck implements PeerRequestHandler {
 
   /** @throws ServiceError when this server is down, for any reason */
   receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (!this.isOfStranger(request)) {
+    if (!this.isFromMisconfiguredPeer(request)) {
       const judged = this.judged(request);
       if (judged === undefined) reply(null);
       else this.node.receive(judged, reply);
@@ -129,14 +129,14 @@ export class StrangerCheck implements PeerRequestHandler {
     }
     this.node.requireRunning();
     const { from, to, term } = request;
-    if (!this.strangers.has(from) && this.strangers.size < STRANGERS_MAX) {
+    if (!this.strangers.has(from) && this.strangers.size < MISCONFIGURED_PEERS_MAX) {
       this.strangers.add(from);
       this.found(from);
     }
     reply({ type: 'refusal', from: to, to: from, term, reason: 'roster' });
   }
 
-  private isOfStranger({ from, to, sender }: RequestMessage): boolean {
+  private isFromMisconfiguredPeer({ from, to, sender }: RequestMessage): boolean {
     const { id, servers, roster } = this.config;
     const isOfPeer = to === id && from !== id && servers.includes(from);
     return !isOfPeer && sender !== undefined && sender.roster !== '' && sender.roster !== roster;

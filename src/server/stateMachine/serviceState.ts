@@ -9,7 +9,7 @@ import { DecodedCommands } from './decodedCommands.js';
 import { CollectionEpoch, type EpochRecord, FileMetadata, type Forgotten } from './fileMetadata.js';
 import { KeyValue, type KeyRecord } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
-import { ResultSums, type ResultsRecord } from './stateChecksums.js';
+import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
 
@@ -22,7 +22,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly keys = new KeyValue();
   readonly sessions: Sessions;
   readonly epoch = new CollectionEpoch();
-  readonly results = new ResultSums();
+  readonly results = new StateChecksums();
   readonly level = new ClusterLevel((from) => {
     if (from === 0) this.results.restart();
   });

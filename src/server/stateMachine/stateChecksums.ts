@@ -1,7 +1,7 @@
 import { SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
 /** The CRC-32 over the results of all entries up to `index`, as eight hex digits. */
-export interface ResultSum {
+export interface StateChecksum {
   readonly index: number;
   readonly crc: string;
 }
@@ -9,7 +9,7 @@ export interface ResultSum {
 /** The record of a snapshot: the running checksum, and the newest sum. */
 export interface ResultsRecord {
   readonly results: number;
-  readonly newest?: ResultSum | undefined;
+  readonly newest?: StateChecksum | undefined;
 }
 
 const SUM_EVERY = 1_000;
@@ -28,13 +28,13 @@ const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
  * one index prove that their states have drifted apart. Snapshots of level 0 have no record of it: a server that has
  * loaded one keeps no sums until all servers begin anew, at the entry that raises the level.
  */
-export class ResultSums implements StatePart<ResultsRecord> {
+export class StateChecksums implements StatePart<ResultsRecord> {
   private crc = 0;
   private isKnown = true;
-  private kept: readonly ResultSum[] = [];
+  private kept: readonly StateChecksum[] = [];
 
   /** The newest sums, the oldest first. */
-  get sums(): readonly ResultSum[] {
+  get sums(): readonly StateChecksum[] {
     return this.kept;
   }
 
@@ -77,7 +77,7 @@ export class ResultSums implements StatePart<ResultsRecord> {
 }
 
 function isRecord({ results, newest }: { readonly results: unknown; readonly newest?: unknown }): boolean {
-  const { index, crc } = (newest ?? {}) as Partial<Record<keyof ResultSum, unknown>>;
+  const { index, crc } = (newest ?? {}) as Partial<Record<keyof StateChecksum, unknown>>;
   const isSum = Number.isSafeInteger(index) && typeof crc === 'string';
   return Number.isSafeInteger(results) && (newest === undefined || isSum);
 }

@@ -15,7 +15,7 @@ import {
   snapshotsAmong,
 } from './fileNames.js';
 import { PRIVATE_DIRECTORY, PRIVATE_FILE, syncDirectory } from './fileSystem.js';
-import { Damage, unusable } from './storage.js';
+import { Corruption, unusable } from './storage.js';
 
 /**
  * The format at feature level 0; the two before it were LevelDB databases. Each level adds one, so that a program which
@@ -70,7 +70,7 @@ export async function prepareDirectory(path: string, own: DirectoryOwner): Promi
   const hasLog = segmentsAmong(names).length > 0;
   const stored = await readOwner(path).catch((error: unknown) => {
     // Without a log beside it, this is an unrelated file of the same name.
-    if (error instanceof Damage && !hasLog) return null;
+    if (error instanceof Corruption && !hasLog) return null;
     throw error;
   });
   const newest = FORMAT + (own.level ?? 0);
@@ -118,7 +118,7 @@ export async function readOwner(path: string): Promise<StoredOwner | null> {
   const text = decodeText(bytes).trim();
   const json = text.slice(text.indexOf(' ') + 1);
   if (text !== `${checksumOf(json)} ${json}`)
-    throw new Damage(
+    throw new Corruption(
       `the checksum of the file ${OWNER} is wrong (if it was edited, undo that: --cluster-name lets servers move)`,
     );
   return JSON.parse(json) as StoredOwner;
@@ -200,7 +200,7 @@ export async function writeOwner(
 /** Makes the directory unusable for programs below this feature level, durably. */
 export async function raiseFormat(path: string, level: number): Promise<void> {
   const stored = await readOwner(path);
-  if (stored === null) throw new Damage(`the file ${OWNER} is missing`);
+  if (stored === null) throw new Corruption(`the file ${OWNER} is missing`);
   if (stored.format < FORMAT + level) await writeOwner(path, stored, stored.log, FORMAT + level);
 }
 

@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { segmentNameOf, segmentsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
-import { Damage } from './storage.js';
+import { Corruption } from './storage.js';
 
 /** The zeros for one write. */
 const ZEROS = Buffer.alloc(256 * 1024);
@@ -279,13 +279,13 @@ export class AcknowledgedFile {
 
   /** @throws Damage when the file is missing, or no slot is readable */
   static open(path: string, logId: string): AcknowledgedFile {
-    if (!existsSync(path)) throw new Damage('the file acknowledged is missing');
+    if (!existsSync(path)) throw new Corruption('the file acknowledged is missing');
     const fd = openSync(path, 'r+');
     const seed = crc32(logId);
     const groups = [0, 1].map((slot) => readSlot(fd, slot, seed)).filter((read) => read !== null);
     if (groups.length > 0) return new AcknowledgedFile(fd, seed, Math.max(...groups));
     closeSync(fd);
-    throw new Damage('the file acknowledged is not readable');
+    throw new Corruption('the file acknowledged is not readable');
   }
 
   write(group: number): void {

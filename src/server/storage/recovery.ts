@@ -6,7 +6,7 @@ import { segmentNameOf } from './fileNames.js';
 import type { LogMeta } from './logMeta.js';
 import { ALIGNMENT, groupAt, recordsOf, seedOf, type Group, type LogRecord } from './records.js';
 import { isZero, segmentPathOf, segmentsOf } from './logFiles.js';
-import { isSame, Damage, NewerData } from './storage.js';
+import { isSame, Corruption, NewerData } from './storage.js';
 import { nothingStored } from '../../node/storage.js';
 
 /** The number of bytes that are read before the event loop gets a turn. */
@@ -52,19 +52,19 @@ export async function readLog(
   until?: LogPosition,
 ): Promise<RecoveredLog> {
   const numbers = (await segmentsOf(directory)).filter((number) => number <= (until?.segment ?? number));
-  if (numbers[0] === undefined) throw new Damage('the log is missing');
+  if (numbers[0] === undefined) throw new Corruption('the log is missing');
   const replay = new Replay(numbers[0]);
   for (const number of numbers) {
     if (number !== replay.end.segment && number !== replay.end.segment + 1)
-      throw new Damage(`the file ${segmentNameOf(number - 1)} is missing`);
+      throw new Corruption(`the file ${segmentNameOf(number - 1)} is missing`);
     const bytes = await readFile(segmentPathOf(directory, number));
     const isLast = number === until?.segment;
     await readSegment(isLast ? bytes.subarray(0, until.position) : bytes, number, logId, replay);
   }
   if (replay.groups === 0 && (acknowledged > 0 || numbers[0] > 1))
-    throw new Damage(`the beginning of the file ${segmentNameOf(numbers[0])} is missing or damaged`);
+    throw new Corruption(`the beginning of the file ${segmentNameOf(numbers[0])} is missing or damaged`);
   if (replay.groups < acknowledged)
-    throw new Damage(
+    throw new Corruption(
       `group ${replay.groups + 1} of the log, which was acknowledged, is missing or damaged ` +
         `(${segmentPathOf(directory, replay.end.segment)}, byte ${replay.end.position})`,
     );
@@ -94,7 +94,7 @@ async function readSegment(bytes: Buffer, number: number, logId: string, replay:
   if (isZero(rest)) return;
   const later = groupAnywhere(rest, seed);
   if (later !== null)
-    throw new Damage(
+    throw new Corruption(
       `byte ${at} of the file ${segmentNameOf(number)} does not begin group ${replay.groups + 1}, and group ${later} comes after it`,
     );
   replay.isTorn = true;
@@ -135,7 +135,7 @@ class Replay implements RecoveredLog {
     const isFirst = this.groups === 0;
     const name = segmentNameOf(segment);
     if (!isFirst && group.number !== this.groups + 1)
-      throw new Damage(
+      throw new Corruption(
         `group ${this.groups + 1} of the log is missing: ${name} continues with group ${group.number}`,
       );
     const startsSegment = this.segments.at(-1)?.number !== segment;
@@ -151,36 +151,36 @@ class Replay implements RecoveredLog {
   verify(): void {
     const { base, last, snapshot } = this.meta;
     if (last.index > base.index && this.deletedUpTo > base.index)
-      throw new Damage(`entry ${base.index + 1} is missing`);
+      throw new Corruption(`entry ${base.index + 1} is missing`);
     if (this.entries.length !== last.index - base.index)
-      throw new Damage(
+      throw new Corruption(
         `the log ends with entry ${base.index + this.entries.length}, not with entry ${last.index}`,
       );
     if (snapshot === null) {
       if (base.index > 0)
-        throw new Damage(`the log begins after entry ${base.index} and there is no snapshot`);
+        throw new Corruption(`the log begins after entry ${base.index} and there is no snapshot`);
       return;
     }
     const held =
       snapshot.last.index === base.index ? base : this.entries[snapshot.last.index - base.index - 1];
     if (held === undefined || !isSame(held, snapshot.last))
-      throw new Damage(`the log does not fit the snapshot, which ends with entry ${snapshot.last.index}`);
+      throw new Corruption(`the log does not fit the snapshot, which ends with entry ${snapshot.last.index}`);
   }
 
   /** Takes the first record of a segment, which holds the metadata at that point. */
   private begin(record: LogRecord | null, isFirst: boolean, name: string): void {
-    if (record?.kind !== 'start') throw new Damage(`the file ${name} does not begin with all that counts`);
+    if (record?.kind !== 'start') throw new Corruption(`the file ${name} does not begin with all that counts`);
     if (isFirst) {
       this.meta = record.meta;
       this.deletedUpTo = record.meta.last.index;
     } else if (!isDeepStrictEqual(record.meta, this.meta))
-      throw new Damage(`the file ${name} does not continue the one before it`);
+      throw new Corruption(`the file ${name} does not continue the one before it`);
   }
 
   private add(record: LogRecord): void {
     switch (record.kind) {
       case 'start':
-        throw new Damage(`group ${this.groups + 1} of the log begins a segment in the middle of one`);
+        throw new Corruption(`group ${this.groups + 1} of the log begins a segment in the middle of one`);
       case 'entry':
         this.append(record.entry);
         break;
@@ -205,7 +205,7 @@ class Replay implements RecoveredLog {
   private append(entry: Entry): void {
     const { last } = this.meta;
     if (entry.index !== last.index + 1 || entry.term < last.term)
-      throw new Damage(`entry ${entry.index} of term ${entry.term} does not follow entry ${last.index}`);
+      throw new Corruption(`entry ${entry.index} of term ${entry.term} does not follow entry ${last.index}`);
     this.entries.push(entry);
     this.setLast(entry);
     const segment = this.segments.at(-1);
@@ -214,7 +214,7 @@ class Replay implements RecoveredLog {
 
   private truncate(last: EntryId): void {
     if (last.index > this.meta.last.index || last.index < this.meta.base.index)
-      throw new Damage(`the log is said to end with entry ${last.index}, which it does not hold`);
+      throw new Corruption(`the log is said to end with entry ${last.index}, which it does not hold`);
     const kept = Math.max(0, this.entries.length - (this.meta.last.index - last.index));
     this.entries.length = kept;
     this.deletedUpTo = Math.min(this.deletedUpTo, last.index);

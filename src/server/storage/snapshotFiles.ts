@@ -7,7 +7,7 @@ import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { isDsyncDurable } from './logFiles.js';
-import { Damage } from './storage.js';
+import { Corruption } from './storage.js';
 
 /**
  * Snapshots, each in a file of its own. A file is a sequence of chunks: length in bytes u32, encoding u32 (0: UTF-8, 1:
@@ -178,7 +178,7 @@ async function openExisting(path: string, { id }: SnapshotRecord): Promise<FileH
   try {
     return await open(path, 'r');
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') throw new Damage(`the file ${snapshotNameOf(id)} is missing`);
+    if (codeOf(error) === 'ENOENT') throw new Corruption(`the file ${snapshotNameOf(id)} is missing`);
     throw error;
   }
 }
@@ -208,7 +208,7 @@ async function verify(handle: FileHandle, path: string, record: SnapshotRecord):
     bytes = bytes.subarray(chunk.end);
   }
   if (from !== record.bytes || digest !== record.digest)
-    throw new Damage(`the file ${snapshotNameOf(record.id)} is not the snapshot that was written`);
+    throw new Corruption(`the file ${snapshotNameOf(record.id)} is not the snapshot that was written`);
   return offsets;
 }
 
@@ -232,8 +232,8 @@ function checksumOf(bytes: Buffer, at: number, length: number, id: number, index
   return crc32(bytes.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length), head);
 }
 
-function damageOf(path: string, offset: number, index: number): Damage {
-  return new Damage(`chunk ${index} of the snapshot is missing or damaged (${path}, byte ${offset})`);
+function damageOf(path: string, offset: number, index: number): Corruption {
+  return new Corruption(`chunk ${index} of the snapshot is missing or damaged (${path}, byte ${offset})`);
 }
 
 /** Deletes all snapshots of a directory except one. Returns the highest id that was there, 0 if none. */

@@ -21,7 +21,7 @@ export function isSame(a: EntryId, b: EntryId): boolean {
 export type StorageErrorKind = 'unusable' | 'newer' | 'damaged' | 'io';
 
 /**
- * Thrown by `LogStorage.open` and given to every callback of a storage that has failed. The message is meant for the
+ * Thrown by `WriteAheadLog.open` and given to every callback of a storage that has failed. The message is meant for the
  * operator: what is wrong with which directory, and what to do.
  */
 export class StorageError extends Error {
@@ -38,7 +38,7 @@ export class StorageError extends Error {
 }
 
 /** Thrown where damage is found, by code that does not know the directory; its message continues "it is damaged: ". */
-export class Damage extends Error {}
+export class Corruption extends Error {}
 
 /**
  * Thrown where data is intact but not understood, by code that does not know the directory; its message continues "a
@@ -57,7 +57,7 @@ export function unusable(directory: string, what: string, whatToDo: string, caus
 export function storageErrorOf(directory: string, doing: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const what = messageOf(error);
-  if (error instanceof Damage)
+  if (error instanceof Corruption)
     return new StorageError(
       'damaged',
       `The data directory ${directory} is damaged: ${what}; while all other servers ` +

@@ -34,7 +34,7 @@ import {
   type SnapshotFile,
   type SnapshotRecord,
 } from './snapshotFiles.js';
-import { Damage, StorageError, storageErrorOf } from './storage.js';
+import { Corruption, StorageError, storageErrorOf } from './storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../node/storage.js';
 
 type Done = (error: Error | null) => void;
@@ -65,7 +65,7 @@ interface OpenDirectory {
  * Snapshots are files of their own, written at the same time. Obsolete segments and snapshots are deleted between
  * groups.
  */
-export class LogStorage implements Storage {
+export class WriteAheadLog implements Storage {
   /** Whether nothing was ever written to the directory: the server has lost any earlier state. */
   readonly isFresh: boolean;
   /** The addresses that the directory had stored, if servers have moved since it was last opened. */
@@ -127,12 +127,12 @@ export class LogStorage implements Storage {
     directory: string,
     owner: DirectoryOwner,
     sizes: SegmentSizes = SEGMENT_SIZES,
-  ): Promise<LogStorage> {
+  ): Promise<WriteAheadLog> {
     try {
       await prepareDirectory(directory, owner);
       const lock = await DirectoryLock.acquire(directory);
       try {
-        return new LogStorage(
+        return new WriteAheadLog(
           directory,
           owner.levelIn ?? (() => 0),
           await openDirectory(directory, owner, sizes, lock),
@@ -433,7 +433,7 @@ async function verifyDirectory(
   { logId, groups, end }: Pick<RecoveredLog, 'groups' | 'end'> & { readonly logId: string },
 ): Promise<void> {
   const stored = await readOwner(directory);
-  if (stored?.log !== logId) throw new Damage('the file owner is missing, or belongs to another log');
+  if (stored?.log !== logId) throw new Corruption('the file owner is missing, or belongs to another log');
   await requireOwner(directory, stored, owner);
   AcknowledgedFile.open(acknowledgedPathOf(directory), logId).close();
   const { snapshot } = (await readLog(directory, logId, groups, end)).meta;
@@ -466,7 +466,7 @@ async function refuseUnowned(directory: string): Promise<void> {
   const [first, ...others] = await segmentsOf(directory);
   const isBegun = first === undefined || (first === 1 && others.length === 0);
   if (!isBegun || (first !== undefined && !(await Segment.isEmpty(directory, first))))
-    throw new Damage('the file owner is missing');
+    throw new Corruption('the file owner is missing');
 }
 
 /** Erases the remains of an incomplete write, and deletes the segments before and after those that hold groups. */

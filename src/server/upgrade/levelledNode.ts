@@ -37,7 +37,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * session by an entry. A client that has named itself cannot do that: for it the level rises at once.
    */
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    const opener = this.levels.keepsWayBack ? openerOf(command) : undefined;
+    const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
     if (opener === undefined) return super.propose(command, replyAfter);
     if (opener === 'server' || this.levels.hasOlderPeer)
       return super.propose(withoutOpening(command), replyAfter);

@@ -36,7 +36,7 @@ export class Levels {
    * Whether a program of level 0 may yet have to apply this log. A cluster in memory that has never met one has nothing
    * to go back to.
    */
-  get keepsWayBack(): boolean {
+  get canDowngrade(): boolean {
     return this.options.level.current === 0 && (this.options.raft.hasDirectory || this.isUpgrading);
   }
 

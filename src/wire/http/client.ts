@@ -1,7 +1,7 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
 import { addressOf, connectionFailureText } from '../net/connections.js';
-import { Underway } from '../../util/slotMap.js';
+import { SlotMap } from '../../util/slotMap.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
 import { lookupOptions } from '../net/lookup.js';
 import { connectSecurely, handshakeRefusalOf } from '../net/tlsClient.js';
@@ -103,7 +103,7 @@ export interface HttpExchange {
  */
 export class HttpClient {
   private readonly pools = new Map<string, Pool>();
-  private readonly open = new Underway<Exchange>();
+  private readonly open = new SlotMap<Exchange>();
   private isClosed = false;
 
   constructor(private readonly options: HttpClientOptions = {}) {}

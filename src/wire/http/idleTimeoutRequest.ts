@@ -4,7 +4,7 @@ import { HttpError, type HttpClient, type HttpRequest } from './client.js';
 import type { HttpResponse } from './message.js';
 
 /** The limits of a request that may take any time as long as the server shows that it is alive. */
-interface Patience extends SilenceLimit {
+interface IdleTimeout extends SilenceLimit {
   readonly signal?: AbortSignal;
 }
 
@@ -13,10 +13,10 @@ interface Patience extends SilenceLimit {
  *
  * @param client must not have `maxSockets`: waiting for a connection would count as the server's silence
  */
-export function requestPatiently(
+export function requestWithIdleTimeout(
   client: HttpClient,
   request: HttpRequest,
-  { signal, ...limit }: Patience,
+  { signal, ...limit }: IdleTimeout,
 ): Promise<HttpResponse | HttpError> {
   return new Promise((resolve) => {
     const abort = (): void => exchange.abort('the request was given up');
@@ -38,9 +38,9 @@ export function requestPatiently(
 export async function isAnswered(
   client: HttpClient,
   request: HttpRequest,
-  patience: Patience,
+  patience: IdleTimeout,
 ): Promise<boolean> {
-  return !((await requestPatiently(client, request, patience)) instanceof HttpError);
+  return !((await requestWithIdleTimeout(client, request, patience)) instanceof HttpError);
 }
 
 /** The size limit of error pages and other short answers. */

@@ -2,7 +2,7 @@ import type { LookupFunction } from 'node:net';
 import { HttpClient, HttpError, type HttpExchange } from '../http/client.js';
 import type { HttpResponse } from '../http/message.js';
 import { addressOf, connectionFailureText } from '../net/connections.js';
-import { Underway } from '../../util/slotMap.js';
+import { SlotMap } from '../../util/slotMap.js';
 import type { Credentials } from '../net/credentials.js';
 import { decodeBody, readStringResponse } from './encoding.js';
 import { parseMethodResponse, type ParserLimits } from './parser.js';
@@ -76,7 +76,7 @@ export interface PendingRequest {
 export class XmlRpcClient {
   private readonly options: XmlRpcClientOptions;
   private readonly http: HttpClient;
-  private readonly pending = new Underway<HttpExchange>();
+  private readonly pending = new SlotMap<HttpExchange>();
   private closed = false;
 
   constructor(options: XmlRpcClientOptions) {

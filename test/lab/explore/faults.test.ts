@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { ClusterState } from '../../../lab/explore/cluster.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
 import { playStory } from '../../../lab/explore/story.js';
-import { Membership } from '../../../src/raft/identity/identityGuard.js';
+import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
 import { Progress } from '../../../src/raft/progress.js';
 import { planted, search, statesAlong } from './support.js';
 
@@ -84,7 +84,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
     });
 
     describe('in a core that counts it', () => {
-      planted(Membership.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
+      planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
 
       it('finds a leader that lacks a committed entry', async () => {
         expect((await search(model)).finding).to.include({ rule: 'leader completeness' });
@@ -93,7 +93,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
   });
 
   describe('of a core that refuses nobody', () => {
-    planted(Membership.prototype, 'judge', () => null);
+    planted(IdentityGuard.prototype, 'judge', () => null);
 
     it('finds a leader that a stranger has elected', async () => {
       const { finding } = await search({ ...dialogues, start: 'lagging', terms: 1, stranger: true });

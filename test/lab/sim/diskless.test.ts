@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Membership } from '../../../src/raft/identity/identityGuard.js';
+import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
 import { judgeHistory } from '../../../lab/sim/judge.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { planted } from '../explore/support.js';
@@ -21,7 +21,7 @@ describe('a simulated server that is restarted without its data directory', () =
   });
 
   describe('in a core that counts it', () => {
-    planted(Membership.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
+    planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
 
     it('elects a leader that lacks a committed entry', async () => {
       expect((await violationsOf(1, 2, 3)).join()).to.include('leader completeness');

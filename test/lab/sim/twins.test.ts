@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Admissions } from '../../../src/raft/identity/promotions.js';
+import { Promotions } from '../../../src/raft/identity/promotions.js';
 import type { Condition } from '../../../lab/sim/conditions.js';
 import { judgeHistory } from '../../../lab/sim/judge.js';
 import { runPlan } from '../../../lab/sim/run.js';
@@ -16,8 +16,8 @@ async function violationOf(
 
 describe('a simulated server that runs twice', () => {
   const seed = 634;
-  const original = Object.getOwnPropertyDescriptors(Admissions.prototype);
-  afterEach(() => void Object.defineProperties(Admissions.prototype, original));
+  const original = Object.getOwnPropertyDescriptors(Promotions.prototype);
+  afterEach(() => void Object.defineProperties(Promotions.prototype, original));
 
   it('does no harm', async () => {
     expect(await violationOf(seed)).to.equal('');
@@ -42,8 +42,8 @@ describe('a simulated server that runs twice', () => {
 
   // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
   it('costs a committed entry when both of its directories count', async () => {
-    Admissions.prototype.names = () => true;
-    Admissions.prototype.of = () => undefined;
+    Promotions.prototype.names = () => true;
+    Promotions.prototype.of = () => undefined;
     expect(await violationOf(seed)).to.include('leader completeness');
   });
 });

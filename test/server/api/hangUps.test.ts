@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, listen, rawTo } from '../listener/listeners.js';
+import { closeListeners, listenerOf, listen, rawTo } from '../listener/listeners.js';
 
 const CLIENTS = 50;
 
@@ -20,11 +20,11 @@ describe('api: a client that hangs up on an HTTP call is noticed', () => {
     },
   };
 
-  afterEach(closeFronts);
+  afterEach(closeListeners);
   beforeEach(async () => {
     calls = [];
     hangUps = 0;
-    port = await listen(frontOf({ routes: [route] }));
+    port = await listen(listenerOf({ routes: [route] }));
   });
 
   for (const start of ['GET /keys/k', 'POST /keys/k', 'POST /messages']) {

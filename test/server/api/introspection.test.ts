@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { method, FaultTranslator } from '../../../src/server/api/method.js';
 import { text } from '../../../src/server/api/validate.js';
-import { XmlRpcSurface } from '../../../src/server/api/xmlrpcSurface.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpcSurface.js';
 import { parseMethodResponse, serializeMethodResponse } from '../../../src/wire/xmlrpc/index.js';
 import { nobody, Service } from './service.js';
 
@@ -117,7 +117,7 @@ describe('api: introspection', () => {
 
   it('sees whatever methods a surface has', async () => {
     const extra = method('surfstore.extra', 'read', [text('word')], 'string', 'Says it.', ([word]) => word);
-    const surface = new XmlRpcSurface([extra], new FaultTranslator([]));
+    const surface = new XmlRpcApi([extra], new FaultTranslator([]));
     expect(await surface.call('system.listMethods', [], nobody)).to.include('surfstore.extra');
     expect(await surface.call('system.methodHelp', ['extra'], nobody)).to.equal(
       'surfstore.extra(string word) -> string\nSays it.',

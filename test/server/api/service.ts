@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { FaultTranslator } from '../../../src/server/api/method.js';
 import { Proposals } from '../../../src/server/api/proposals.js';
 import { surfstoreMethods } from '../../../src/server/api/surfstoreMethods.js';
-import { XmlRpcSurface } from '../../../src/server/api/xmlrpcSurface.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpcSurface.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { systemClock, systemDefer } from '../../../src/node/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
@@ -119,7 +119,7 @@ export function replicaOf(
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     onChange: () => undefined,
-    levels: { keepsWayBack: false, heldBackBy: [], risesInMs: 90_000, fencedPeers: [] },
+    levels: { canDowngrade: false, heldBackBy: [], risesInMs: 90_000, fencedPeers: [] },
     checksums: { differing: [] },
     raiseIfDue: () => undefined,
     status: {
@@ -161,7 +161,7 @@ export class Service {
   readonly trace = new TraceRing(100, 10, () => 0);
   readonly state: ServiceState;
   readonly node: RaftNode<CommandResult>;
-  readonly surface: XmlRpcSurface;
+  readonly surface: XmlRpcApi;
 
   constructor(options: ServiceOptions = {}) {
     const { servers: size = 3, bodyBytesMax = 100_000, blockStoreBytesMax = 1_000_000 } = options;
@@ -187,7 +187,7 @@ export class Service {
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
     const forPeers = peerMethods(replica, dashboard, { tell: () => '{}' });
     const methods = surfstoreMethods(replica, blocks, serverOptions, forPeers);
-    this.surface = new XmlRpcSurface(methods, new FaultTranslator(servers));
+    this.surface = new XmlRpcApi(methods, new FaultTranslator(servers));
     this.node.start();
   }
 

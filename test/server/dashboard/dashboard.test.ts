@@ -16,7 +16,7 @@ import type {
   FileBlocks,
   NamePage,
 } from '../../../src/server/health/sample.js';
-import { closeFronts, frontOf, listen } from '../listener/listeners.js';
+import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
 import { atLevelZero, Service } from '../api/service.js';
 import { serverSample } from './samples.js';
 
@@ -64,13 +64,13 @@ describe('dashboard: what is served under /ui/', () => {
       },
       page,
     });
-    at = `http://127.0.0.1:${await listen(frontOf({ routes: [dashboard] }))}`;
+    at = `http://127.0.0.1:${await listen(listenerOf({ routes: [dashboard] }))}`;
   }
 
   beforeEach(() => serve());
   afterEach(async () => {
     dashboard.close();
-    await closeFronts();
+    await closeListeners();
   });
 
   const post = (path: string, headers: Record<string, string> = { Origin: at }): Promise<Response> =>
@@ -125,7 +125,7 @@ describe('dashboard: what is served under /ui/', () => {
   });
 
   it('says so when the page was not built, and knows no other files', async () => {
-    await closeFronts();
+    await closeListeners();
     await serve(true, new URL('file:///nowhere/'));
     expect(await (await fetch(`${at}/ui/`)).text()).to.equal(
       'The dashboard is not built: run npm run build.\n',

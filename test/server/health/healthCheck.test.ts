@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Checkup, type SampleAnswer } from '../../../src/server/health/healthCheck.js';
+import { HealthCheck, type SampleAnswer } from '../../../src/server/health/healthCheck.js';
 import type { ServerSample } from '../../../src/server/health/sample.js';
 import { serverSample } from '../dashboard/samples.js';
 
@@ -25,11 +25,11 @@ function answers({ last, applied, stored = applied, leader }: Round): SampleAnsw
 
 describe('a checkup of a cluster', () => {
   it('takes one round when all have everything', () => {
-    expect(new Checkup().judge(answers({ last: 100, applied: 100 }), 0)?.level).to.equal('healthy');
+    expect(new HealthCheck().judge(answers({ last: 100, applied: 100 }), 0)?.level).to.equal('healthy');
   });
 
   it('waits until a follower has what the leader had at first, however much was written since', () => {
-    const checkup = new Checkup();
+    const checkup = new HealthCheck();
     expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     expect(checkup.judge(answers({ last: 200, applied: 99 }), 250)).to.equal(undefined);
     expect(checkup.judge(answers({ last: 300, applied: 290 }), 500)?.level).to.equal('healthy');
@@ -40,7 +40,7 @@ describe('a checkup of a cluster', () => {
     ['stores', { last: 100, applied: 100, stored: 99 }],
   ] as const)
     it(`ends with a follower that ${what} nothing more, even one entry behind`, () => {
-      const checkup = new Checkup();
+      const checkup = new HealthCheck();
       for (const nowMs of [0, 2_000, 4_900]) expect(checkup.judge(answers(round), nowMs)).to.equal(undefined);
       expect(checkup.judge(answers(round), 5_000)).to.deep.include({
         level: 'degraded',
@@ -50,11 +50,11 @@ describe('a checkup of a cluster', () => {
 
   it('waits for entries that are not committed yet, such as the one that founds the cluster', () => {
     const round = { last: 0, applied: 0, leader: { lastIndex: 1 } };
-    expect(new Checkup().judge(answers(round), 0)).to.equal(undefined);
+    expect(new HealthCheck().judge(answers(round), 0)).to.equal(undefined);
   });
 
   it('begins anew after a round that was not healthy', () => {
-    const checkup = new Checkup();
+    const checkup = new HealthCheck();
     expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     const [, ...others] = answers({ last: 200, applied: 90 });
     const gone = { id: 0, address: 'localhost:9000', failure: 'connection refused' };
@@ -66,7 +66,7 @@ describe('a checkup of a cluster', () => {
   });
 
   it('does not wait for entries that a new leader lacks', () => {
-    const checkup = new Checkup();
+    const checkup = new HealthCheck();
     expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     const later = answers({ last: 95, applied: 95, leader: { term: 8 } });
     expect(checkup.judge(later, 6_000)?.level).to.equal('healthy');
@@ -74,12 +74,12 @@ describe('a checkup of a cluster', () => {
 
   it('waits only for the server that it judges', () => {
     const round = answers({ last: 100, applied: 90 });
-    expect(new Checkup(0).judge(round, 0)).to.equal(undefined);
-    expect(new Checkup(1).judge(round, 0)?.headline).to.equal('healthy: server 1 follows server 2 in term 7');
+    expect(new HealthCheck(0).judge(round, 0)).to.equal(undefined);
+    expect(new HealthCheck(1).judge(round, 0)?.headline).to.equal('healthy: server 1 follows server 2 in term 7');
   });
 
   it('says for how long it has seen no leader', () => {
-    const checkup = new Checkup();
+    const checkup = new HealthCheck();
     const round = answers({ last: 100, applied: 100, leader: { role: 'follower' } });
     expect(checkup.judge(round, 1_000)?.headline).to.match(/^no leader: /);
     expect(checkup.judge(round, 8_000)?.headline).to.match(/^no leader for 7\.0 s: /);

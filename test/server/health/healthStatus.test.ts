@@ -1,14 +1,14 @@
 import { expect } from 'chai';
-import { serversToHeal, verdictOf, verdictOnServer } from '../../../src/server/health/healthStatus.js';
+import { serversToHeal, verdictOf, healthOfServer } from '../../../src/server/health/healthStatus.js';
 import type {
   ClusterElection,
-  Concerns,
+  AlertConditions,
   ServerView,
-  HealthVerdict,
+  HealthStatus,
 } from '../../../src/server/health/sample.js';
 import { crashed, fiveServers, gone, viewOf } from '../dashboard/samples.js';
 
-function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthVerdict {
+function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthStatus {
   return verdictOf({ servers, elections: [], leaderlessMs });
 }
 
@@ -20,7 +20,7 @@ const DAY_MS = 86_400_000;
 /** The time of all samples. */
 const NOW_MS = 1_000_000;
 
-function concerned(id: number, concerns: Partial<Concerns>): ServerView {
+function concerned(id: number, concerns: Partial<AlertConditions>): ServerView {
   const none = { isFetchingBlocks: false, blocksMissing: 0, hasOpenHooks: false, certificateEndsAtMs: null };
   return viewOf(id, { concerns: { ...none, checksums: [], ...concerns } });
 }
@@ -136,7 +136,7 @@ describe('dashboard: the verdict', () => {
     const failure = 'it does not speak TLS; unset SURFSTORE_CA';
     const denied = (id: number): ServerView => viewOf(id, {}, { sample: null, failure, isDenied: true });
     const servers = [viewOf(0, { leader: 2 }), viewOf(1, { leader: 2 }), denied(2)];
-    expect(verdictOnServer({ servers, elections: [], leaderlessMs: 60_000 }, 1)).to.deep.include({
+    expect(healthOfServer({ servers, elections: [], leaderlessMs: 60_000 }, 1)).to.deep.include({
       level: 'unknown',
       headline: 'not judged: server 2 is said to lead, but cannot be asked',
       next: `get access to server 2: ${failure}`,
@@ -338,8 +338,8 @@ describe('dashboard: the verdict', () => {
   });
 
   it('on one server leaves out the troubles of the others, unless the cluster is down', () => {
-    const on = (id: number, servers: ServerView[]): HealthVerdict =>
-      verdictOnServer({ servers, elections: [], leaderlessMs: null }, id);
+    const on = (id: number, servers: ServerView[]): HealthStatus =>
+      healthOfServer({ servers, elections: [], leaderlessMs: null }, id);
     const servers = fiveServers({ 0: gone(0), 1: viewOf(1, { isLearner: true }) });
     expect(on(2, servers).headline).to.equal('healthy: server 2 leads in term 7');
     expect(on(3, servers)).to.deep.include({ level: 'healthy', next: null, notes: [] });

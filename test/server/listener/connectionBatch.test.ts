@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { ConnectionBatch } from '../../../src/server/listener/connectionBatch.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import { closeFronts, frontOf, linesOf, listen, socketTo } from './listeners.js';
+import { closeListeners, listenerOf, linesOf, listen, socketTo } from './listeners.js';
 
 /** An event loop whose turns the test makes. */
 class Loop {
@@ -40,7 +40,7 @@ class Loop {
 }
 
 describe('api: connections that arrive together', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   it('serves a connection at once when the turn before brought none', () => {
     const loop = new Loop();
@@ -72,7 +72,7 @@ describe('api: connections that arrive together', () => {
   });
 
   it('answers all clients of a real crowd, and closes the connections of those that have left without a word', async () => {
-    const front = frontOf({ lines: linesOf((line) => Promise.resolve(line)) });
+    const front = listenerOf({ lines: linesOf((line) => Promise.resolve(line)) });
     const port = await listen(front);
     const answers = new Set<string>();
     const sockets = Array.from({ length: 110 }, (_, client) =>

@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
-import { HttpFront } from '../../../src/server/listener/listener.js';
+import { HttpListener } from '../../../src/server/listener/listener.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { XmlRpcClient, type XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, freePort, linesOf, rawTo } from './listeners.js';
+import { closeListeners, freePort, linesOf, rawTo } from './listeners.js';
 
 const PEER_HEADER = 'surfstore-peer';
 
@@ -27,7 +27,7 @@ function get(path: string, more = ''): string {
 }
 
 describe('the limit of connections', () => {
-  let front: HttpFront;
+  let front: HttpListener;
   let port: number;
   const clients: XmlRpcClient[] = [];
 
@@ -46,7 +46,7 @@ describe('the limit of connections', () => {
       if (waiting === 2) bothWait();
       return new Promise(() => undefined);
     };
-    front = new HttpFront(
+    front = new HttpListener(
       { xmlrpc: { dispatch }, routes: [everyPath], lines: linesOf(() => Promise.resolve('{}')) },
       {},
       { clientsMax: 2, sparesMax: SPARES, peerHeader: PEER_HEADER },
@@ -63,7 +63,7 @@ describe('the limit of connections', () => {
   });
   afterEach(async () => {
     for (const made of clients.splice(0)) made.close();
-    await closeFronts();
+    await closeListeners();
     await front.close();
   });
 

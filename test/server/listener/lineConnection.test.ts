@@ -3,13 +3,13 @@ import { connect } from 'node:net';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { noCallEvents, type Caller } from '../../../src/wire/http/httpCall.js';
-import type { LineSurface } from '../../../src/server/api/surfaces.js';
+import type { LineApi } from '../../../src/server/api/surfaces.js';
 import { ByteBudget, OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
 import {
-  closeFronts,
+  closeListeners,
   closeOf,
-  frontOf,
+  listenerOf,
   linesOf,
   listen,
   rawTo,
@@ -45,14 +45,14 @@ class Desk {
   }
 }
 
-async function portOf(surface: LineSurface, timeouts = {}, errors: unknown[] = []): Promise<number> {
+async function portOf(surface: LineApi, timeouts = {}, errors: unknown[] = []): Promise<number> {
   const internalError = (_call: unknown, error: unknown): void => void errors.push(error);
   const events = { ...noCallEvents, internalError };
-  return listen(frontOf({ lines: surface, events }, timeouts), 'localhost', '127.0.0.1');
+  return listen(listenerOf({ lines: surface, events }, timeouts), 'localhost', '127.0.0.1');
 }
 
 describe('api: a connection of JSON lines', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   describe('answers', () => {
     it('each message with one line, in order, and stays open for the next', async () => {
@@ -141,7 +141,7 @@ describe('api: a connection of JSON lines', () => {
         errors.push(error);
         throw new Error('nobody to tell');
       };
-      const front = frontOf({ lines, events: { ...noCallEvents, internalError } });
+      const front = listenerOf({ lines, events: { ...noCallEvents, internalError } });
       const client = rawTo(await listen(front), '{rejected}\n{thrown}\n{fine}\n');
       const expected = `${failure('the server could not answer this message', 'internal', 'unknown').repeat(2)}answer to {fine}\n`;
       await until(() => client.received() === expected);
@@ -354,7 +354,7 @@ describe('api: a connection of JSON lines', () => {
 
     it('long answers share their bytes, and are refused when clients have left too much unread', async () => {
       const long = Buffer.alloc(10_000_000, 'x');
-      const surface: LineSurface = {
+      const surface: LineApi = {
         lineBytesMax: 1_000,
         answer: (line) => Promise.resolve([line === '{1}' ? long : Buffer.from(long)]),
       };
@@ -423,7 +423,7 @@ describe('api: a connection of JSON lines', () => {
       );
       const other = rawTo(port, `{"${'y'.repeat(200_000)}"}\n`);
       await until(() => other.received().startsWith('answer to {"yyy'));
-      await closeFronts();
+      await closeListeners();
       await until(() => receiving.bytes === 0);
     });
 
@@ -463,7 +463,7 @@ describe('api: a connection of JSON lines', () => {
 
   describe('when the front closes', () => {
     it('ends idle connections at once, also those with a part of a message', async () => {
-      const front = frontOf({ lines: linesOf(echo) });
+      const front = listenerOf({ lines: linesOf(echo) });
       const port = await listen(front);
       const clients = [rawTo(port, '{1}\n'), rawTo(port, '{1}\n{"half')];
       await until(() => clients.every((client) => client.received() !== ''));
@@ -473,7 +473,7 @@ describe('api: a connection of JSON lines', () => {
 
     it('after the answer to a waiting message has left', async () => {
       const desk = new Desk();
-      const front = frontOf({ lines: desk.surface });
+      const front = listenerOf({ lines: desk.surface });
       const client = rawTo(await listen(front), '{1}\n');
       await desk.next('{1}');
       const closing = secondsOf(front.close());
@@ -487,7 +487,7 @@ describe('api: a connection of JSON lines', () => {
 
     it('within about a second although a message is never answered', async () => {
       const desk = new Desk();
-      const front = frontOf({ lines: desk.surface });
+      const front = listenerOf({ lines: desk.surface });
       const client = rawTo(await listen(front), '{1}\n');
       await desk.next('{1}');
       let hangUps = 0;
@@ -503,7 +503,7 @@ describe('api: a connection of JSON lines', () => {
         answered += 1;
         return Promise.resolve('x'.repeat(10_000_000));
       });
-      const front = frontOf({ lines: surface });
+      const front = listenerOf({ lines: surface });
       const socket = socketTo(await listen(front));
       socket.pause();
       socket.write('{1}\n');

@@ -9,7 +9,7 @@ import type { ServerReply } from '../../../src/wire/http/message.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, freePort, frontOf, listen, rawTo, secondsOf, socketTo } from './listeners.js';
+import { closeListeners, freePort, listenerOf, listen, rawTo, secondsOf, socketTo } from './listeners.js';
 
 const hasIPv6 = Object.values(networkInterfaces()).some((list) =>
   list?.some(({ address }) => address === '::1'),
@@ -54,49 +54,49 @@ async function refusal(listening: Promise<unknown>): Promise<ListenError> {
 }
 
 describe('api: the HTTP front', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   describe('listens', () => {
     for (const host of ['localhost', '127.0.0.1', '::1']) {
       it(`on both loopback addresses when the server's host is ${host}`, async () => {
-        const port = await listen(frontOf(), host);
+        const port = await listen(listenerOf(), host);
         expect(await accepts(port, '127.0.0.1')).to.equal(true);
         expect(await accepts(port, '::1')).to.equal(hasIPv6);
       });
     }
 
     it('on that address alone when it is another one of the loopback network', async () => {
-      const port = await listen(frontOf(), '127.0.0.2');
+      const port = await listen(listenerOf(), '127.0.0.2');
       expect(await accepts(port, '127.0.0.2')).to.equal(true);
       expect(await accepts(port, '127.0.0.1')).to.equal(false);
     });
 
     it('on all interfaces for any other host: its address may be none of this machine', async () => {
-      const port = await listen(frontOf(), 'server.example');
+      const port = await listen(listenerOf(), 'server.example');
       expect(await accepts(port, '127.0.0.1')).to.equal(true);
       expect(await accepts(port, '127.0.0.2')).to.equal(true);
       expect(await accepts(port, '::1')).to.equal(hasIPv6);
     });
 
     it('only on the address that --bind chooses', async () => {
-      const port = await listen(frontOf(), 'server.example', '127.0.0.2');
+      const port = await listen(listenerOf(), 'server.example', '127.0.0.2');
       expect(await accepts(port, '127.0.0.2')).to.equal(true);
       expect(await accepts(port, '127.0.0.1')).to.equal(false);
     });
 
     it('on both loopback addresses for --bind localhost, and on every interface for --bind ::', async () => {
-      const local = await listen(frontOf(), 'server.example', 'localhost');
+      const local = await listen(listenerOf(), 'server.example', 'localhost');
       expect(await accepts(local, '127.0.0.1')).to.equal(true);
       expect(await accepts(local, '127.0.0.2')).to.equal(false);
       expect(await accepts(local, '::1')).to.equal(hasIPv6);
-      const all = await listen(frontOf(), 'server.example', '::');
+      const all = await listen(listenerOf(), 'server.example', '::');
       expect(await accepts(all, '127.0.0.2')).to.equal(true);
       expect(await accepts(all, '::1')).to.equal(hasIPv6);
     });
 
     it('on an IPv6 address that is written in brackets', async function () {
       if (!hasIPv6) this.skip();
-      const port = await listen(frontOf(), 'server.example', '[::1]');
+      const port = await listen(listenerOf(), 'server.example', '[::1]');
       expect(await accepts(port, '::1')).to.equal(true);
       expect(await accepts(port, '127.0.0.1')).to.equal(false);
     });
@@ -104,8 +104,8 @@ describe('api: the HTTP front', () => {
 
   describe('says why it cannot listen', () => {
     it('on a port that is in use, and lets go of what it had got', async () => {
-      const port = await listen(frontOf());
-      const error = await refusal(frontOf().listen('localhost', port));
+      const port = await listen(listenerOf());
+      const error = await refusal(listenerOf().listen('localhost', port));
       expect(error.message).to.equal(
         `cannot listen on 127.0.0.1 port ${port}: the port is in use; is this server running already?`,
       );
@@ -113,21 +113,21 @@ describe('api: the HTTP front', () => {
 
     it('on a port that is in use on the second loopback address alone, and lets go of the first', async function () {
       if (!hasIPv6) this.skip();
-      const port = await listen(frontOf(), 'localhost', '::1');
-      const error = await refusal(frontOf().listen('localhost', port));
+      const port = await listen(listenerOf(), 'localhost', '::1');
+      const error = await refusal(listenerOf().listen('localhost', port));
       expect(error.message).to.match(/^cannot listen on ::1 port \d+: the port is in use/);
       expect(await accepts(port, '127.0.0.1')).to.equal(false);
     });
 
     it('on an address that is not of this machine', async () => {
-      const error = await refusal(frontOf().listen('localhost', await freePort(), '192.0.2.1'));
+      const error = await refusal(listenerOf().listen('localhost', await freePort(), '192.0.2.1'));
       expect(error.message).to.match(
         /^cannot listen on 192\.0\.2\.1 port \d+: the address does not belong to this machine; see --bind$/,
       );
     });
 
     it('on a name that is no address', async () => {
-      const error = await refusal(frontOf().listen('localhost', await freePort(), 'name.invalid'));
+      const error = await refusal(listenerOf().listen('localhost', await freePort(), 'name.invalid'));
       expect(error.message).to.match(/^cannot listen on name\.invalid port \d+: .+/);
     });
 
@@ -149,7 +149,7 @@ describe('api: the HTTP front', () => {
           reply.end(large);
         },
       };
-      const port = await listen(frontOf({ routes: [route] }, { unreadMs: 100 }));
+      const port = await listen(listenerOf({ routes: [route] }, { unreadMs: 100 }));
       rawTo(port, 'GET /large HTTP/1.1\r\nHost: a\r\n\r\n').socket.pause();
       await until(() => isCut);
     });
@@ -157,7 +157,7 @@ describe('api: the HTTP front', () => {
     it('but not one whose call waits, for however long', async () => {
       let answer: (value: boolean) => void = () => undefined;
       const dispatch = (): Promise<boolean> => new Promise((resolve) => (answer = resolve));
-      const port = await listen(frontOf({ xmlrpc: { dispatch } }, { unreadMs: 20 }));
+      const port = await listen(listenerOf({ xmlrpc: { dispatch } }, { unreadMs: 20 }));
       const reply = ask(port, '/RPC2');
       await new Promise((resolve) => setTimeout(resolve, 200));
       answer(true);
@@ -169,7 +169,7 @@ describe('api: the HTTP front', () => {
     let port: number;
 
     beforeEach(async () => {
-      port = await listen(frontOf({ xmlrpc: { dispatch: (name) => name } }));
+      port = await listen(listenerOf({ xmlrpc: { dispatch: (name) => name } }));
     });
 
     for (const path of ['/', '/RPC2', '/?a=b', '/RPC2?x=/other', '/RPC2?']) {
@@ -212,7 +212,7 @@ describe('api: the HTTP front', () => {
         ['/', () => textPage(200, 'the page')],
         ['/readyz', () => textPage(503, 'not yet')],
       ]);
-      const at = await listen(frontOf({ pages }));
+      const at = await listen(listenerOf({ pages }));
       expect(await ask(at, '/?x=1', { method: 'GET' })).to.include({ status: 200, text: 'the page\n' });
       expect(await ask(at, '/', { method: 'HEAD' })).to.include({ status: 200, text: '' });
       expect(await ask(at, '/readyz', { method: 'GET' })).to.include({ status: 503, text: 'not yet\n' });
@@ -233,7 +233,7 @@ describe('api: the HTTP front', () => {
       });
       const routes = [routeOf('one', '/kv/a'), routeOf('all', '/kv/'), routeOf('last', '/kv')];
       const pages = new Map([['/kv/page', () => textPage(200, 'never seen')]]);
-      const at = await listen(frontOf({ routes, pages }));
+      const at = await listen(listenerOf({ routes, pages }));
       expect((await ask(at, '/kv/a%2Fb?x=/kv', { method: 'PUT' })).text).to.equal('one PUT /kv/a%2Fb?x=/kv');
       expect((await ask(at, '/kv/page', { method: 'GET' })).text).to.equal('all GET /kv/page');
       expect((await ask(at, '/RPC2')).text).to.include('<boolean>1</boolean>');
@@ -248,7 +248,7 @@ describe('api: the HTTP front', () => {
         matches: (path) => path === '/slow',
         handle: ({ reply }) => (response = reply),
       };
-      const at = await listen(frontOf({ routes: [route] }));
+      const at = await listen(listenerOf({ routes: [route] }));
       const socket = socketTo(at);
       socket.write('POST /slow HTTP/1.1\r\nHost: test\r\nContent-Length: 9\r\n\r\nhalf');
       await until(() => response !== undefined);
@@ -266,13 +266,13 @@ describe('api: the HTTP front', () => {
 
   describe('closes', () => {
     it('at once when nobody is connected', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       await listen(front);
       expect(await secondsOf(front.close())).to.be.lessThan(0.5);
     });
 
     it('a second time without an effect, and without ever having listened', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       await front.close();
       await listen(front);
       await front.close();
@@ -280,7 +280,7 @@ describe('api: the HTTP front', () => {
     });
 
     it('so that nobody can connect any more', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       const port = await listen(front);
       await front.close();
       expect(await accepts(port, '127.0.0.1')).to.equal(false);
@@ -288,15 +288,15 @@ describe('api: the HTTP front', () => {
     });
 
     it('so that the port is free again', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       const port = await listen(front);
       await ask(port, '/');
       await front.close();
-      await frontOf().listen('localhost', port);
+      await listenerOf().listen('localhost', port);
     });
 
     it('at once although connections are kept alive after their answers', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       const port = await listen(front);
       const agent = new Agent({ keepAlive: true });
       await Promise.all([ask(port, '/', { agent }), ask(port, '/', { agent })]);
@@ -307,7 +307,7 @@ describe('api: the HTTP front', () => {
 
     it('after an answer that was being waited for has left', async () => {
       let answer: ((value: string) => void) | undefined;
-      const front = frontOf({
+      const front = listenerOf({
         xmlrpc: { dispatch: () => new Promise<string>((resolve) => (answer = resolve)) },
       });
       const asked = ask(await listen(front), '/');
@@ -320,7 +320,7 @@ describe('api: the HTTP front', () => {
 
     it('within about a second although a call is never answered', async () => {
       let called = false;
-      const front = frontOf({
+      const front = listenerOf({
         xmlrpc: {
           dispatch: () => {
             called = true;
@@ -336,7 +336,7 @@ describe('api: the HTTP front', () => {
     });
 
     it('within about a second although clients have stopped before or in the middle of a request', async () => {
-      const front = frontOf();
+      const front = listenerOf();
       const port = await listen(front);
       const silent = socketTo(port);
       await once(silent, 'connect');

@@ -1,17 +1,17 @@
 import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket, type SocketConstructorOpts } from 'node:net';
-import { HttpFront, ListenError } from '../../../src/server/listener/listener.js';
+import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
 import type { ClientCall } from '../../../src/wire/http/httpCall.js';
-import type { LineSurface, Surfaces } from '../../../src/server/api/surfaces.js';
+import type { LineApi, Apis } from '../../../src/server/api/surfaces.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 
-const fronts: HttpFront[] = [];
+const fronts: HttpListener[] = [];
 const sockets: Socket[] = [];
 
-/** A front that {@link closeFronts} closes. */
-export function frontOf(surfaces: Partial<Surfaces> = {}, timeouts?: Partial<SwitchTimeouts>): HttpFront {
-  const front = new HttpFront({ xmlrpc: { dispatch: () => true }, ...surfaces }, timeouts);
+/** A front that {@link closeListeners} closes. */
+export function listenerOf(surfaces: Partial<Apis> = {}, timeouts?: Partial<SwitchTimeouts>): HttpListener {
+  const front = new HttpListener({ xmlrpc: { dispatch: () => true }, ...surfaces }, timeouts);
   fronts.push(front);
   return front;
 }
@@ -19,8 +19,8 @@ export function frontOf(surfaces: Partial<Surfaces> = {}, timeouts?: Partial<Swi
 /** A surface of lines that answers with the text that this function gives. */
 export function linesOf(
   answer: (line: string, call: ClientCall) => Promise<string>,
-  more: Partial<LineSurface> = {},
-): LineSurface {
+  more: Partial<LineApi> = {},
+): LineApi {
   return {
     lineBytesMax: 1_000,
     answer: (line, call) => answer(line, call).then((text) => [Buffer.from(text)]),
@@ -38,7 +38,7 @@ export async function freePort(): Promise<number> {
 }
 
 /** Listens where it can, and returns the port. */
-export async function listen(front: HttpFront, host = 'localhost', bind?: string): Promise<number> {
+export async function listen(front: HttpListener, host = 'localhost', bind?: string): Promise<number> {
   for (;;) {
     const port = await freePort();
     try {
@@ -51,7 +51,7 @@ export async function listen(front: HttpFront, host = 'localhost', bind?: string
   }
 }
 
-/** A connection that {@link closeFronts} ends, and which says nothing of its errors. */
+/** A connection that {@link closeListeners} ends, and which says nothing of its errors. */
 export function socketTo(port: number, host = '127.0.0.1', options: SocketConstructorOpts = {}): Socket {
   const socket = connect({ port, host, noDelay: true, ...options });
   socket.on('error', () => undefined);
@@ -59,7 +59,7 @@ export function socketTo(port: number, host = '127.0.0.1', options: SocketConstr
   return socket;
 }
 
-/** Like {@link connectRaw}, and {@link closeFronts} ends it. */
+/** Like {@link connectRaw}, and {@link closeListeners} ends it. */
 export function rawTo(port: number, bytes: string | Buffer = ''): RawConnection {
   const connection = connectRaw(port, bytes);
   connection.socket.setNoDelay(true);
@@ -81,7 +81,7 @@ export function closeOf(socket: Socket): Promise<void> {
 }
 
 /** Ends the test's connections and fronts. */
-export async function closeFronts(): Promise<void> {
+export async function closeListeners(): Promise<void> {
   for (const socket of sockets.splice(0)) socket.destroy();
   await Promise.all(fronts.splice(0).map((front) => front.close()));
 }

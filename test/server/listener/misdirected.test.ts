@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import { textPage } from '../../../src/server/api/pages.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { exchangeRaw } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, linesOf, listen } from './listeners.js';
+import { closeListeners, listenerOf, linesOf, listen } from './listeners.js';
 
 const CALL = '<methodCall><methodName>surfstore.crash</methodName></methodCall>';
 
 describe('api: requests that web pages send', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   let reached: string[];
   let port: number;
@@ -22,7 +22,7 @@ describe('api: requests that web pages send', () => {
       },
     };
     port = await listen(
-      frontOf({
+      listenerOf({
         xmlrpc: { dispatch: (name) => reached.push(name) > 0 },
         pages: new Map([['/livez', () => textPage(200, 'ok')]]),
         routes: [route],
@@ -164,10 +164,10 @@ describe('api: requests that web pages send', () => {
 });
 
 describe('api: requests without what HTTP/1.1 asks for', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   it('are told that Host is missing; older ones need none', async () => {
-    const port = await listen(frontOf({ pages: new Map([['/livez', () => textPage(200, 'ok')]]) }));
+    const port = await listen(listenerOf({ pages: new Map([['/livez', () => textPage(200, 'ok')]]) }));
     const { status, text } = await exchangeRaw(port, 'GET /livez HTTP/1.1\r\n\r\n');
     expect(status).to.equal(400);
     expect(text).to.contain('needs the header Host');
@@ -175,17 +175,17 @@ describe('api: requests without what HTTP/1.1 asks for', () => {
   });
 
   it('that expect what nobody knows are served all the same', async () => {
-    const port = await listen(frontOf({ pages: new Map([['/livez', () => textPage(200, 'ok')]]) }));
+    const port = await listen(listenerOf({ pages: new Map([['/livez', () => textPage(200, 'ok')]]) }));
     const request = 'GET /livez HTTP/1.1\r\nHost: a\r\nExpect: a miracle\r\nConnection: close\r\n\r\n';
     expect((await exchangeRaw(port, request)).status).to.equal(200);
   });
 });
 
 describe('api: JSON that is posted where only XML-RPC lives', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   it('is told where JSON goes, with 400', async () => {
-    const port = await listen(frontOf());
+    const port = await listen(listenerOf());
     for (const path of ['/', '/RPC2']) {
       const head = [`POST ${path} HTTP/1.1`, 'Host: a', 'Content-Type: Application/JSON; charset=utf-8'];
       const { status, text } = await exchangeRaw(port, [...head, 'Content-Length: 2', '', '{}'].join('\r\n'));

@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, linesOf, listen, rawTo, socketTo } from './listeners.js';
+import { closeListeners, listenerOf, linesOf, listen, rawTo, socketTo } from './listeners.js';
 
 /** An answer that comes in some later turn of the event loop. */
 function later<T>(value: T): Promise<T> {
@@ -35,12 +35,12 @@ const garbage: readonly (string | Buffer)[] = [
 ];
 
 describe('api: lines, HTTP and XML-RPC at the same time on one port', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   it('every client gets its own answers while others send garbage, hang up and reset', async () => {
     const rounds = 200;
     const port = await listen(
-      frontOf({
+      listenerOf({
         xmlrpc: { dispatch: (name) => later(name) },
         routes: [echo],
         lines: linesOf((line) => later(`line ${line}`)),

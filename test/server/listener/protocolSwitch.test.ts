@@ -6,9 +6,9 @@ import fc from 'fast-check';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { post, until } from '../../../lab/cluster/xmlrpcServer.js';
 import {
-  closeFronts,
+  closeListeners,
   closeOf,
-  frontOf,
+  listenerOf,
   linesOf,
   listen,
   rawTo,
@@ -31,9 +31,9 @@ function answersIn(text: string): string[] {
 describe('api: one port for HTTP and for lines', () => {
   let port: number;
 
-  afterEach(closeFronts);
+  afterEach(closeListeners);
   beforeEach(async () => {
-    port = await listen(frontOf(surfaces));
+    port = await listen(listenerOf(surfaces));
   });
 
   describe('the first byte that is not white space decides', () => {
@@ -162,7 +162,7 @@ describe('api: one port for HTTP and for lines', () => {
 
   describe('a connection that has not decided', () => {
     it('is closed after its time, whether it sends nothing or white space', async () => {
-      const at = await listen(frontOf(surfaces, { firstByteMs: 100 }));
+      const at = await listen(listenerOf(surfaces, { firstByteMs: 100 }));
       const clients = [rawTo(at), rawTo(at, ' \n')];
       const talking = rawTo(at, '{1}\n');
       await Promise.all(clients.map(({ closed }) => closed));
@@ -192,7 +192,7 @@ describe('api: one port for HTTP and for lines', () => {
     });
 
     it('is closed at once when the front closes', async () => {
-      const front = frontOf(surfaces);
+      const front = listenerOf(surfaces);
       const at = await listen(front);
       const silent = rawTo(at);
       const white = rawTo(at, '\n');
@@ -205,7 +205,7 @@ describe('api: one port for HTTP and for lines', () => {
   });
 
   it('without a surface for lines, every connection is HTTP', async () => {
-    const client = rawTo(await listen(frontOf({ xmlrpc: surfaces.xmlrpc })), '{}\n');
+    const client = rawTo(await listen(listenerOf({ xmlrpc: surfaces.xmlrpc })), '{}\n');
     await client.closed;
     expect(client.received()).to.match(/^HTTP\/1\.1 400 /);
   });

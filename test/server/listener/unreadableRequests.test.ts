@@ -3,7 +3,7 @@ import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch
 import type { Route } from '../../../src/server/api/surfaces.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, post, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, listen, rawTo, socketTo } from './listeners.js';
+import { closeListeners, listenerOf, listen, rawTo, socketTo } from './listeners.js';
 
 /** The status, and the body if it is one sentence of plain text and the last answer of its connection. */
 function answerIn(text: string): string {
@@ -27,7 +27,7 @@ describe('api: requests that are not as they should be', () => {
   /** The calls and deletions that were carried out. */
   let done: string[];
   beforeEach(() => (done = []));
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   /** Like a write, each of them is answered in a later turn. */
   function serve(timeouts: Partial<SwitchTimeouts> = {}): Promise<number> {
@@ -49,7 +49,7 @@ describe('api: requests that are not as they should be', () => {
       return new Promise((resolve) => setImmediate(resolve, name));
     };
     return listen(
-      frontOf({ routes: [keys, bytes], xmlrpc: { dispatch, bodyBytesMax: () => 100_000 } }, timeouts),
+      listenerOf({ routes: [keys, bytes], xmlrpc: { dispatch, bodyBytesMax: () => 100_000 } }, timeouts),
     );
   }
 
@@ -99,7 +99,7 @@ describe('api: requests that are not as they should be', () => {
           end = () => void reply.end('ended');
         },
       };
-      const port = await listen(frontOf({ routes: [route] }));
+      const port = await listen(listenerOf({ routes: [route] }));
       const client = rawTo(port, `GET / HTTP/1.1\r\nHost: h\r\n${UNUSUAL}\r\n\r\nhello\r\n\r\n`);
       await until(() => client.received().includes('begun'));
       end();

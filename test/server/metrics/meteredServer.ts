@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { pino } from 'pino';
-import { HttpFront } from '../../../src/server/listener/listener.js';
+import { HttpListener } from '../../../src/server/listener/listener.js';
 import { buildServices, type Services } from '../../../src/server/services.js';
 import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
 import { PeerNetwork } from '../../../src/server/peers/peerNetwork.js';
@@ -30,7 +30,7 @@ export class MeteredServer {
   port = 0;
   private readonly state = new ServiceState();
   private services: Services | undefined;
-  private front: HttpFront | undefined;
+  private front: HttpListener | undefined;
 
   constructor() {
     const raft = { ...defaultRaftConfig, id: 0, servers: servers.map(({ id }) => id) };
@@ -65,7 +65,7 @@ export class MeteredServer {
     const network = new PeerNetwork(setup, 1);
     network.leaderCalls.pingPeer = () => Promise.resolve(true);
     this.services = await buildServices(setup, replica, network, this.metrics);
-    this.front = new HttpFront(this.services.surfaces);
+    this.front = new HttpListener(this.services.surfaces);
     this.node.start();
     this.port = await listen(this.front);
   }

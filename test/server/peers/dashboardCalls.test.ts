@@ -4,18 +4,18 @@ import type { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js'
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
 import type { XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
-import { closeFronts, freePort, frontOf, listen } from '../listener/listeners.js';
+import { closeListeners, freePort, listenerOf, listen } from '../listener/listeners.js';
 import { Service } from '../api/service.js';
 import { serverSample } from '../dashboard/samples.js';
 
 describe('dashboard: asking another server', () => {
   afterEach(async () => {
     closePeerClients();
-    await closeFronts();
+    await closeListeners();
   });
 
   async function serverThat(answer: () => XmlRpcValue | Promise<XmlRpcValue>): Promise<DashboardCalls> {
-    return callerOf(await listen(frontOf({ xmlrpc: { dispatch: answer } })));
+    return callerOf(await listen(listenerOf({ xmlrpc: { dispatch: answer } })));
   }
 
   function callerOf(port: number): DashboardCalls {

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import type { RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
-import { StrangerCheck } from '../../../src/server/peers/raftReceiver.js';
+import { MisconfiguredPeerCheck } from '../../../src/server/peers/raftReceiver.js';
 
 /** Server 0 of three, and what it does with the requests that come to it. */
 class CheckedServer {
   readonly taken: RequestMessage[] = [];
   readonly found: number[] = [];
   isDown = false;
-  readonly check = new StrangerCheck(
+  readonly check = new MisconfiguredPeerCheck(
     {
       receive: (request) => void this.taken.push(request),
       requireRunning: () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { RequestMessage } from '../../../src/raft/types.js';
-import { nameOfServer, ReachedServers } from '../../../src/server/peers/peerResolver.js';
+import { nameOfServer, PeerResolver } from '../../../src/server/peers/peerResolver.js';
 
 /** Servers in one process, each with a list of its own; a name leads to one of them, or to none. */
 class Net {
@@ -8,7 +8,7 @@ class Net {
   asked = 0;
   /** The servers that neither answer nor refuse. */
   readonly silent = new Set<string>();
-  private readonly servers = new Map<string, ReachedServers>();
+  private readonly servers = new Map<string, PeerResolver>();
 
   /** @param peers the name of the server that it finds at each number but its own */
   add(
@@ -27,7 +27,7 @@ class Net {
         ? Promise.reject(new Error('connection refused'))
         : Promise.resolve(server.tell(isInDoubt));
     };
-    this.servers.set(name, new ReachedServers({ id, name, roster, isNamed }, others, ask, () => this.nowMs));
+    this.servers.set(name, new PeerResolver({ id, name, roster, isNamed }, others, ask, () => this.nowMs));
   }
 
   /** The address `name` leads to another machine from now on. */
@@ -220,7 +220,7 @@ describe('who is reached under which number', () => {
     it(`takes ${answer === '' ? 'no text' : answer} for no answer`, async () => {
       let nowMs = 0;
       const own = { id: 0, name: 'a', roster: 'A', isNamed: false };
-      const server = new ReachedServers(
+      const server = new PeerResolver(
         own,
         [1],
         () => Promise.resolve(answer),

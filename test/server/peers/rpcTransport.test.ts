@@ -3,7 +3,7 @@ import { createServer as createHttpServer, type ServerResponse } from 'node:http
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
 import { expect } from 'chai';
-import { HttpFront, ListenError } from '../../../src/server/listener/listener.js';
+import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
@@ -144,7 +144,7 @@ describe('the transport over XML-RPC', () => {
     const node: PeerRequestHandler = {
       receive: ({ type }, reply) => process.nextTick(reply, responses[type]),
     };
-    const front = new HttpFront({
+    const front = new HttpListener({
       xmlrpc: { dispatch: (_name, [text]) => answerPeer(node, text as string) },
     });
     closers.push(() => front.close());

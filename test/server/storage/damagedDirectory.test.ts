@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { Prng } from '../../../lab/sim/prng.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/node/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
@@ -125,7 +125,7 @@ describe('every byte of a small data directory', function () {
 
   /** A term, a vote, entries in three segments, a truncation and a snapshot. */
   async function writeSmall(directory: string): Promise<StoredState> {
-    const writer = new BatchWriter(await LogStorage.open(directory, identity, { first: 512, max: 512 }));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity, { first: 512, max: 512 }));
     await writer.persist({ hardState: { term: 1, votedFor: 1 }, appended: entriesOf([1, 1]) });
     await writer.persist({ appended: entriesOf([1, 1, 1], 3) });
     await writer.persist({
@@ -210,7 +210,7 @@ describe('a log with a torn end', function () {
       .with.property('kind', 'damaged');
     // Only half of that group was written.
     truncateSync(join(torn, LOG), (end + (ends[acknowledged + 2] ?? 0)) / 2);
-    const writer = new BatchWriter(await LogStorage.open(torn, identity));
+    const writer = new BatchWriter(await WriteAheadLog.open(torn, identity));
     const { entries } = await writer.load();
     await writer.close();
     const bytes = readFileSync(join(torn, LOG));
@@ -253,7 +253,7 @@ interface TornDirectory {
 async function writeAndTear(newDirectory: () => string): Promise<TornDirectory> {
   const directory = newDirectory();
   const history = new History(new Prng(SEED));
-  const storage = await LogStorage.open(directory, identity);
+  const storage = await WriteAheadLog.open(directory, identity);
   const states = [await history.state()];
   const ends = [0];
   const torn = newDirectory();
@@ -298,9 +298,9 @@ function segmentsOf(directory: string): string[] {
 
 /** The state that a server finds, or the error that refuses it. */
 async function outcomeOf(directory: string): Promise<StoredState | StorageError> {
-  let storage: LogStorage;
+  let storage: WriteAheadLog;
   try {
-    storage = await LogStorage.open(directory, identity, { first: 512, max: 1024 });
+    storage = await WriteAheadLog.open(directory, identity, { first: 512, max: 1024 });
   } catch (error) {
     if (error instanceof StorageError) return error;
     throw error;

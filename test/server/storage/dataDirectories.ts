@@ -1,7 +1,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError, type StorageErrorKind } from '../../../src/server/storage/storage.js';
 
 /** Server 1 of a cluster of three. */
@@ -30,7 +30,7 @@ export async function refusalOf(
   own = identity,
 ): Promise<StorageError> {
   try {
-    const storage = await LogStorage.open(directory, own);
+    const storage = await WriteAheadLog.open(directory, own);
     await new Promise<void>((resolve) => storage.close(() => resolve()));
   } catch (error) {
     if (error instanceof StorageError && error.kind === kind) return error;

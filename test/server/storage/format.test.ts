@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import type { StoredState } from '../../../src/node/storage.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { close, load } from './batchWriter.js';
@@ -32,7 +32,7 @@ describe('a data directory that an earlier build wrote', () => {
   before(async () => {
     const directory = newDirectory();
     execFileSync('tar', ['xzf', ARCHIVE, '-C', directory]);
-    const storage = await LogStorage.open(directory, OWNER);
+    const storage = await WriteAheadLog.open(directory, OWNER);
     stored = await load(storage);
     await close(storage);
   });

@@ -4,9 +4,9 @@ import { Server } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { mock } from 'node:test';
-import { founderOf } from '../../../src/raft/identity/bootstrap.js';
+import { bootstrapIdentityOf } from '../../../src/raft/identity/bootstrap.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
 import { bytesOf } from './damage.js';
@@ -21,14 +21,14 @@ describe('a data directory in the hands of people', () => {
 
   async function written(batch: Partial<StorageBatch> = { appended: ENTRIES }): Promise<string> {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity, SMALL));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity, SMALL));
     await writer.persist(batch);
     await writer.close();
     return directory;
   }
 
   async function expectEntries(directory: string): Promise<void> {
-    const storage = await LogStorage.open(directory, identity, SMALL);
+    const storage = await WriteAheadLog.open(directory, identity, SMALL);
     expect((await load(storage)).entries).to.deep.equal(ENTRIES);
     await close(storage);
   }
@@ -46,7 +46,7 @@ describe('a data directory in the hands of people', () => {
     const files = ['.DS_Store', 'Thumbs.db', 'desktop.ini', '._owner', '.gitkeep', '.nfs0001'];
     for (const name of folders) mkdirSync(join(directory, name));
     for (const name of files) writeFileSync(join(directory, name), 'x');
-    await close(await LogStorage.open(directory, identity, SMALL));
+    await close(await WriteAheadLog.open(directory, identity, SMALL));
     expect(readdirSync(directory)).to.include.members([...folders, ...files, 'owner']);
   });
 
@@ -114,7 +114,7 @@ describe('a data directory in the hands of people', () => {
     const link = join(newDirectory(), 'link');
     symlinkSync(directory, link);
     await expectEntries(link);
-    const storage = await LogStorage.open(link, identity, SMALL);
+    const storage = await WriteAheadLog.open(link, identity, SMALL);
     const { message } = await refusalOf(directory, 'unusable');
     await close(storage);
     expect(message).to.include(`in use by another process (pid ${process.pid} on ${hostname()});`);
@@ -157,13 +157,13 @@ describe('a data directory in the hands of people', () => {
       (await refusalOf(await written(batch), 'unusable', own)).message;
 
     it('says to empty a directory that never joined a cluster', async () => {
-      expect(await adviceFor({ identity: founderOf('mine') }))
+      expect(await adviceFor({ identity: bootstrapIdentityOf('mine') }))
         .to.match(/it never joined a cluster, .* remove everything in the directory but the folder blocks/)
         .and.not.include('the cluster file it was made with');
     });
 
     it('never says so of one that has a cluster, or an entry', async () => {
-      for (const batch of [{ identity: founderOf('mine', 'cluster') }, { appended: ENTRIES }])
+      for (const batch of [{ identity: bootstrapIdentityOf('mine', 'cluster') }, { appended: ENTRIES }])
         expect(await adviceFor(batch))
           .to.include('--cluster-name')
           .and.not.include('remove');
@@ -179,7 +179,7 @@ describe('a data directory in the hands of people', () => {
   it('deletes an obsolete first segment that has lost its contents, and opens again after the next snapshot', async () => {
     const directory = newDirectory();
     const first = join(directory, 'log-0000000001');
-    const writer = new BatchWriter(await LogStorage.open(directory, identity, SMALL));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity, SMALL));
     const append = async (to: BatchWriter, count: number): Promise<void> => {
       for (let done = 0; done < count; done += 1)
         await to.persist({ appended: entriesOf([1], to.last.index + 1) });
@@ -195,12 +195,12 @@ describe('a data directory in the hands of people', () => {
     const zeroed = `log-${String(Number(oldest.slice(4)) - 1).padStart(10, '0')}`;
     writeFileSync(join(directory, zeroed), Buffer.alloc(SMALL.first));
 
-    const second = new BatchWriter(await LogStorage.open(directory, identity, SMALL));
+    const second = new BatchWriter(await WriteAheadLog.open(directory, identity, SMALL));
     second.batch({ compactTo: writer.last });
     await append(second, 20);
     await second.adopt(snapshotUpTo(1, second.last.index), { compactTo: second.last });
     await second.close();
-    const third = await LogStorage.open(directory, identity, SMALL);
+    const third = await WriteAheadLog.open(directory, identity, SMALL);
     expect((await load(third)).base).to.deep.equal({ term: 1, index: covered + 21 });
     await close(third);
     expect(readdirSync(directory)).not.to.include(zeroed);

@@ -1,6 +1,6 @@
 import type { Entry } from '../../../src/raft/types.js';
 import type { Prng } from '../../../lab/sim/prng.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/node/storage.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
@@ -23,7 +23,7 @@ export class History {
 
   /** Opens the directory, writes `steps` batches and closes it. */
   async write(directory: string, steps: number): Promise<void> {
-    const storage = await LogStorage.open(directory, identity, sizes);
+    const storage = await WriteAheadLog.open(directory, identity, sizes);
     let last: Promise<void> = Promise.resolve();
     for (let step = 1; step <= steps; step += 1) {
       last = this.persist(storage, this.drawBatch());
@@ -43,12 +43,12 @@ export class History {
   }
 
   /** One more batch, and what must be found after it. */
-  async step(storage: LogStorage): Promise<StoredState> {
+  async step(storage: WriteAheadLog): Promise<StoredState> {
     await this.persist(storage, this.drawBatch());
     return this.state();
   }
 
-  private async persist(storage: LogStorage, batch: StorageBatch): Promise<void> {
+  private async persist(storage: WriteAheadLog, batch: StorageBatch): Promise<void> {
     await persist(this.memory, batch);
     await persist(storage, batch);
   }
@@ -76,7 +76,7 @@ export class History {
   }
 
   /** A snapshot somewhere in the newer half of the log; the log is cut a little before it. */
-  private async compact(storage: LogStorage): Promise<void> {
+  private async compact(storage: WriteAheadLog): Promise<void> {
     const { entries } = await this.state();
     const end = entries[this.random.between(Math.floor(entries.length / 2), entries.length - 10)];
     if (end === undefined) throw new Error('the log is too short');

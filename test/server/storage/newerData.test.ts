@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { DirectoryOwner } from '../../../src/server/storage/directory.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { isNewerCommand } from '../../../src/server/stateMachine/commandText.js';
 import { bytesOf } from './damage.js';
@@ -17,7 +17,7 @@ describe('a data directory that a newer version wrote to', () => {
       await writeNewer(directory, identity, novelty);
       const before = bytesOf(directory);
       for (let start = 1; start <= 2; start += 1) {
-        const refusal: unknown = await LogStorage.open(directory, owner).catch((error: unknown) => error);
+        const refusal: unknown = await WriteAheadLog.open(directory, owner).catch((error: unknown) => error);
         expect(refusal)
           .to.be.instanceOf(StorageError)
           .with.property('kind', novelty.exitCode === 2 ? 'unusable' : 'newer');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { LEVEL } from '../../../src/protocol/command.js';
 import { segmentPathOf } from '../../../src/server/storage/logFiles.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { GroupEncoder, seedOf } from '../../../src/server/storage/records.js';
 import { readLog } from '../../../src/server/storage/recovery.js';
 import type { DirectoryOwner } from '../../../src/server/storage/directory.js';
@@ -78,7 +78,7 @@ export async function writeNewer(
   owner: DirectoryOwner,
   { write }: Pick<Novelty, 'write'>,
 ): Promise<void> {
-  const writer = new BatchWriter(await LogStorage.open(directory, owner));
+  const writer = new BatchWriter(await WriteAheadLog.open(directory, owner));
   await writer.persist({ hardState: { term: 1, votedFor: null }, appended: entriesOf([1, 1]) });
   await writer.close();
   await write(directory);

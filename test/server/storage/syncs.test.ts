@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { constants, readFileSync, readlinkSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, snapshotUpTo } from './batchWriter.js';
 import { identity, temporaryDirectories } from './dataDirectories.js';
@@ -27,7 +27,7 @@ describe('what is synced, and when', () => {
 
   it('a new directory: the log, all names in it, and only then whose it is', async () => {
     const directory = newDirectory();
-    const storage = await LogStorage.open(directory, identity, { first: 512, max: 512 });
+    const storage = await WriteAheadLog.open(directory, identity, { first: 512, max: 512 });
     const here = basename(directory);
     expect(withoutRepeats(events)).to.deep.equal([
       'write log-0000000001',
@@ -45,7 +45,7 @@ describe('what is synced, and when', () => {
 
   it('a segment has its zeros, and its name, before the first group is written to it', async () => {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity, { first: 512, max: 512 }));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity, { first: 512, max: 512 }));
     events = [];
     for (let index = 1; index <= 20; index += 1) await writer.persist({ appended: entriesOf([1], index) });
     await writer.close();
@@ -61,7 +61,7 @@ describe('what is synced, and when', () => {
 
   it('a snapshot is written, and its name is durable, before anybody hears that it is staged', async () => {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity));
     await writer.persist({ appended: entriesOf([1, 1]) });
     events = [];
     await writer.stage(snapshotUpTo(1, 2));
@@ -71,7 +71,7 @@ describe('what is synced, and when', () => {
 
   it('a group is one write, to a file of which each write is durable when it ends', async () => {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity));
     events = [];
     await writer.persist({ hardState: { term: 1, votedFor: 0 }, appended: entriesOf([1, 1, 1]) });
     expect(events).to.deep.equal(['write log-0000000001 durably']);
@@ -80,13 +80,13 @@ describe('what is synced, and when', () => {
 
   it('a start writes the groups of the last segment once more: after a failed write they may be in memory only', async () => {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity));
     await writer.persist({ appended: entriesOf([1, 1]) });
     await writer.close();
     const segment = join(directory, 'log-0000000001');
     const before = readFileSync(segment);
     events = [];
-    const storage = await LogStorage.open(directory, identity);
+    const storage = await WriteAheadLog.open(directory, identity);
     expect(events).to.deep.equal([`sync ${basename(directory)}`, 'write log-0000000001 durably']);
     await new BatchWriter(storage).close();
     expect(readFileSync(segment).equals(before)).to.equal(true);
@@ -94,7 +94,7 @@ describe('what is synced, and when', () => {
 
   it('on macOS, where O_DSYNC leaves the cache of the drive alone, a group and a snapshot are synced as well', async () => {
     const directory = newDirectory();
-    const writer = new BatchWriter(await LogStorage.open(directory, identity));
+    const writer = new BatchWriter(await WriteAheadLog.open(directory, identity));
     events = [];
     Object.defineProperty(process, 'platform', { value: 'darwin' });
     try {

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import type { Segment } from '../../../src/server/storage/logFiles.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { nothingStored, type Storage } from '../../../src/node/storage.js';
@@ -24,12 +24,12 @@ import { itKeepsTheContractOfStorage } from './suite.js';
 /** Small enough that the suite fills several segments. */
 const SMALL = { first: 256, max: 1024 };
 
-describe('LogStorage', () => {
+describe('WriteAheadLog', () => {
   const newDirectory = temporaryDirectories();
   const directories = new WeakMap<Storage, string>();
 
-  async function open(directory: string, sizes = SMALL): Promise<LogStorage> {
-    const storage = await LogStorage.open(directory, identity, sizes);
+  async function open(directory: string, sizes = SMALL): Promise<WriteAheadLog> {
+    const storage = await WriteAheadLog.open(directory, identity, sizes);
     directories.set(storage, directory);
     return storage;
   }
@@ -45,8 +45,8 @@ describe('LogStorage', () => {
   }
 
   for (const [name, sizes] of [
-    ['LogStorage', undefined],
-    ['LogStorage with tiny segments', SMALL],
+    ['WriteAheadLog', undefined],
+    ['WriteAheadLog with tiny segments', SMALL],
   ] as const)
     itKeepsTheContractOfStorage(name, {
       create: () => open(newDirectory(), sizes),
@@ -373,7 +373,7 @@ describe('LogStorage', () => {
 
 /** Writes until the disk is full, then opens the directory again with room. */
 async function fillAndRecover(directory: string): Promise<void> {
-  const storage = await LogStorage.open(directory, identity);
+  const storage = await WriteAheadLog.open(directory, identity);
   const writer = new BatchWriter(storage);
   const command = 'x'.repeat(300_000);
   let written = 0;
@@ -388,7 +388,7 @@ async function fillAndRecover(directory: string): Promise<void> {
   expect(await writer.persist({}).catch((error: unknown) => error)).to.equal(failure);
   await writer.close();
   expect(spawnSync('mount', ['-o', 'remount,size=16m', join(directory, '..')]).status).to.equal(0);
-  const later = await LogStorage.open(directory, identity);
+  const later = await WriteAheadLog.open(directory, identity);
   expect((await load(later)).entries).to.have.length(written);
   await close(later);
 }
@@ -398,7 +398,7 @@ function mountTiny(path: string): boolean {
 }
 
 /** From now on every write fails, after `bytesWritten` of its bytes. */
-function breakDown(storage: LogStorage, bytesWritten = 0): void {
+function breakDown(storage: WriteAheadLog, bytesWritten = 0): void {
   const { writer } = storage as unknown as { writer: { current: Segment } };
   const { current } = writer;
   const write = current.write.bind(current);

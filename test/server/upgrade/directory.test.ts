@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { levelIn } from '../../../src/protocol/command.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
-import { LogStorage } from '../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { BatchWriter } from '../storage/batchWriter.js';
 import { identity, refusalOf, temporaryDirectories } from '../storage/dataDirectories.js';
 
@@ -24,12 +24,12 @@ describe('the format of a data directory', () => {
   ] as const)
     it(`is ${format} once it holds ${what}`, async () => {
       const directory = newDirectory();
-      const writer = new BatchWriter(await LogStorage.open(directory, owner));
+      const writer = new BatchWriter(await WriteAheadLog.open(directory, owner));
       await write(writer);
       const stored = await readOwner(directory);
       await writer.close();
       expect(stored).to.deep.include({ ...identity, format });
-      await new BatchWriter(await LogStorage.open(directory, owner)).close();
+      await new BatchWriter(await WriteAheadLog.open(directory, owner)).close();
       if (format === 4) expect((await refusalOf(directory, 'unusable')).message).to.include('in format 4');
     });
 });

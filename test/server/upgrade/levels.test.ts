@@ -128,9 +128,9 @@ describe('an older program', () => {
   it('is remembered by servers in memory that never met it', () => {
     const [first, last] = [new Watch(), new Watch()];
     first.ask(1, older);
-    expect(last.levels.keepsWayBack).to.equal(false);
+    expect(last.levels.canDowngrade).to.equal(false);
     last.levels.heard(decodeRequest(encodeMessage(first.levels.marked({ ...asking, sender: newer }))));
-    expect(last.levels.keepsWayBack).to.equal(true);
+    expect(last.levels.canDowngrade).to.equal(true);
   });
 
   it('is told from a newer one by the level in its messages', () => {

@@ -14,7 +14,7 @@ import {
   listen as listenPlain,
   until,
 } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, listen } from '../../server/listener/listeners.js';
+import { closeListeners, listenerOf, listen } from '../../server/listener/listeners.js';
 import { mixtureOf } from './httpMixtures.js';
 
 /** Mixture N is drawn from seed N. For a long run set FAST_PATH_MIXTURES, and FAST_PATH_SEED for the first seed. */
@@ -82,7 +82,7 @@ function statusesIn(text: string): number[] {
 
 describe('the fast path and node:http', function () {
   this.timeout(60_000 + 100 * MIXTURES);
-  afterEach(closeFronts);
+  afterEach(closeListeners);
   afterEach(closeServers);
 
   it('find the same requests in any mixture, however it is cut; no answer contradicts what was done', async () => {
@@ -104,7 +104,7 @@ describe('the fast path and node:http', function () {
         else readBody(call.request, Infinity, act);
       },
     };
-    const port = await listen(frontOf({ routes: [route] }));
+    const port = await listen(listenerOf({ routes: [route] }));
     const seen = new Set<number>();
     for (let seed = FIRST_SEED; seed < FIRST_SEED + MIXTURES; seed += 1) {
       const pieces = mixtureOf(new Prng(seed));

@@ -6,7 +6,7 @@ import type { Route } from '../../../src/server/api/surfaces.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, frontOf, listen, rawTo } from '../../server/listener/listeners.js';
+import { closeListeners, listenerOf, listen, rawTo } from '../../server/listener/listeners.js';
 
 /** Long, and hard to compress into nothing. */
 const pieces = Array.from({ length: 40 }, (_, piece) =>
@@ -44,9 +44,9 @@ async function get(
 
 describe('http: a reply in pieces that many share', () => {
   let port: number;
-  afterEach(closeFronts);
+  afterEach(closeListeners);
   beforeEach(async () => {
-    port = await listen(frontOf({ routes }));
+    port = await listen(listenerOf({ routes }));
   });
 
   it('is the same to all, and compressed for those that ask', async () => {
@@ -75,7 +75,7 @@ describe('http: a reply in pieces that many share', () => {
   it('holds nothing for a client that has gone before it is made', async () => {
     let late: HttpCall | undefined;
     const port = await listen(
-      frontOf({ routes: [{ needs: {}, matches: () => true, handle: (call) => (late = call) }] }),
+      listenerOf({ routes: [{ needs: {}, matches: () => true, handle: (call) => (late = call) }] }),
     );
     const client = rawTo(port, 'GET /pieces HTTP/1.1\r\nHost: a\r\n\r\n');
     await until(() => late !== undefined);

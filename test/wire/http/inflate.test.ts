@@ -2,13 +2,13 @@ import { expect } from 'chai';
 import { deflateSync, gzipSync } from 'node:zlib';
 import { Inflater, type Inflated } from '../../../src/wire/http/inflate.js';
 import { until } from '../../../lab/cluster/waiting.js';
-import { closeFronts, frontOf, listen } from '../../server/listener/listeners.js';
+import { closeListeners, listenerOf, listen } from '../../server/listener/listeners.js';
 
 const MIB = 1024 * 1024;
 const large = gzipSync(Buffer.alloc(MIB, ' '));
 
 describe('http: compressed request bodies', () => {
-  afterEach(closeFronts);
+  afterEach(closeListeners);
 
   function inflated(inflater: Inflater, body: Buffer, bytesMax = MIB): Promise<Inflated> {
     return new Promise((resolve) => inflater.inflate(body, bytesMax, resolve));
@@ -40,7 +40,7 @@ describe('http: compressed request bodies', () => {
     let isHolding = true;
     const dispatch = (name: string): boolean | Promise<boolean> =>
       name !== 'hold' || !isHolding || new Promise((resolve) => held.push(() => resolve(true)));
-    const url = `http://127.0.0.1:${await listen(frontOf({ xmlrpc: { dispatch } }))}/RPC2`;
+    const url = `http://127.0.0.1:${await listen(listenerOf({ xmlrpc: { dispatch } }))}/RPC2`;
     const xml = (name: string): string =>
       `<methodCall><methodName>${name}</methodName></methodCall>`.padEnd(8 * MIB);
     const post = { method: 'POST', headers: { 'Content-Encoding': 'gzip' }, body: gzipSync(xml('hold')) };

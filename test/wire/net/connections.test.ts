@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { addressOf, connectionFailureText } from '../../../src/wire/net/connections.js';
-import { Underway } from '../../../src/util/slotMap.js';
+import { SlotMap } from '../../../src/util/slotMap.js';
 
 function refused(address: string, port = 9001): Error {
   const text = `connect ECONNREFUSED ${address}:${port}`;
@@ -35,7 +35,7 @@ describe('net: why a connection failed', () => {
 
 describe('what is under way', () => {
   it('has numbers that are never used again, though its places are', () => {
-    const open = new Underway<string>();
+    const open = new SlotMap<string>();
     const numbers = new Set<number>();
     const [first, second] = [open.add('a'), open.add('b')];
     for (let round = 0; round < 5_000; round += 1) {
@@ -54,7 +54,7 @@ describe('what is under way', () => {
   });
 
   it('can be emptied while it is listed', () => {
-    const open = new Underway<number>();
+    const open = new SlotMap<number>();
     for (let item = 0; item < 10; item += 1) open.add(item);
     for (const [number] of open.all()) open.take(number);
     expect(open.size).to.equal(0);

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { ClassicLevel } from 'classic-level';
 import type { Entry, EntryId, SnapshotChunks } from '../../../raft/types.js';
-import { Damage, isSame, unusable } from '../../storage/storage.js';
+import { Corruption, isSame, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
 import { isWholeTable } from './levelTable.js';
 import {
@@ -76,8 +76,8 @@ export class LevelDatabase {
         );
       const meta = metaIn(get);
       if (meta.generation < (acknowledged ?? 0))
-        throw new Damage(`group ${meta.generation + 1} of the log, which was acknowledged, is missing`);
-      if (acknowledged === null && meta.generation > 0) throw new Damage('the file highwater is missing');
+        throw new Corruption(`group ${meta.generation + 1} of the log, which was acknowledged, is missing`);
+      if (acknowledged === null && meta.generation > 0) throw new Corruption('the file highwater is missing');
       return new LevelDatabase(db, identity, meta);
     } catch (error) {
       await db.close();
@@ -91,9 +91,9 @@ export class LevelDatabase {
    */
   async *entries(): AsyncGenerator<readonly Entry[], void, undefined> {
     const { before, last, snapshot } = this.meta;
-    if (last.index < before.index) throw new Damage('the log ends before it begins');
+    if (last.index < before.index) throw new Corruption('the log ends before it begins');
     if (snapshot === null && before.index > 0)
-      throw new Damage(`the log begins after entry ${before.index} and there is no snapshot`);
+      throw new Corruption(`the log begins after entry ${before.index} and there is no snapshot`);
     let isHeld = snapshot === null || isSame(before, snapshot.last);
     let previous: EntryId = before;
     for await (const slice of this.slicesBetween(before.index, last.index)) {
@@ -105,11 +105,11 @@ export class LevelDatabase {
       });
       yield entries;
     }
-    if (previous.index !== last.index) throw new Damage(`entry ${previous.index + 1} is missing`);
+    if (previous.index !== last.index) throw new Corruption(`entry ${previous.index + 1} is missing`);
     if (previous.term !== last.term)
-      throw new Damage(`entry ${last.index} is of term ${previous.term} instead of term ${last.term}`);
+      throw new Corruption(`entry ${last.index} is of term ${previous.term} instead of term ${last.term}`);
     if (!isHeld)
-      throw new Damage(
+      throw new Corruption(
         `the log does not fit the snapshot, which ends with entry ${snapshot?.last.index ?? 0}`,
       );
   }
@@ -122,7 +122,7 @@ export class LevelDatabase {
     const get = (key: string): string | undefined => this.db.getSync(key);
     let found = 0;
     for (let chunk = 0; chunk < chunkCount; chunk += 1) found = crc32(chunkIn(get, id, chunk), found);
-    if (found !== digest) throw new Damage('the snapshot is not the one that was written');
+    if (found !== digest) throw new Corruption('the snapshot is not the one that was written');
     const at = (chunk: number): string => translate(chunkIn(get, id, chunk));
     return {
       length: chunkCount,
@@ -189,7 +189,7 @@ async function copyDatabase(level: string, copy: string, hasData: boolean): Prom
   const names = await readdir(level);
   const holdsData = hasData || names.some((name) => /\.(log|ldb|sst)$/.test(name));
   // LevelDB would start a new database without this file.
-  if (holdsData && !names.includes('CURRENT')) throw new Damage('the file level/CURRENT is missing');
+  if (holdsData && !names.includes('CURRENT')) throw new Corruption('the file level/CURRENT is missing');
   const foreign = names.find((name) => !/^(CURRENT|LOCK|LOG(\.old)?|MANIFEST-\d+|\d+\.dbtmp)$/.test(name));
   if (!holdsData && foreign !== undefined)
     throw unusable(
@@ -222,13 +222,13 @@ export function meaningOf(directory: string, error: unknown): unknown {
   if (codeOf(reason) === 'LEVEL_LOCKED')
     return unusable(directory, 'it is in use by another process', 'stop that process', error);
   const message = reason instanceof Error ? reason.message : '';
-  if (codeOf(reason) === 'LEVEL_CORRUPTION') return new Damage(message);
+  if (codeOf(reason) === 'LEVEL_CORRUPTION') return new Corruption(message);
   // LevelDB reports system errors only as text. A missing or truncated file of its own is damage, and so is anything
   // that it does not understand.
   const isDamage =
     /^(Invalid argument|Not implemented|NotFound): /.test(message) ||
     /^IO error: .*(No such file|[Nn]ot a directory|Is a directory|Invalid argument|truncated)/s.test(message);
-  return isDamage ? new Damage(message) : reason;
+  return isDamage ? new Corruption(message) : reason;
 }
 
 /**
@@ -252,6 +252,6 @@ async function acknowledgedIn(path: string): Promise<number | null> {
         slot.readUInt32BE(NUMBER_BYTES) === crc32(slot.subarray(0, NUMBER_BYTES), 1),
     )
     .map((slot) => Number(slot.readBigUInt64BE()));
-  if (numbers.length === 0) throw new Damage('the file highwater is not readable');
+  if (numbers.length === 0) throw new Corruption('the file highwater is not readable');
   return Math.max(...numbers);
 }

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import type { Entry, EntryId, HardState } from '../../../raft/types.js';
-import { Damage } from '../../storage/storage.js';
+import { Corruption } from '../../storage/storage.js';
 
 /**
  * The records of 26f7e91 in its LevelDB. Keys and values are text. A value is `CHECKSUM JSON`, and the checksum covers
@@ -63,7 +63,7 @@ export function identityIn(get: Get): LevelIdentity {
     const { format, server, servers } = content;
     if (isCount(format) && isCount(server) && isTexts(servers)) return { format, server, servers };
   }
-  throw new Damage('the record of identity makes no sense');
+  throw new Corruption('the record of identity makes no sense');
 }
 
 /** @throws Damage */
@@ -74,7 +74,7 @@ export function metaIn(get: Get): LevelMeta {
     if (isCount(generation) && isHardState(hardState) && isEntryId(before) && isEntryId(last))
       if (snapshot === null || isSnapshot(snapshot)) return { generation, hardState, before, last, snapshot };
   }
-  throw new Damage('the record of term, vote and log makes no sense');
+  throw new Corruption('the record of term, vote and log makes no sense');
 }
 
 /**
@@ -83,14 +83,14 @@ export function metaIn(get: Get): LevelMeta {
  */
 export function entryAfter(previous: EntryId, key: string, value: string): Entry {
   const index = previous.index + 1;
-  if (key !== entryKey(index)) throw new Damage(`entry ${index} is missing`);
+  if (key !== entryKey(index)) throw new Corruption(`entry ${index} is missing`);
   const content = contentOf(key, value, `entry ${index}`);
   const [term, previousTerm, kind, command] = Array.isArray(content) ? (content as readonly unknown[]) : [];
   const isKind = kind === 'noop' || kind === 'command';
   if (!isCount(term) || !isKind || typeof command !== 'string')
-    throw new Damage(`entry ${index} makes no sense`);
+    throw new Corruption(`entry ${index} makes no sense`);
   if (previousTerm !== previous.term || term < previous.term)
-    throw new Damage(`entry ${index} of term ${term} does not follow the entry before it`);
+    throw new Corruption(`entry ${index} of term ${term} does not follow the entry before it`);
   return { term, index, kind, command };
 }
 
@@ -100,19 +100,19 @@ export function chunkIn(get: Get, id: number, chunk: number): string {
   const content = contentOf(key, get(key), `chunk ${chunk} of the snapshot`);
   const [number, text] = Array.isArray(content) ? (content as readonly unknown[]) : [];
   if (number !== chunk || typeof text !== 'string')
-    throw new Damage(`chunk ${chunk} of the snapshot makes no sense`);
+    throw new Corruption(`chunk ${chunk} of the snapshot makes no sense`);
   return text;
 }
 
 function contentOf(key: string, value: string | undefined, name: string): unknown {
-  if (value === undefined) throw new Damage(`${name} is missing`);
+  if (value === undefined) throw new Corruption(`${name} is missing`);
   const json = value.slice(9);
   const checksum = crc32(json, crc32(key)).toString(16).padStart(8, '0');
-  if (value.slice(0, 9) !== `${checksum} `) throw new Damage(`the checksum of ${name} is wrong`);
+  if (value.slice(0, 9) !== `${checksum} `) throw new Corruption(`the checksum of ${name} is wrong`);
   try {
     return JSON.parse(json);
   } catch {
-    throw new Damage(`${name} is not JSON`);
+    throw new Corruption(`${name} is not JSON`);
   }
 }
 

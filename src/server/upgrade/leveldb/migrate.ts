@@ -1,15 +1,15 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { founderOf, MIGRATED } from '../../../raft/identity/bootstrap.js';
+import { bootstrapIdentityOf, MIGRATED } from '../../../raft/identity/bootstrap.js';
 import type { Entry, Identity } from '../../../raft/types.js';
 import { decodeCommand } from '../../stateMachine/commandText.js';
 import { requireOwner, type DirectoryOwner } from '../../storage/directory.js';
 import { DirectoryLock } from '../../storage/directoryLock.js';
 import { PRIVATE_DIRECTORY, syncDirectory } from '../../storage/fileSystem.js';
 import { idOf } from '../../storage/logMeta.js';
-import { LogStorage } from '../../storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../storage/writeAheadLog.js';
 import { close, persist, stage } from '../../storage/promised.js';
-import { Damage, storageErrorOf, unusable } from '../../storage/storage.js';
+import { Corruption, storageErrorOf, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
 import { LevelDatabase, meaningOf } from './levelDatabase.js';
 
@@ -32,7 +32,7 @@ const WORK = 'migrating';
  * @throws StorageError
  */
 export async function migrate(directory: string, own: DirectoryOwner): Promise<string | null> {
-  // `LogStorage.open` reports any problem with the directory itself.
+  // `WriteAheadLog.open` reports any problem with the directory itself.
   if (!isOlder(await readdir(directory).catch(() => []))) return null;
   try {
     const lock = await DirectoryLock.acquire(directory);
@@ -46,7 +46,7 @@ export async function migrate(directory: string, own: DirectoryOwner): Promise<s
         await syncDirectory(directory);
         await rename(join(directory, LEVEL), join(directory, KEPT));
         await syncDirectory(directory);
-      } else if (!names.includes(KEPT)) throw new Damage(`the folder ${LEVEL} is missing`);
+      } else if (!names.includes(KEPT)) throw new Corruption(`the folder ${LEVEL} is missing`);
       await moveIntoPlace(directory);
       return join(directory, KEPT);
     } finally {
@@ -98,7 +98,7 @@ async function convert(directory: string, own: DirectoryOwner): Promise<void> {
 async function write(database: LevelDatabase, to: string, own: DirectoryOwner): Promise<void> {
   const { hardState, before, snapshot } = database.meta;
   const { server, servers } = database.identity ?? own;
-  const storage = await LogStorage.open(to, { server, servers });
+  const storage = await WriteAheadLog.open(to, { server, servers });
   try {
     if (snapshot !== null)
       await stage(storage, { last: snapshot.last, chunks: database.chunksOf(snapshot, withSingles) });
@@ -141,7 +141,7 @@ const nothingNew = {
  */
 function identityOf(server: number, serverCount: number): Identity {
   const cluster = `${MIGRATED}${serverCount}`;
-  return { ...founderOf(`${cluster}-${server}`, cluster), standing: 'voter' };
+  return { ...bootstrapIdentityOf(`${cluster}-${server}`, cluster), standing: 'voter' };
 }
 
 /**

@@ -2,12 +2,12 @@ import { expect } from 'chai';
 import { parseTokens } from '../../../../src/config/tokensFile.js';
 import { PEER_HEADER } from '../../../../src/server/peers/peerClient.js';
 import { Access, tokenIn } from '../../../../src/server/listener/access.js';
-import { HttpFront } from '../../../../src/server/listener/listener.js';
+import { HttpListener } from '../../../../src/server/listener/listener.js';
 import type { Route } from '../../../../src/server/api/surfaces.js';
 import { callXml } from '../../../../lab/cluster/http.js';
 import { until } from '../../../../lab/cluster/waiting.js';
 import { exchangeRaw, type RawConnection } from '../../../../lab/cluster/xmlrpcServer.js';
-import { closeFronts, listen, rawTo } from '../listeners.js';
+import { closeListeners, listen, rawTo } from '../listeners.js';
 import { ALL_TOKENS, basic, bearer, GuardedServer, requestText, tokenOf } from './guardedServer.js';
 
 const PATIENCE_MS = 60_000;
@@ -26,7 +26,7 @@ describe('a server with tokens', () => {
 
   before(() => (server = new GuardedServer()).start());
   afterEach(async () => {
-    await closeFronts();
+    await closeListeners();
     await server.change(ALL_TOKENS);
   });
   after(() => server.stop());
@@ -192,10 +192,10 @@ describe('the gate', () => {
     matches: () => true,
     handle: (call) => call.text(200, 'done'),
   };
-  let front: HttpFront;
+  let front: HttpListener;
 
   async function statusOf(clientsMax: number, line: string, headers: readonly string[]): Promise<number> {
-    front = new HttpFront(
+    front = new HttpListener(
       { xmlrpc: { dispatch: () => true }, routes: [route], access: new Access(tokens, () => undefined) },
       {},
       { clientsMax, sparesMax: 10, peerHeader: PEER_HEADER },

@@ -13,18 +13,18 @@ import { defaultOptions } from '../../../../src/config/options.js';
 import { watchTlsFiles } from '../../../../src/config/tlsFiles.js';
 import { DenialLog } from '../../../../src/server/peers/denialLog.js';
 import { NO_CONNECTION_LIMITS } from '../../../../src/server/listener/connectionLimit.js';
-import { HttpFront } from '../../../../src/server/listener/listener.js';
+import { HttpListener } from '../../../../src/server/listener/listener.js';
 import type { Route } from '../../../../src/server/api/surfaces.js';
 import { TlsSwitch } from '../../../../src/server/listener/tlsSwitch.js';
 import type { ServerSetup } from '../../../../src/server/setup.js';
 import { tlsOfferOf, trustOf } from '../../../../src/server/listener/tls.js';
 import { HttpClient, HttpError } from '../../../../src/wire/http/client.js';
-import { questionTo, requestPatiently } from '../../../../src/wire/http/idleTimeoutRequest.js';
+import { questionTo, requestWithIdleTimeout } from '../../../../src/wire/http/idleTimeoutRequest.js';
 import type { Credentials } from '../../../../src/wire/net/credentials.js';
 import { tryHandshake } from '../../../../src/wire/net/tlsClient.js';
 import { XmlRpcClient, XmlRpcFault, type XmlRpcServerOptions } from '../../../../src/wire/xmlrpc/index.js';
 import { until } from '../../../../lab/cluster/waiting.js';
-import { closeFronts, closeOf, linesOf, listen, socketTo } from '../listeners.js';
+import { closeListeners, closeOf, linesOf, listen, socketTo } from '../listeners.js';
 import { DAY_MS, errorOf, removeFolders, TestFolder } from './folders.js';
 
 const closing: { close(): unknown }[] = [];
@@ -57,7 +57,7 @@ async function serve(
     routes: [mirror],
     lines: linesOf((line) => Promise.resolve(line)),
   };
-  const front = new HttpFront(surfaces, { handshakeMs }, limits, tlsOfferOf(setup));
+  const front = new HttpListener(surfaces, { handshakeMs }, limits, tlsOfferOf(setup));
   closing.push(front);
   return listen(front, '127.0.0.1');
 }
@@ -74,7 +74,7 @@ function clientOf(credentials: Credentials): HttpClient {
 
 /** How the request has arrived, or the code of its error, which must have come before anything was sent. */
 async function ask(client: HttpClient, port: number, host = 'localhost'): Promise<string> {
-  const answer = await requestPatiently(client, questionTo({ host, port }, '/mirror'), {
+  const answer = await requestWithIdleTimeout(client, questionTo({ host, port }, '/mirror'), {
     silenceMs: 600_000,
   });
   if (!(answer instanceof HttpError)) return answer.body.toString().trim();
@@ -94,7 +94,7 @@ describe('connections with TLS', function () {
   });
   afterEach(async () => {
     warnings.length = 0;
-    await closeFronts();
+    await closeListeners();
     for (const one of closing.splice(0).reverse()) await one.close();
   });
   after(removeFolders);

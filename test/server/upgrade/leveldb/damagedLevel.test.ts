@@ -3,7 +3,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
 import { Prng } from '../../../../lab/sim/prng.js';
-import { LogStorage } from '../../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../../src/node/storage.js';
 import { unpackData } from '../../../compat/release.js';
@@ -22,7 +22,7 @@ describe('a damaged data directory of 26f7e91', function () {
   async function migrated(directory: string, server: number): Promise<StoredState> {
     const own = { server, servers: identity.servers, areSame: () => true };
     await migrate(directory, own);
-    const storage = await LogStorage.open(directory, own);
+    const storage = await WriteAheadLog.open(directory, own);
     const stored = await load(storage);
     const chunks = [...(stored.snapshot?.chunks ?? [])];
     await close(storage);

@@ -9,7 +9,7 @@ import { mock } from 'node:test';
 import { migrate } from '../../../../src/server/upgrade/leveldb/migrate.js';
 import type { Entry } from '../../../../src/raft/types.js';
 import { encodePut, encodeUpdateFile } from '../../../../src/server/stateMachine/commandText.js';
-import { LogStorage } from '../../../../src/server/storage/writeAheadLog.js';
+import { WriteAheadLog } from '../../../../src/server/storage/writeAheadLog.js';
 import { StorageError } from '../../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../../src/node/storage.js';
 import { readingOf, unpackData } from '../../../compat/release.js';
@@ -27,7 +27,7 @@ describe('a data directory of 26f7e91', function () {
 
   /** The state that a server finds once the directory has been migrated. */
   async function stateIn(directory: string, server = identity.server): Promise<StoredState> {
-    const storage = await LogStorage.open(directory, { server, servers });
+    const storage = await WriteAheadLog.open(directory, { server, servers });
     const stored = await load(storage);
     const chunks = [...(stored.snapshot?.chunks ?? [])];
     await close(storage);
@@ -126,7 +126,7 @@ describe('a data directory of 26f7e91', function () {
     cpSync(original, whole, { recursive: true });
     await migrate(whole, own);
     const read = async (directory: string): Promise<StoredState> => {
-      const storage = await LogStorage.open(directory, own);
+      const storage = await WriteAheadLog.open(directory, own);
       const stored = await load(storage);
       await close(storage);
       return { ...stored, snapshot: null };
