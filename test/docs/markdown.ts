@@ -26,7 +26,7 @@ export function readPages(): Page[] {
     .filter((name) => name.endsWith('.md'))
     .sort()
     .map((name) => `docs/${name}`);
-  return ['README.md', 'chaos/README.md', ...docs].map((path) => ({
+  return ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', 'chaos/README.md', 'lab/README.md', ...docs].map((path) => ({
     path,
     text: readFileSync(join(root, path), 'utf8'),
   }));

@@ -53,7 +53,7 @@ describe('the package', function () {
     }
     const unexpected = paths.filter(
       (path) =>
-        !/^(dist\/(src|lab|chaos|web)|docs|packaging)\/|^(LICENSE|README\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
+        !/^(dist\/(src|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
           path,
         ),
     );
