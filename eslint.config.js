@@ -3,7 +3,9 @@ import prettier from 'eslint-config-prettier';
 import { readFileSync } from 'node:fs';
 import tseslint from 'typescript-eslint';
 
-const { dependencies, optionalDependencies } = JSON.parse(readFileSync(new URL('package.json', import.meta.url), 'utf8'));
+const { dependencies, optionalDependencies } = JSON.parse(
+  readFileSync(new URL('package.json', import.meta.url), 'utf8'),
+);
 
 /** A rule that allows relative imports, and only those other specifiers that match one of these patterns. */
 function onlyImports(patterns, message) {
@@ -15,14 +17,25 @@ const unusedSyntax = [
   { selector: 'TSEnumDeclaration', message: 'Use a union of string literals.' },
   { selector: 'Decorator', message: 'Call a function.' },
   {
-    selector: 'MemberExpression[object.name=/^(describe|context|it)$/][property.name=/^(only|skip)$/], Identifier[name=/^x(describe|it)$/]',
+    selector:
+      'MemberExpression[object.name=/^(describe|context|it)$/][property.name=/^(only|skip)$/], Identifier[name=/^x(describe|it)$/]',
     message: 'Do not disable tests.',
   },
 ];
 
 const DETERMINISTIC = 'The Raft core is deterministic: it has no clock, randomness, promises or I/O.';
 const impureGlobals = [
-  ...['AbortController', 'Date', 'FinalizationRegistry', 'Promise', 'WeakRef', 'console', 'crypto', 'eval', 'fetch'],
+  ...[
+    'AbortController',
+    'Date',
+    'FinalizationRegistry',
+    'Promise',
+    'WeakRef',
+    'console',
+    'crypto',
+    'eval',
+    'fetch',
+  ],
   ...['globalThis', 'performance', 'process', 'queueMicrotask', 'setImmediate', 'setInterval', 'setTimeout'],
 ];
 
@@ -72,7 +85,10 @@ export default tseslint.config(
       'no-restricted-syntax': [
         'error',
         ...unusedSyntax,
-        { selector: '[async=true], AwaitExpression, [await=true], MetaProperty, ImportExpression', message: DETERMINISTIC },
+        {
+          selector: '[async=true], AwaitExpression, [await=true], MetaProperty, ImportExpression',
+          message: DETERMINISTIC,
+        },
       ],
     },
   },

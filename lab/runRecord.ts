@@ -120,8 +120,6 @@ export interface RunRecord {
   readonly operations: readonly RunOperation[];
 }
 
-
-
 /** A call of a client. */
 export interface ReplayedCall {
   /** The place of its client in `clients`. */

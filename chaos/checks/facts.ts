@@ -3,7 +3,14 @@ import type { FileState } from '../../lab/linearizability/index.js';
 import type { Attempt } from '../clients/attempts.js';
 import type { Standstill } from '../faults/standstill.js';
 import type { ExpectationResult } from '../notes.js';
-import type { CheckResult, FaultSpan, RunMs, RunOperation, ServerId, StatusSample } from '../../lab/runRecord.js';
+import type {
+  CheckResult,
+  FaultSpan,
+  RunMs,
+  RunOperation,
+  ServerId,
+  StatusSample,
+} from '../../lab/runRecord.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 
 /** The client that reads every key on every server, once everything is healed and all writing has stopped. */

@@ -1,5 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { canonicalJson, type FileState, type RecordedCall, type Results } from '../../lab/linearizability/index.js';
+import {
+  canonicalJson,
+  type FileState,
+  type RecordedCall,
+  type Results,
+} from '../../lab/linearizability/index.js';
 import { certainlyNotDone, NotSentError, RpcFault } from '../calls/outcome.js';
 import { Server, type Dialect } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';

@@ -3,8 +3,6 @@ import type { RunOperation, RunRecord, ReplayedCall, Replay } from '../../lab/ru
 import { isWrite, outcomeClass } from './summary.js';
 import { replyInWords, shortened } from './words.js';
 
-
-
 /** The most of a value that is shown of a call. */
 const VALUE_CHARS = 24;
 

@@ -93,10 +93,20 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('ignored', 'state', 'identityGuard', 'follower'),
     candidacy: { atRest: (candidacy: Candidacy | null) => candidacy && { ...candidacy, retryElapsed: 0 } },
   },
-  Follower: { ...all('kept', 'promised', 'incoming'), ...all('ignored', 'state', 'identityGuard', 'catchUpTo') },
+  Follower: {
+    ...all('kept', 'promised', 'incoming'),
+    ...all('ignored', 'state', 'identityGuard', 'catchUpTo'),
+  },
   Leader: {
     ...all('kept', 'followers', 'reads', 'pacing', 'admissions'),
-    ...all('kept', 'termStartIndex', 'conditionalCommitIndex', 'acknowledged', 'uncommittedBytes', 'successor'),
+    ...all(
+      'kept',
+      'termStartIndex',
+      'conditionalCommitIndex',
+      'acknowledged',
+      'uncommittedBytes',
+      'successor',
+    ),
     ...all('ignored', 'state', 'identityGuard', 'hadQuorum'),
     isAppendPutOff: always(false),
     heartbeatElapsed: always(0),

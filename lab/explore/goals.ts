@@ -24,7 +24,8 @@ function commits({ before, core }: Change): boolean {
 export const goals = {
   election: traces('elected'),
   'election by a late vote': (change) => change.before.role === 'preCandidate' && traces('elected')(change),
-  'completed handover': ({ outputs }) => outputs.some(({ leadershipTransferResult }) => leadershipTransferResult?.failure === null),
+  'completed handover': ({ outputs }) =>
+    outputs.some(({ leadershipTransferResult }) => leadershipTransferResult?.failure === null),
   'commit of an earlier term': (change) => {
     const { before, core } = change;
     const first = core?.entryAt(before.commitIndex + 1);

@@ -70,13 +70,7 @@ const verdict = mochaSuite('verdict', 'src/server/health/', [
 /** TLS at both ends, and the making of certificates. */
 const tls = mochaSuite(
   'tls',
-  [
-    'src/certs/',
-    'src/config/tls',
-    'src/server/listener/tls',
-    'src/wire/net/tls',
-    'src/client/denials',
-  ],
+  ['src/certs/', 'src/config/tls', 'src/server/listener/tls', 'src/wire/net/tls', 'src/client/denials'],
   ['test/server/listener/tls'],
 );
 

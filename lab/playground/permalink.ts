@@ -4,8 +4,6 @@ import { type Action, CLIENTS, actionKinds, subjectOf } from './actions.js';
 import type { PlacedAction } from './history.js';
 import type { WorldSetup } from './setup.js';
 
-
-
 /** The server, link or message whose menu is open. */
 export type Selection =
   | { readonly kind: 'server'; readonly id: number }

@@ -12,8 +12,6 @@ import type { CallBook } from './calls.js';
 import type { Wire } from './wire.js';
 import type { StartServer, Start } from '../../src/protocol/pageLinks.js';
 
-
-
 /** `shipped`: the servers as they are delivered. `paper`: elections and answers as in figure 2 of the paper. */
 export type Mode = 'shipped' | 'paper';
 

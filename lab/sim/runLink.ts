@@ -1,10 +1,21 @@
 import { bugs } from './bugs.js';
-import { between, either, isFlag, isNull, ITEMS_MAX, listOf, ms, objectWith, optional, SERVERS_MAX, whole, type Check } from './checks.js';
+import {
+  between,
+  either,
+  isFlag,
+  isNull,
+  ITEMS_MAX,
+  listOf,
+  ms,
+  objectWith,
+  optional,
+  SERVERS_MAX,
+  whole,
+  type Check,
+} from './checks.js';
 import { isFault } from './faults.js';
 import type { Plan } from './plan.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
-
-
 
 /** A run that can be seen again: its plan is all that decides it, beside the bug that is planted in the servers. */
 export interface LinkedRun {

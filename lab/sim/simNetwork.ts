@@ -2,7 +2,12 @@ import { ServiceError } from '../../src/protocol/errors.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import type { Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import { LinkSpeed, type PeerRequestHandler, type SendOutcome, type Transport } from '../../src/node/transport.js';
+import {
+  LinkSpeed,
+  type PeerRequestHandler,
+  type SendOutcome,
+  type Transport,
+} from '../../src/node/transport.js';
 import { Exchange, mayBeLate, messageBytes, SimLink } from './simLink.js';
 import type { Prng } from './prng.js';
 import type { SimHost, VirtualTime } from './simHost.js';

@@ -133,7 +133,10 @@ async function writeLog(
     await persist(storage, {
       number: 1,
       hardState: { term: last.term, votedFor: null },
-      identity: { ...bootstrapIdentityOf(drawId(), clusterId), standing: isWholeCluster ? 'voter' : 'founder' },
+      identity: {
+        ...bootstrapIdentityOf(drawId(), clusterId),
+        standing: isWholeCluster ? 'voter' : 'founder',
+      },
       snapshot: last,
       truncateFrom: null,
       compactTo: last,

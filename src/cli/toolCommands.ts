@@ -1,7 +1,13 @@
 import type { Command } from 'commander';
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { graderProgram, linkPlayerProgram, monkeyProgram, raftPage, simulatorProgram } from '../config/builtFiles.js';
+import {
+  graderProgram,
+  linkPlayerProgram,
+  monkeyProgram,
+  raftPage,
+  simulatorProgram,
+} from '../config/builtFiles.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { CommandError, EXIT } from './command.js';
 
@@ -59,7 +65,9 @@ export function simCommand(program: Command): void {
     .passThroughOptions()
     .action(async (args: string[]) => {
       process.exitCode =
-        args[0] === '--open' ? await runChild(linkPlayerProgram, args.slice(1)) : await runChild(simulatorProgram, args);
+        args[0] === '--open'
+          ? await runChild(linkPlayerProgram, args.slice(1))
+          : await runChild(simulatorProgram, args);
     });
 }
 

@@ -1,5 +1,3 @@
-
-
 /** Calls back at a fixed pace. */
 export interface Ticker {
   start(onTick: () => void): void;

@@ -1,7 +1,5 @@
 import { type Clock, type Defer, atOnce, TurnBatch } from './clock.js';
 
-
-
 /**
  * A group keeps waiting for clients that have just been answered while an eighth of them return in each such interval,
  * in milliseconds.

@@ -1,8 +1,6 @@
 import type { CoreStatus } from '../raft/status.js';
 import type { NodeId, MismatchReason } from '../raft/types.js';
 
-
-
 const DISKLESS_FIX = 'restart it with --data-dir (to move a cluster into memory, stop all its servers first)';
 
 const OTHER_SERVERS =

@@ -4,8 +4,6 @@ import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
 import { SlotMap } from '../util/slotMap.js';
 
-
-
 /** A call that waits. `cancel` frees its slot when the caller has gone; the promise then never settles. */
 export interface PendingCall<T> {
   readonly promise: Promise<T>;

@@ -233,7 +233,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
    * @param done called within the shortest election timeout; with null when this server is down, or goes down first
    * @param isLeaving whether it stops afterwards: then the others must be a majority without it
    */
-  handOver(to?: NodeId, done: (end: LeadershipTransferResult | null) => void = () => undefined, isLeaving = false): void {
+  handOver(
+    to?: NodeId,
+    done: (end: LeadershipTransferResult | null) => void = () => undefined,
+    isLeaving = false,
+  ): void {
     this.handOverCallers.push(done);
     if (this.lifecycle.state === 'running') this.post({ type: 'handOver', to, isLeaving });
     else this.endHandOver(null);

@@ -1,7 +1,5 @@
 import { ServiceError } from '../protocol/errors.js';
 
-
-
 /** A state whose size is known. */
 interface SizedState {
   /** The size of the applied state, in bytes. */

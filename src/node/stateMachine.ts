@@ -1,8 +1,6 @@
 import type { Entry } from '../raft/types.js';
 import type { Sliced } from '../wire/slices/sliced.js';
 
-
-
 /** A snapshot that is being loaded beside the state machine, which does not change before `install`. */
 export interface SnapshotLoader {
   /**

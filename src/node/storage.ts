@@ -1,8 +1,6 @@
 import type { StorageBatch } from '../raft/output.js';
 import type { Entry, EntryId, HardState, Identity, Snapshot } from '../raft/types.js';
 
-
-
 /**
  * The contents of a storage. `base` names the entry before the first one kept: index 0, term 0 until the log is
  * compacted. With a snapshot, the log either begins right after its last entry or still holds that entry.

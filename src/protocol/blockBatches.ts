@@ -1,7 +1,5 @@
 import type { BatchLimits } from '../util/concurrency.js';
 
-
-
 /** A block and its key. */
 export interface NamedBlock {
   readonly hash: string;

@@ -1,7 +1,5 @@
 import { createHash } from 'node:crypto';
 
-
-
 /** The largest block that any store accepts. */
 export const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 

@@ -1,10 +1,6 @@
 import { addressOf } from '../wire/net/connections.js';
 import type { NodeId } from '../raft/types.js';
 
-
-
-
-
 /** Whether an operation that ended in an error is certain to have no effect, or may have one. */
 export type FailureOutcome = 'notDone' | 'unknown';
 

@@ -1,8 +1,6 @@
 // The links of the Raft page, as far as the dashboard creates them.
 import type { Entry, NodeId } from '../raft/types.js';
 
-
-
 /** A value as the text of a link: JSON, deflated, in letters that need no escaping in an address. */
 export async function pack(value: unknown): Promise<string> {
   const bytes = new TextEncoder().encode(JSON.stringify(value));
@@ -42,8 +40,6 @@ function fromBase64Url(text: string): Uint8Array {
   );
 }
 
-
-
 /** A server as a world begins with it. */
 export interface StartServer {
   /** `stopped` has no process. */
@@ -68,8 +64,6 @@ export interface Start {
   readonly offset: number;
   readonly servers: readonly StartServer[];
 }
-
-
 
 export const PREFIX = '#v1.';
 
@@ -174,5 +168,7 @@ function isId(value: unknown, size: number): value is number {
 /** The part of an address after `#` that opens the Raft page at this state, with the rules as shipped. */
 export async function linkToStart(start: Start, seed: number): Promise<string> {
   const [mode, position, actions] = [0, 0, []];
-  return PREFIX + (await pack([seed, start.servers.length, mode, position, actions, { start: packStart(start) }]));
+  return (
+    PREFIX + (await pack([seed, start.servers.length, mode, position, actions, { start: packStart(start) }]))
+  );
 }

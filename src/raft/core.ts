@@ -227,7 +227,9 @@ export class RaftCore {
       const hasEntries = message.type === 'appendEntries' && message.entries.length > 0;
       // Appends with entries stay lean, unless the addressee does not answer them: it may need to hear of its other lives.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
-      const reminders = isLean ? {} : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
+      const reminders = isLean
+        ? {}
+        : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
       // A spread that adds members takes twice as long here, encoding included.
       messages[position] = Object.assign({}, message, { sender }, reminders);
     });

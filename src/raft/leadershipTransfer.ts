@@ -151,6 +151,10 @@ export class LeadershipTransfer {
   private end(failure: LeadershipTransferFailure | null): void {
     const { draft, leaderId } = this.state;
     this.isOver = true;
-    draft.leadershipTransferResult = { leader: leaderId, successor: this.leader.successor ?? this.to, failure };
+    draft.leadershipTransferResult = {
+      leader: leaderId,
+      successor: this.leader.successor ?? this.to,
+      failure,
+    };
   }
 }

@@ -118,7 +118,8 @@ export class RaftLog {
         );
       }
       this.entries.push(entry);
-      if (entry.kind === 'admit' || entry.kind === 'cluster') this.setIdentityEntries([...this.identityEntries, entry]);
+      if (entry.kind === 'admit' || entry.kind === 'cluster')
+        this.setIdentityEntries([...this.identityEntries, entry]);
     }
   }
 

@@ -104,7 +104,8 @@ export interface PeerMismatch {
 }
 
 /** Why no other server has taken over. */
-export type LeadershipTransferFailure = 'noMajority' | 'absent' | 'learner' | 'declined' | 'notCaughtUp' | 'notElected';
+export type LeadershipTransferFailure =
+  'noMajority' | 'absent' | 'learner' | 'declined' | 'notCaughtUp' | 'notElected';
 
 /** The result of the input `handOver`. */
 export interface LeadershipTransferResult {

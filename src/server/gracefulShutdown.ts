@@ -26,7 +26,9 @@ export async function leave(
   { node, router }: DrainingReplica,
   clock: Clock = systemClock,
 ): Promise<void> {
-  const end = await new Promise<LeadershipTransferResult | null>((resolve) => node.handOver(undefined, resolve, true));
+  const end = await new Promise<LeadershipTransferResult | null>((resolve) =>
+    node.handOver(undefined, resolve, true),
+  );
   if (end === null || end.failure === 'noMajority') return;
   if (end.failure !== null && end.failure !== 'absent')
     log.info(`not handed over: ${handOverText({ ...end, leader: null }, options.electionMinMs)}`);

@@ -324,7 +324,10 @@ export async function findServers(
     // The size of the cluster is not known yet: one denial is enough when no other server answers.
     const denials = new Denials(1);
     for (const at of addresses.flatMap((address) => parseAddress(address) ?? [])) {
-      const answer = await requestWithIdleTimeout(client, questionTo(at, '/admin/status'), { silenceMs, signal });
+      const answer = await requestWithIdleTimeout(client, questionTo(at, '/admin/status'), {
+        silenceMs,
+        signal,
+      });
       signal.throwIfAborted();
       if (denials.addIfDenial(at, answer)) continue;
       if (answer instanceof HttpError) failures.push(answer);

@@ -121,7 +121,12 @@ export function checksOnPlan(
  * base has been replaced, and none for files whose version went back. Without a base nothing is deleted.
  */
 export function usableBase(trees: Trees, brakes: readonly SafetyCheck[]): ReadonlyMap<string, BaseFile> {
-  const forgetting: readonly SafetyCheckKind[] = ['other-folder', 'empty-store', 'other-cluster', 'lost-base'];
+  const forgetting: readonly SafetyCheckKind[] = [
+    'other-folder',
+    'empty-store',
+    'other-cluster',
+    'lost-base',
+  ];
   if (brakes.some(({ kind }) => forgetting.includes(kind))) return new Map();
   if (!brakes.some(({ kind }) => kind === 'rollback')) return trees.base;
   return new Map([...trees.base].filter(([name, base]) => !isBehind(base, trees.remote.get(name))));

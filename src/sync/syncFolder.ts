@@ -1,6 +1,13 @@
 import { shown } from '../config/savedText.js';
 import { AttributeSync } from './attributeSync.js';
-import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck, type SafetyCheckKind } from './safetyChecks.js';
+import {
+  checksBeforePlan,
+  checksOnPlan,
+  renamesIn,
+  usableBase,
+  type SafetyCheck,
+  type SafetyCheckKind,
+} from './safetyChecks.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';

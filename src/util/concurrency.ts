@@ -1,5 +1,3 @@
-
-
 /** The limits of one request, and of the number of concurrent requests. */
 export interface BatchLimits<Item> {
   /** Requests under way at a time. */

@@ -1,6 +1,3 @@
-
-
-
 /** The number of slots. A slot that is reused gets its last number plus this. */
 export const SLOTS_MAX = 2 ** 20;
 /** After billions of uses a slot's numbers wrap around, since larger ones are not exact. */

@@ -72,7 +72,8 @@ function exportsOf(statement: ts.Statement): string[] {
     ts.canHaveModifiers(statement) &&
     ts.getModifiers(statement)?.some(({ kind }) => kind === ts.SyntaxKind.ExportKeyword) === true;
   if (!isExported) return [];
-  if (ts.isVariableStatement(statement)) return statement.declarationList.declarations.map(({ name }) => name.getText());
+  if (ts.isVariableStatement(statement))
+    return statement.declarationList.declarations.map(({ name }) => name.getText());
   const isType = ts.isInterfaceDeclaration(statement) || ts.isTypeAliasDeclaration(statement);
   const isNamed = isType || ts.isFunctionDeclaration(statement) || ts.isClassDeclaration(statement);
   return isNamed && statement.name !== undefined ? [statement.name.text] : [];
@@ -134,5 +135,7 @@ export function upwardImports(modules: readonly Module[], layers: readonly (read
     layerOf(to) >= 0 && (folderOf(to) === folderOf(from) || layerOf(to) < layerOf(from));
   return modules
     .filter(({ file }) => file.startsWith('src/'))
-    .flatMap(({ file, uses }) => uses.filter((use) => !isAllowed(file, use.file)).map((use) => `${file} -> ${use.file}`));
+    .flatMap(({ file, uses }) =>
+      uses.filter((use) => !isAllowed(file, use.file)).map((use) => `${file} -> ${use.file}`),
+    );
 }

@@ -40,8 +40,11 @@ const publicFiles = ['src/client/index.ts', 'src/config/clusterFile.ts'];
 
 describe('the source tree', () => {
   const files = filesOfTree();
-  const modules = files.filter(({ path }) => /\.tsx?$/.test(path)).map(({ path, text }) => moduleOf(path, text));
-  const pathsMatching = (pattern: RegExp): string[] => files.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
+  const modules = files
+    .filter(({ path }) => /\.tsx?$/.test(path))
+    .map(({ path, text }) => moduleOf(path, text));
+  const pathsMatching = (pattern: RegExp): string[] =>
+    files.filter(({ text }) => pattern.test(text)).map(({ path }) => path);
 
   it('has the same line ends wherever it is checked out', () => {
     const paths = files.map(({ path }) => path);
@@ -78,8 +81,12 @@ describe('the source tree', () => {
   it('lists every package in docs/dependencies.md', () => {
     const read = (file: string): string => readFileSync(join(root, file), 'utf8');
     const manifest = JSON.parse(read('package.json')) as Readonly<Record<string, object>>;
-    const names = ['dependencies', 'optionalDependencies', 'devDependencies'].flatMap((kind) => Object.keys(manifest[kind] ?? {}));
-    const rows = read('docs/dependencies.md').split('\n').filter((line) => line.startsWith('|'));
+    const names = ['dependencies', 'optionalDependencies', 'devDependencies'].flatMap((kind) =>
+      Object.keys(manifest[kind] ?? {}),
+    );
+    const rows = read('docs/dependencies.md')
+      .split('\n')
+      .filter((line) => line.startsWith('|'));
     expect(names.filter((name) => !rows.some((row) => row.includes(`\`${name}\``)))).to.deep.equal([]);
   });
 });

@@ -16,7 +16,12 @@ const results = [
     type: 'RunRecord',
     except: ['operations'],
   },
-  { name: 'history.jsonl of chaos', file: 'dist/lab/linearizability/history.d.ts', type: 'Operation', except: [] },
+  {
+    name: 'history.jsonl of chaos',
+    file: 'dist/lab/linearizability/history.d.ts',
+    type: 'Operation',
+    except: [],
+  },
   { name: 'result.json of grade', file: 'dist/chaos/grade/result.d.ts', type: 'GradeResult', except: [] },
 ] as const;
 

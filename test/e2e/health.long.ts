@@ -2,7 +2,13 @@ import { expect } from 'chai';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { keyOf } from '../../src/protocol/blocks.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
+import {
+  Cluster,
+  PATIENCE_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
 import { health } from '../../lab/cluster/health.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';

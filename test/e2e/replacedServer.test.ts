@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { atEnd, Cluster, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import {
+  atEnd,
+  Cluster,
+  stopEverything,
+  temporaryFolder,
+  writeClusterFile,
+} from '../../lab/cluster/cluster.js';
 import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';

@@ -6,7 +6,13 @@ import { questionTo, requestWithIdleTimeout } from '../../src/wire/http/idleTime
 import { FakeS3 } from '../support/fakeS3.js';
 import { Scrape } from '../server/metrics/scrape.js';
 import { removeFolders, TestFolder } from '../server/listener/tls/folders.js';
-import { Cluster, PATIENCE_MS, patientElections, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import {
+  Cluster,
+  PATIENCE_MS,
+  patientElections,
+  quickElections,
+  stopEverything,
+} from '../../lab/cluster/cluster.js';
 import { health } from '../../lab/cluster/health.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';

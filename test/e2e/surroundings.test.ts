@@ -10,7 +10,13 @@ import {
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
-import { Program, root, surfstore, surfstoreCommand, type ProgramOptions } from '../../lab/cluster/program.js';
+import {
+  Program,
+  root,
+  surfstore,
+  surfstoreCommand,
+  type ProgramOptions,
+} from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 
 /** Whether the server on this port answers. */

@@ -2,7 +2,12 @@ import { expect } from 'chai';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { endProgramsWithTheirTest, Program, surfstoreCommand, type ExitStatus } from '../../lab/cluster/program.js';
+import {
+  endProgramsWithTheirTest,
+  Program,
+  surfstoreCommand,
+  type ExitStatus,
+} from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
 
 const FILES = 20;

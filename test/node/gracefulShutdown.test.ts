@@ -8,7 +8,10 @@ import { failure, RouterBench, turn } from './routerBench.js';
 
 describe('a server that is about to stop', () => {
   /** Begins to leave; returns whether it may stop by now. Its handover ends like this, or as that of a follower. */
-  function leaving(bench: RouterBench, failed: LeadershipTransferResult['failure'] = null): () => Promise<boolean> {
+  function leaving(
+    bench: RouterBench,
+    failed: LeadershipTransferResult['failure'] = null,
+  ): () => Promise<boolean> {
     let hasLeft = false;
     const node = {
       handOver: (_to: unknown, done?: (end: LeadershipTransferResult) => void) =>

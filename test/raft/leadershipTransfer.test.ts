@@ -134,7 +134,11 @@ describe('a leader that hands over', () => {
         .flatMap(offersIn)
         .map(({ to }) => to),
     ).to.deep.equal([2]);
-    expect(withLearner(1)[0]?.leadershipTransferResult).to.deep.equal({ leader: 0, successor: 1, failure: 'learner' });
+    expect(withLearner(1)[0]?.leadershipTransferResult).to.deep.equal({
+      leader: 0,
+      successor: 1,
+      failure: 'learner',
+    });
   });
 
   it('waits until a majority knows of the commit for which a client waits', () => {
@@ -227,7 +231,9 @@ describe('a leader that hands over', () => {
     expect(silent.step({ type: 'handOver' }).leadershipTransferResult).to.include({ failure: 'noMajority' });
     const { leader } = offering();
     expect(leader.step({ type: 'unreachable', peer: 1 }).leadershipTransferResult).to.equal(null);
-    expect(leader.step({ type: 'unreachable', peer: 2 }).leadershipTransferResult).to.include({ failure: 'noMajority' });
+    expect(leader.step({ type: 'unreachable', peer: 2 }).leadershipTransferResult).to.include({
+      failure: 'noMajority',
+    });
   });
 
   it('ends at once on the only server, on a follower, and when it is asked for itself', () => {

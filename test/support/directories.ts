@@ -53,7 +53,11 @@ export class Server {
   }
 }
 
-export function member(cluster: string | null, directory: string, standing: MemberStatus = 'voter'): Identity {
+export function member(
+  cluster: string | null,
+  directory: string,
+  standing: MemberStatus = 'voter',
+): Identity {
   return { cluster, directory, standing, starts: 1, run: 'r1', met: {}, founders: {} };
 }
 

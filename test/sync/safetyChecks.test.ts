@@ -57,8 +57,12 @@ describe('brakes', () => {
   it('stop before an empty store, and before one that has gone back in time', () => {
     const trees = { local: local(names(2)), remote: stored([]), base: stored(names(2), 4) };
     expect(kindsOf(checksBeforePlan(trees, {}))).to.deep.equal(['empty-store']);
-    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(names(2), 3) }, {}))).to.deep.equal(['rollback']);
-    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(['f0'], 4) }, {}))).to.deep.equal(['rollback']);
+    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(names(2), 3) }, {}))).to.deep.equal([
+      'rollback',
+    ]);
+    expect(kindsOf(checksBeforePlan({ ...trees, remote: stored(['f0'], 4) }, {}))).to.deep.equal([
+      'rollback',
+    ]);
     const rewritten = stored(names(2), 4, ['other']);
     expect(kindsOf(checksBeforePlan({ ...trees, remote: rewritten }, {}))).to.deep.equal(['rollback']);
     expect(checksBeforePlan({ ...trees, remote: stored(names(2), 4) }, {})).to.deep.equal([]);

@@ -1,5 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HistoryRecorder, isAnswered, type KvAppend, type KvGet } from '../../../lab/linearizability/index.js';
+import {
+  HistoryRecorder,
+  isAnswered,
+  type KvAppend,
+  type KvGet,
+} from '../../../lab/linearizability/index.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { comparedLists } from '../output/comparedLists.js';
 import type { Step, Verdicts } from '../steps/step.js';

@@ -1,7 +1,14 @@
 import { BlocksHttp } from '../../../src/server/api/blocksHttp.js';
 import { Collections, referencedBlocks } from '../../../src/server/api/collections.js';
 import type { Route } from '../../../src/server/api/surfaces.js';
-import { type AsideBlocks, type BlockStore, type BlockUsage, type StoredBlock, type PutResult, MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
+import {
+  type AsideBlocks,
+  type BlockStore,
+  type BlockUsage,
+  type StoredBlock,
+  type PutResult,
+  MemoryBlockStore,
+} from '../../../src/server/blocks/blockStore.js';
 import { keyOf } from '../../../src/protocol/blocks.js';
 import { Backfill } from '../../../src/server/blocks/backfill.js';
 import {

@@ -488,7 +488,10 @@ export class IdentityGuard {
   }
 
   /** Records that this server and the sender ignore each other; returns the reason. */
-  private reportMismatch<Reason extends MismatchReason>({ from: peer, sender }: Message, reason: Reason): Reason {
+  private reportMismatch<Reason extends MismatchReason>(
+    { from: peer, sender }: Message,
+    reason: Reason,
+  ): Reason {
     const claim = (reason === 'roster' ? sender?.roster : sender?.cluster) ?? '';
     this.strangers.ignored(peer, reason, claim, this.state.ticksSinceStart);
     this.report({ peer, reason }, claim);

@@ -30,7 +30,10 @@ export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId
 }
 
 /** Why a handover did not end as it was meant to. */
-export function handOverText({ leader, successor, failure }: LeadershipTransferResult, limitMs: number): string {
+export function handOverText(
+  { leader, successor, failure }: LeadershipTransferResult,
+  limitMs: number,
+): string {
   if (failure === null) return `server ${leader ?? ''} was elected meanwhile`;
   const reasons: Readonly<Record<LeadershipTransferFailure, string>> = {
     noMajority: 'no majority of the servers answers',

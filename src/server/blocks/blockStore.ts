@@ -1,7 +1,5 @@
 import { BLOCK_BYTES_MAX, keyOf } from '../../protocol/blocks.js';
 
-
-
 /**
  * Where a server keeps blocks of file contents, by the SHA-256 of their bytes. Blocks never change. Methods return
  * promises, so that a store may be on a disk or behind a network; `test/server/blocks/suite.ts` is the contract in

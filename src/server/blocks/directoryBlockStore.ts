@@ -11,7 +11,16 @@ import {
   PRIVATE_FILE,
   syncDirectory,
 } from '../storage/fileSystem.js';
-import { BlockStoreFullError, checkRoom, checkSize, type BlockStore, type BlockStoreLimits, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import {
+  BlockStoreFullError,
+  checkRoom,
+  checkSize,
+  type BlockStore,
+  type BlockStoreLimits,
+  type BlockUsage,
+  type StoredBlock,
+  type PutResult,
+} from './blockStore.js';
 import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 

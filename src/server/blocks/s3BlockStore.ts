@@ -1,5 +1,13 @@
 import { forEachOf } from '../../util/concurrency.js';
-import { type AsideBlock, type AsideBlocks, type BlockStore, BlockTooLargeError, type BlockUsage, type StoredBlock, type PutResult } from './blockStore.js';
+import {
+  type AsideBlock,
+  type AsideBlocks,
+  type BlockStore,
+  BlockTooLargeError,
+  type BlockUsage,
+  type StoredBlock,
+  type PutResult,
+} from './blockStore.js';
 import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 import type { S3HttpOptions } from './s3Http.js';

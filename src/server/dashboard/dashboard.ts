@@ -22,7 +22,13 @@ import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
 import type { DashboardCalls } from '../peers/dashboardCalls.js';
-import { faultActions, type AlertConditions, type DiskSample, type FailedCall, type FaultAction } from '../health/sample.js';
+import {
+  faultActions,
+  type AlertConditions,
+  type DiskSample,
+  type FailedCall,
+  type FaultAction,
+} from '../health/sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';

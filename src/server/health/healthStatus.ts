@@ -65,7 +65,12 @@ export function isLed(servers: readonly ServerView[]): boolean {
   return summarize(servers).leader !== undefined;
 }
 
-function led(census: ClusterSummary, leader: Sample, unasked: readonly ServerView[], hasNotes: boolean): Summary {
+function led(
+  census: ClusterSummary,
+  leader: Sample,
+  unasked: readonly ServerView[],
+  hasNotes: boolean,
+): Summary {
   const { all, up, inTouch, majority } = census;
   const leads = `server ${leader.id} leads in term ${leader.term}`;
   if (unasked.length > 0) return { level: 'unknown', headline: `${leads}; ${asking(unasked)}`, next: null };

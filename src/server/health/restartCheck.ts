@@ -1,6 +1,11 @@
 import { statSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
-import { areSameServers, ConfigError, parseClusterFile, type ClusterConfig } from '../../config/clusterFile.js';
+import {
+  areSameServers,
+  ConfigError,
+  parseClusterFile,
+  type ClusterConfig,
+} from '../../config/clusterFile.js';
 import { decodeText } from '../../config/savedText.js';
 import { WatchedFiles } from '../../config/watchedFiles.js';
 import type { PeerProbes } from '../peers/peerProbes.js';

@@ -2,12 +2,6 @@ import type { Socket } from 'node:net';
 import type { ServerRequest } from '../../wire/http/message.js';
 import type { Access } from './access.js';
 
-
-
-
-
-
-
 /** How many connections may be open at the same time. */
 export interface ConnectionLimits {
   readonly clientsMax: number;

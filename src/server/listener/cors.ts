@@ -3,8 +3,6 @@ import type { Refusal, ServerReply, ServerRequest } from '../../wire/http/messag
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addHeaders } from './addedHeaders.js';
 
-
-
 /**
  * Decides which web pages may use this server. A page of any site may send requests from its visitor's browser, and one
  * of them could crash this server. The browser names the page's origin; other programs send no Origin.

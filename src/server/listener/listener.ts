@@ -4,7 +4,12 @@ import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import { FastPath } from '../../wire/http/fastPath.js';
 import { handleXmlRpc } from '../../wire/xmlrpc/index.js';
-import { ConnectionLimit, NO_CONNECTION_LIMITS, type ConnectionCounts, type ConnectionLimits } from './connectionLimit.js';
+import {
+  ConnectionLimit,
+  NO_CONNECTION_LIMITS,
+  type ConnectionCounts,
+  type ConnectionLimits,
+} from './connectionLimit.js';
 import { misdirected, unsupportedPrecondition } from './requestChecks.js';
 import { ProtocolSwitch, type SwitchTimeouts } from './protocolSwitch.js';
 import { answersPreflight, PageOrigins } from './cors.js';

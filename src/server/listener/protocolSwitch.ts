@@ -8,8 +8,6 @@ import { LineConnection, type LineTimeouts } from './lineConnection.js';
 import type { LineApi } from '../api/surfaces.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
-
-
 export interface SwitchTimeouts extends LineTimeouts, RequestTimeouts {
   /** A connection that has not shown its protocol by then is closed, in milliseconds. */
   readonly firstByteMs: number;

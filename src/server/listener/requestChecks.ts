@@ -1,7 +1,5 @@
 import { mediaTypeOf, type Refusal, type ServerRequest } from '../../wire/http/message.js';
 
-
-
 /** Why a request is refused whatever surface it is for: it lacks its Host, or has lost its path. */
 export function misdirected(request: ServerRequest, path: string): Refusal | undefined {
   return withoutHost(request) ?? jsonWithoutPath(request, path);

@@ -1,7 +1,11 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { AlertConditions } from '../health/sample.js';
 
-const gauges: readonly (readonly [name: string, help: string, read: (concerns: AlertConditions) => number])[] = [
+const gauges: readonly (readonly [
+  name: string,
+  help: string,
+  read: (concerns: AlertConditions) => number,
+])[] = [
   [
     'server_hooks_open',
     'Whether other machines may call the crash hooks without a token',

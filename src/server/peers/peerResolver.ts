@@ -61,7 +61,8 @@ export class PeerResolver {
   /** The peers with a probe in flight. They get no second one, so that probes never add to an overload. */
   private readonly asking = new Set<NodeId>();
   /** The answers of the current round, oldest first. */
-  private answers: { readonly peer: NodeId; readonly account: ReachabilityReport; readonly atMs: number }[] = [];
+  private answers: { readonly peer: NodeId; readonly account: ReachabilityReport; readonly atMs: number }[] =
+    [];
   /** Whether every server has reached every other. */
   private isComplete = false;
 
@@ -92,7 +93,12 @@ export class PeerResolver {
     this.endRound();
     if (isInDoubt && !isNamed) this.askAll(isWhole(this.reached) ? REFRESH_MS : SOON_MS, false);
     const reached = isNamed ? [] : this.reached;
-    return JSON.stringify({ name, roster, reached, sameLists: [...this.sameLists] } satisfies ReachabilityReport);
+    return JSON.stringify({
+      name,
+      roster,
+      reached,
+      sameLists: [...this.sameLists],
+    } satisfies ReachabilityReport);
   }
 
   /**
@@ -184,7 +190,9 @@ function accountOf(text: string): ReachabilityReport | undefined {
   } catch {
     return undefined;
   }
-  const { name, roster, reached, sameLists } = (value ?? {}) as Partial<Record<keyof ReachabilityReport, unknown>>;
+  const { name, roster, reached, sameLists } = (value ?? {}) as Partial<
+    Record<keyof ReachabilityReport, unknown>
+  >;
   const isAccount =
     typeof name === 'string' &&
     typeof roster === 'string' &&

@@ -4,8 +4,6 @@ import { writeJson } from '../../wire/slices/writeJson.js';
 import type { FrozenView } from './copyOnWriteMap.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 
-
-
 /** A piece of a snapshot, or of the log, that this state machine did not write. The message says what is wrong with it. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';

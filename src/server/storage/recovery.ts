@@ -169,7 +169,8 @@ class Replay implements RecoveredLog {
 
   /** Takes the first record of a segment, which holds the metadata at that point. */
   private begin(record: LogRecord | null, isFirst: boolean, name: string): void {
-    if (record?.kind !== 'start') throw new Corruption(`the file ${name} does not begin with all that counts`);
+    if (record?.kind !== 'start')
+      throw new Corruption(`the file ${name} does not begin with all that counts`);
     if (isFirst) {
       this.meta = record.meta;
       this.deletedUpTo = record.meta.last.index;

@@ -3,8 +3,6 @@ import type { Entry, EntryId, Snapshot } from '../../raft/types.js';
 import { messageOf } from '../../util/errors.js';
 import { type StoredState, nothingStored, type Storage } from '../../node/storage.js';
 
-
-
 /** Whether both name the same entry. */
 export function isSame(a: EntryId, b: EntryId): boolean {
   return a.term === b.term && a.index === b.index;

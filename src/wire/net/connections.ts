@@ -1,5 +1,3 @@
-
-
 /** An address as in a URL: `host:port`, with an IPv6 address in brackets. */
 export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;

@@ -1,10 +1,4 @@
-import type {
-  CheckResult,
-  FaultSpan,
-  RunOperation,
-  RunRecord,
-  VerdictName,
-} from '../../../lab/runRecord.js';
+import type { CheckResult, FaultSpan, RunOperation, RunRecord, VerdictName } from '../../../lab/runRecord.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { calls, elections, faults, samples, steps } from './sampleRun.js';
 

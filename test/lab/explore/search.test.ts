@@ -5,7 +5,13 @@ import { counted, flagsOf, type ClusterModel } from '../../../lab/explore/model.
 import { playStory, shorten } from '../../../lab/explore/story.js';
 import { RaftLog } from '../../../src/raft/log.js';
 import { Progress } from '../../../src/raft/progress.js';
-import { beyondTheModel, coreMutations, harmless, harmlessByArgument, idsIn } from '../../../lab/mutations/harmless.js';
+import {
+  beyondTheModel,
+  coreMutations,
+  harmless,
+  harmlessByArgument,
+  idsIn,
+} from '../../../lab/mutations/harmless.js';
 import { planted, search } from './support.js';
 
 /** The verdict of a search with the reduction, which must be the same without it. */

@@ -1,5 +1,10 @@
 import { expect } from 'chai';
-import { checkHistory, decodeHistory, encodeHistory, HistoryRecorder } from '../../../lab/linearizability/index.js';
+import {
+  checkHistory,
+  decodeHistory,
+  encodeHistory,
+  HistoryRecorder,
+} from '../../../lab/linearizability/index.js';
 
 function recorder(): HistoryRecorder {
   let time = 0;

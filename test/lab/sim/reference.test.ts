@@ -3,12 +3,7 @@ import type { Entry } from '../../../src/raft/types.js';
 import { contentsOf, isAsReference, Reference } from '../../../lab/sim/effects.js';
 import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/judge.js';
 import { Prng } from '../../../lab/sim/prng.js';
-import {
-  sessionIn,
-  SINGLE,
-  type CommandResult,
-  type RequestId,
-} from '../../../src/protocol/command.js';
+import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
 import {
   encodeAppend,
   encodeOpenSession,

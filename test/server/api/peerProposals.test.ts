@@ -1,10 +1,5 @@
 import { expect } from 'chai';
-import {
-  sessionIn,
-  SINGLE,
-  type CommandResult,
-  type JsonValue,
-} from '../../../src/protocol/command.js';
+import { sessionIn, SINGLE, type CommandResult, type JsonValue } from '../../../src/protocol/command.js';
 import {
   encodeAppend,
   encodeOpenSession,

@@ -75,7 +75,9 @@ describe('a checkup of a cluster', () => {
   it('waits only for the server that it judges', () => {
     const round = answers({ last: 100, applied: 90 });
     expect(new HealthCheck(0).judge(round, 0)).to.equal(undefined);
-    expect(new HealthCheck(1).judge(round, 0)?.headline).to.equal('healthy: server 1 follows server 2 in term 7');
+    expect(new HealthCheck(1).judge(round, 0)?.headline).to.equal(
+      'healthy: server 1 follows server 2 in term 7',
+    );
   });
 
   it('says for how long it has seen no leader', () => {

@@ -1,9 +1,4 @@
-import {
-  named,
-  sessionIn,
-  type CommandResult,
-  type JsonValue,
-} from '../../../src/protocol/command.js';
+import { named, sessionIn, type CommandResult, type JsonValue } from '../../../src/protocol/command.js';
 import type { KeyValueChange, Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';

@@ -1,6 +1,11 @@
 import { expect } from 'chai';
 import { systemDefer } from '../../../src/node/clock.js';
-import { decodeRequest, decodeResponse, encodeMessage, sentEntry } from '../../../src/server/peers/messageCodec.js';
+import {
+  decodeRequest,
+  decodeResponse,
+  encodeMessage,
+  sentEntry,
+} from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
