@@ -9,18 +9,18 @@ PATH=$PWD/node_modules/.bin:$PATH
 
 # Name | whether it runs the build or only the sources | command | purpose
 checks='
-scenarios    | build   | node dist/lab/sim/scenariosMain.js             | written stories on the simulator, under many seeds
-mutations    | sources | tsx lab/mutations/main.ts                     | puts known bugs back: the tests must notice each
-kills        | build   | tsx lab/system/killsMain.ts                      | kills real servers under load, and judges what clients saw
-field        | build   | tsx lab/system/main.ts                      | real servers with cut links, slow links, slow and lost disks
+scenarios    | build   | node dist/lab/sim/scenariosMain.js                 | scripted scenarios on the simulator, under many seeds
+mutations    | sources | tsx lab/mutations/main.ts                          | reintroduces known bugs: the tests must detect each one
+kills        | build   | tsx lab/system/killsMain.ts                        | kills real servers under load, and checks the client history
+field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
-sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                     | the plans of the sync client for drawn trees
-sync-sim     | sources | tsx lab/sim/sync/main.ts                      | folders, clients, cluster and blocks on the simulator
-sync-folders | build   | tsx lab/system/foldersMain.ts                    | two real folders, with killed clients and crashed servers
+sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | the plans of the sync client for random directory trees
+sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator
+sync-folders | build   | tsx lab/system/foldersMain.ts                      | two real folders, with killed clients and crashed servers
 sync-speed   | build   | bash scripts/radosgw.sh tsx lab/bench/syncSpeed.ts | the time of a sync, beside rclone and rsync
-grade-matrix | build   | tsx test/chaos/grade/matrixMain.ts                   | grades right and broken servers, and checks the grades
-browser-runs | sources | tsx test/lab/playground/chromiumRunsMain.ts               | the Raft page gives the same runs in Chromium and Node.js
+grade-matrix | build   | tsx test/chaos/grade/matrixMain.ts                 | grades right and broken servers, and checks the grades
+browser-runs | sources | tsx test/lab/playground/chromiumRunsMain.ts        | the Raft page gives the same runs in Chromium and Node.js
 '
 
 list() {
