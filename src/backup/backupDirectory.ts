@@ -8,10 +8,13 @@ import { syncDirectory } from '../server/storage/fileSystem.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
 const UNFINISHED = /^unfinished-[0-9a-f]{12}(?:\.absent)?$/;
-/** An unfinished file of this age belongs to no save that still runs. */
+/** An unfinished file of this age is assumed not to belong to a running save. */
 const ABANDONED_MS = 7 * 24 * 60 * 60 * 1000;
 
-/** Both kinds of directory have a folder `blocks`, and each would lose the blocks that the other does not need. */
+/**
+ * Refuses to use a data directory for backups. Both kinds of directory have a `blocks` folder, and the garbage
+ * collection of each would delete the blocks of the other.
+ */
 export function refuseDataDirectory(directory: string): void {
   if (existsSync(join(directory, OWNER)))
     throw new BackupError(
@@ -29,7 +32,7 @@ export function isUnfinished(name: string): boolean {
   return UNFINISHED.test(name);
 }
 
-/** When a backup was saved, in milliseconds since 1970; undefined for a name that `publish` does not give. */
+/** When a backup was saved, in milliseconds since 1970. Undefined if the name was not produced by `publish`. */
 export function timeOf(name: string): number | undefined {
   const time = Date.parse(name.replace(/^(.{13})-(\d\d)-(\d\dZ)\.jsonl$/, '$1:$2:$3'));
   return !Number.isNaN(time) && nameAt(time) === name ? time : undefined;
@@ -39,7 +42,7 @@ function nameAt(time: number): string {
   return `${new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')}Z.jsonl`;
 }
 
-/** Names the file after this second, or the next free one. The caller removes the old name, if it remains. */
+/** Names the file after the current second, or the next free one. The caller removes the old name if it remains. */
 export async function publish(path: string, directory: string): Promise<string> {
   const handle = await open(path, 'r+');
   await handle.sync().finally(() => handle.close());

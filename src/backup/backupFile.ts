@@ -6,11 +6,11 @@ import type { SnapshotLoader } from '../node/stateMachine.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { BackupError, type BackupHeader, FORMAT, FORMAT_VERSION, Seal } from '../protocol/backupFormat.js';
 
-/** The content of a file that is whole. */
+/** The content of an intact backup file. */
 export interface Backup {
   readonly header: BackupHeader;
   readonly state: ServiceState;
-  /** Blocks that files name, and that the cluster could not give when it was saved. */
+  /** Blocks that files refer to, but that the cluster could not return when the backup was saved. */
   readonly absent: ReadonlySet<string>;
 }
 
@@ -20,7 +20,8 @@ export const LAST_LINE = '{"lines":';
 /**
  * Reads and verifies a whole file, line by line.
  *
- * @param name of the file in messages
+ * @param name the name of the file in messages
+ *
  * @throws BackupError
  */
 export async function readBackup(path: string, name = path): Promise<Backup> {
@@ -37,7 +38,9 @@ export async function readBackup(path: string, name = path): Promise<Backup> {
   return reader.end();
 }
 
-/** The lines that are not blank. Git, FTP and shells may change encoding and line ends, which is no damage. */
+/**
+ * The lines that are not blank. Git, FTP and shells may change the encoding and line endings; that is not corruption.
+ */
 export async function* linesOf(path: string): AsyncIterable<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let begun = '';
@@ -62,8 +65,8 @@ function withoutBlanks(lines: readonly string[]): string[] {
 }
 
 /**
- * Damage can look like the work of a newer version. So a line that is not understood is only noted, and the checksum
- * decides which of the two it is.
+ * Parses the lines of a backup. Corruption can look like the format of a newer release, so a line that is not
+ * understood is only recorded at first. The checksum then decides between the two causes.
  */
 class BackupReader {
   private readonly seal = new Seal();

@@ -11,14 +11,14 @@ import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire
 import { type Backup, readBackup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
 
-/** A server that sends nothing for this long is abandoned for the next one. */
+/** If a server sends nothing for this long, the next server is tried. */
 const SILENCE_MS = 30_000;
 /** How long one server may look for a majority before the next one is asked. */
 const READ_MS = 2_000;
 const PAUSE_MS = 200;
 const TOO_OLD = 'its version has no backups';
 
-/** Why one server did not do what it was asked. */
+/** Why a request to one server failed. */
 class Failure {
   constructor(
     readonly reason: string,
@@ -27,11 +27,11 @@ class Failure {
   ) {}
 }
 
-/** How a cluster is asked. */
+/** The retry policy for requests to a cluster. */
 interface SourceOptions {
-  /** How long the servers are asked again after all of them have failed. */
+  /** How long to keep retrying after all servers have failed. */
   readonly patienceMs: number;
-  /** Whether a block counts as absent when only a server or an object store that does not answer may have it. */
+  /** Whether a block counts as absent if it may exist only on an unreachable server or object store. */
   readonly allowMissingBlocks: boolean;
 }
 
@@ -45,7 +45,11 @@ export class BackupSource {
     private readonly options: SourceOptions,
   ) {}
 
-  /** Writes a confirmed state to a file, and reads it back. @throws BackupError, or an error of the file system */
+  /**
+   * Writes a linearizable copy of the state to a file, and reads the file back.
+   *
+   * @throws BackupError, or an error of the file system
+   */
   async state(path: string): Promise<Backup> {
     const outcome = await this.fromAny((server) => this.download(server, path));
     if (!Array.isArray(outcome)) return outcome;
@@ -56,12 +60,16 @@ export class BackupSource {
     throw new BackupError(kind, `no server gives a backup: ${reasonsOf(outcome)}${advice}`);
   }
 
-  /** Which of these blocks are stored. They count as used from now on, so collections spare them. @throws BackupError */
+  /**
+   * Which of these blocks are stored. The request restarts their grace period, so garbage collection keeps them.
+   *
+   * @throws BackupError
+   */
   async stored(hashes: readonly string[]): Promise<ReadonlySet<unknown>> {
     return (await this.askStored(hashes))?.stored ?? new Set();
   }
 
-  /** The number that every garbage collection raises. @throws BackupError */
+  /** The garbage collection epoch, which every collection increments. @throws BackupError */
   async epoch(): Promise<unknown> {
     return (await this.askStored([]))?.epoch;
   }
@@ -96,7 +104,7 @@ export class BackupSource {
     }
   }
 
-  /** Writes synchronously, so that a slow disk slows the server down and nothing piles up here. */
+  /** Writes synchronously, so that a slow disk applies backpressure to the server instead of filling memory here. */
   private async receive(request: HttpRequest, path: string): Promise<HttpResponse | HttpError> {
     const file = openSync(path, 'w', PRIVATE_FILE);
     const writing = new AbortController();
@@ -127,7 +135,7 @@ export class BackupSource {
     });
   }
 
-  /** Undefined when blocks are out of reach, and may be left out. */
+  /** Undefined when the blocks are unreachable and the user has allowed missing blocks. */
   private async aboutBlocks<T extends object>(
     attempt: (server: ServerAddress) => Promise<T | Failure>,
   ): Promise<T | undefined> {

@@ -6,15 +6,16 @@ import { isLockName, isSystemName, OWNER } from '../server/storage/fileNames.js'
 import { PRIVATE_DIRECTORY, syncDirectory } from '../server/storage/fileSystem.js';
 import { unusable } from '../server/storage/storage.js';
 
-/** A server refuses a directory that holds an unknown name and no `owner`, and its message shows this name. */
+/** A server refuses a directory that has an unknown entry and no `owner` file. Its error message shows this name. */
 const WORK = 'unfinished-restore';
 
 /**
- * A data directory that is being restored. Its files are made in a folder inside it, since it may be a mount point, and
- * moved up at the end, `owner` last. Until then no server starts on it, so it passes neither for whole nor for new.
+ * A data directory that is being restored. The directory may be a mount point, so its files are written to a subfolder
+ * and moved up at the end, with `owner` last. Until then no server starts on the directory, so an interrupted restore
+ * cannot be mistaken for a complete one or for an empty directory.
  */
 export class NewDirectory {
-  /** Where the log is written, and where the blocks are. */
+  /** The paths at which the log and the blocks are written. */
   readonly work: string;
   readonly blocks: string;
   private isMoving = false;
@@ -30,7 +31,7 @@ export class NewDirectory {
   /** Takes a directory that is missing or empty, or holds only an interrupted restore. @throws StorageError */
   static async begin(path: string): Promise<NewDirectory> {
     await makeDirectory(resolve(path));
-    // Before the lock is taken, too: taking it removes the lock of a server that was killed.
+    // Check before taking the lock as well, because taking it removes the lock of a server that was killed.
     await requireEmpty(path);
     const directory = new NewDirectory(path, await DirectoryLock.acquire(path));
     try {
@@ -57,7 +58,10 @@ export class NewDirectory {
     this.isMoving = false;
   }
 
-  /** Removes what was not finished. Once a part has been moved up, the folder must stay to keep servers out. */
+  /**
+   * Removes an unfinished restore. Once any file has been moved up, the subfolder must stay, so that servers refuse the
+   * directory.
+   */
   async close(): Promise<void> {
     try {
       if (!this.isMoving) await rm(this.work, { recursive: true, force: true });

@@ -94,7 +94,7 @@ async function deleteBlocks(
       await fence.revoke();
     }
   }
-  // Cleans up after prunes that were killed. One that still runs continues with a new fence.
+  // Cleans up after prunes that were killed. A prune that is still running continues with a new fence.
   await PruneFence.revokeAll(saved.folder).catch(ifMissing);
   return sizes;
 }

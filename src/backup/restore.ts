@@ -13,8 +13,9 @@ import { NewDirectory } from './newDirectory.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
 
 /**
- * The epoch jumps by a random number between these. Clients may hold any epoch that the old cluster reached after the
- * backup, or that of an earlier restore, and with it they would name blocks that the new cluster does not have.
+ * A restore raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that the
+ * old cluster reached after the backup, or the epoch of an earlier restore. If the new cluster accepted such an epoch,
+ * their updates could refer to blocks that it does not have.
  */
 const EPOCH_JUMP_MIN = 100_000;
 const EPOCH_JUMP_MAX = 1_000_000;
@@ -38,9 +39,10 @@ interface RestoreResult extends BlockCount {
 }
 
 /**
- * Makes data directories of a new cluster, which refuses the servers of the old one. A failure leaves them empty.
+ * Creates the data directories of a new cluster, which rejects the servers of the old one. A failure leaves the
+ * directories empty.
  *
- * @throws BackupError, StorageError, or an error of the file system or of the store of blocks
+ * @throws BackupError, StorageError, or an error of the file system or of the block store
  */
 export async function restoreBackup(
   backup: Backup,
@@ -73,7 +75,9 @@ export async function restoreBackup(
   }
 }
 
-/** Two clusters must never share a prefix: a collection removes whatever the files of its own cluster do not need. */
+/**
+ * Two clusters must never share a prefix: garbage collection removes every block that its own cluster does not need.
+ */
 async function requireEmpty(bucket: BlockStore): Promise<void> {
   const first = await bucket.list()[Symbol.asyncIterator]().next();
   if (first.done === true) return;
@@ -84,7 +88,10 @@ async function requireEmpty(bucket: BlockStore): Promise<void> {
   );
 }
 
-/** Each block goes to the servers that should have it; a server that is restored alone gets all, for the others to fetch. */
+/**
+ * Copies each block to the servers that should have it. A server that is restored alone gets all blocks, so that the
+ * other servers can fetch them.
+ */
 async function fillDirectories(
   backup: Backup,
   saved: SavedBlocks,
@@ -117,8 +124,9 @@ function snapshotOf({ header: { term, index }, state }: Backup): Snapshot {
 }
 
 /**
- * Directories that are restored together are the voters of their cluster. A single one is going to found it, like one
- * that was recovered: servers with empty directories vote for it, and follow it.
+ * Writes the log of a restored directory. Directories that are restored together are the voters of the new cluster. A
+ * single restored directory bootstraps the cluster, as a recovered directory does: servers with empty directories vote
+ * for it and follow it.
  */
 async function writeLog(
   { cluster, server, path }: { cluster: ClusterConfig; server: ServerAddress; path: string },

@@ -17,30 +17,30 @@ import { type AbsentLine, BackupError, Seal } from '../protocol/backupFormat.js'
 import { PruneFence } from './pruneFence.js';
 import { BLOCKS_AT_ONCE, SavedBlocks } from './savedBlocks.js';
 
-/** The number of states that are tried while blocks vanish. */
+/** How often the state is downloaded again when garbage collection removes blocks during the save. */
 const ATTEMPTS_MAX = 3;
 
-/** The calls of a save. */
+/** The calls that a save makes to the cluster. */
 type SaveSource = Pick<BackupSource, 'state' | 'stored' | 'epoch' | 'block'>;
 
 /** A backup that is durable, with all its blocks. */
 interface SavedBackup extends Backup {
   readonly file: string;
   readonly blocks: number;
-  /** Those of its blocks that were not in the directory yet, or were damaged there. */
+  /** The number of its blocks that were missing or corrupt in the directory, and had to be fetched. */
   readonly fetched: number;
 }
 
 /**
- * Adds a backup to a directory. The file gets its name last, when it and all its blocks are durable.
+ * Adds a backup to a directory. The file gets its final name last, when the file and all its blocks are durable.
  *
- * @throws BackupError, or an error of the file system or of the store of blocks
+ * @throws BackupError, or an error of the file system or of the block store
  */
 export async function saveBackup(source: SaveSource, directory: string): Promise<SavedBackup> {
   refuseDataDirectory(directory);
   const saved = new SavedBlocks(directory);
   await makeDirectory(resolve(directory)).catch((error: unknown) => {
-    // Its words are those for a data directory.
+    // The message of a StorageError speaks of a data directory, which would be misleading here.
     if (!(error instanceof StorageError)) throw error;
     throw new BackupError('usage', `${directory} is not a directory; if it is a link, is its disk mounted?`);
   });
@@ -61,9 +61,9 @@ export async function saveBackup(source: SaveSource, directory: string): Promise
 }
 
 /**
- * A block that the cluster lacks was either never there, since hash lists are opaque, or was collected after its file
- * changed: the grace period counts from a block's last use, not from that change. A later state tells the two apart,
- * because it no longer names a block that was collected.
+ * Downloads the state and its blocks. A block that the cluster lacks either never existed, since hash lists are opaque,
+ * or was garbage-collected after its file changed: the grace period counts from a block's last use, not from that
+ * change. A later state distinguishes the two cases, because it no longer refers to a collected block.
  */
 async function copyState(
   source: SaveSource,
@@ -79,7 +79,8 @@ async function copyState(
     if ([...absent].every((hash) => known.has(hash))) return result;
     known = absent;
     if (attempt < ATTEMPTS_MAX) continue;
-    // Clients that store their blocks elsewhere may name new ones all the time.
+    // Do not download the state again unless a collection has begun. Clients that store their blocks elsewhere may
+    // refer to new missing blocks all the time.
     if ((await source.epoch()) === backup.state.epoch.current) return result;
     throw new BackupError(
       'failed',
@@ -100,9 +101,11 @@ class BlockCopier {
   ) {}
 
   /**
-   * Blocks of earlier backups are read, too: one that has rotted would spoil every later backup.
+   * Copies the needed blocks. Blocks of earlier backups are verified too, because a corrupt block would otherwise spoil
+   * every later backup.
    *
    * @param known blocks that the cluster lacked a moment ago
+   *
    * @returns the blocks that the cluster lacks
    */
   async copy(needed: ReadonlySet<string>, known: ReadonlySet<string>): Promise<ReadonlySet<string>> {
@@ -111,7 +114,7 @@ class BlockCopier {
     // A prune may have deleted a verified block while the state was downloaded again.
     const open = [...needed].filter((hash) => !verified.has(hash) || !existsSync(saved.pathOf(hash)));
     const absent = new Set<string>();
-    // First of all, since the question starts their grace period anew.
+    // Ask first, because the request restarts the grace period of these blocks.
     for (const part of partsOf(open.filter((hash) => !existsSync(saved.pathOf(hash))))) {
       const stored = await source.stored(part);
       for (const hash of part) if (known.has(hash) && !stored.has(hash)) absent.add(hash);
@@ -133,7 +136,7 @@ class BlockCopier {
   }
 }
 
-/** Makes the blocks at least as recent as the backup's file, so that a cleanup by age never takes them first. */
+/** Makes the blocks at least as recent as the backup's file, so that a cleanup by age never deletes them first. */
 async function touchBlocks(saved: SavedBlocks, hashes: readonly string[]): Promise<void> {
   const now = new Date();
   await forEachOf(hashes, BLOCKS_AT_ONCE, (hash) =>

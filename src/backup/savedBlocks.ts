@@ -17,7 +17,7 @@ const LOST: ReadonlySet<string | undefined> = new Set(['ENOENT', 'ENOTDIR', 'EIS
 export interface BlockCount {
   readonly blocks: number;
   readonly bytes: number;
-  /** Blocks that should be there, and are missing or damaged. */
+  /** Blocks that the backup should have, but that are missing or corrupt. */
   readonly lost: ReadonlySet<string>;
 }
 
@@ -29,7 +29,7 @@ export class SavedBlocks {
     this.folder = join(directory, 'blocks');
   }
 
-  /** Those beside a file, which may be named by a link. */
+  /** The blocks next to a backup file, whose path may be a symbolic link. */
   static async beside(file: string): Promise<SavedBlocks> {
     return new SavedBlocks(dirname(await realpath(file).catch(() => file)));
   }
@@ -38,7 +38,7 @@ export class SavedBlocks {
     return join(this.folder, hash.slice(0, 2), hash);
   }
 
-  /** The block, verified; undefined when it is missing or damaged. */
+  /** The verified block, or undefined if it is missing or corrupt. */
   async read(hash: string): Promise<Buffer | undefined> {
     try {
       const block = await readFile(this.pathOf(hash));

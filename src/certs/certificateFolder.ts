@@ -10,7 +10,7 @@ import { authorityCertificate, CURVE, serverCertificate, type Authority, type Va
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const AUTHORITY_DAYS = 3650;
-/** A probe or a person on a server's own machine calls it so. */
+/** Health probes and operators on a server's own machine reach it under these names. */
 const LOOPBACK_HOSTS = ['localhost', '127.0.0.1', '::1'];
 const KEY_BLOCK = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^]*?-----END [A-Z ]*PRIVATE KEY-----/g;
 const PRIVATE = { mode: 0o600, flush: true };
@@ -22,9 +22,9 @@ export interface IssuedCertificate {
 }
 
 /**
- * The directory that servers get with `--tls`, and beside it the file that they must not get: the keys of the
- * authorities, each with its certificate. No key is ever replaced or removed. Every method throws `ConfigError` before
- * it writes anything, or the error of the file system.
+ * Manages the directory that servers get with `--tls`, and the file next to it that they must not get: the keys of the
+ * certificate authorities, each with its certificate. No key is ever replaced or removed. Every method throws either
+ * `ConfigError`, before it writes anything, or an error of the file system.
  */
 export class CertificateFolder {
   readonly paths: ReturnType<typeof tlsPathsIn>;
@@ -38,7 +38,7 @@ export class CertificateFolder {
     this.paths = tlsPathsIn(directory);
   }
 
-  /** Makes an authority, and a certificate from it. */
+  /** Creates a certificate authority and issues a server certificate from it. */
   async create(hosts: readonly string[], days: number): Promise<IssuedCertificate> {
     const names = hosts.map(nameOf);
     const taken = [...Object.values(this.paths), this.caKeyPath].find((path) => existsSync(path));
@@ -52,8 +52,8 @@ export class CertificateFolder {
   }
 
   /**
-   * Writes a certificate from the newest authority, for these hosts and those of the present one: callers may know a
-   * server under either name while it moves. Makes the key and ca.crt if they are missing.
+   * Issues a certificate from the newest authority, for these hosts and for those of the current certificate, because
+   * callers may use either name while a server moves. Creates the key and ca.crt if they are missing.
    */
   async renew(hosts: readonly string[], days: number): Promise<IssuedCertificate> {
     const { paths } = this;
@@ -78,7 +78,7 @@ export class CertificateFolder {
     replace(this.paths.ca, [...trusted, await this.makeAuthority()].join(''));
   }
 
-  /** Leaves only the newest authority trusted. @returns the number of those that were dropped */
+  /** Removes all authorities except the newest from ca.crt. @returns the number of authorities that were removed */
   dropOldAuthorities(): number {
     const { paths } = this;
     const trusted = this.certificatesAt(paths.ca);
@@ -108,7 +108,7 @@ export class CertificateFolder {
     return certificate;
   }
 
-  /** The authority that ca.crt names last. */
+  /** The last authority in ca.crt. */
   private signer(): Authority {
     const { caKeyPath, paths } = this;
     const advice = 'name its file with --ca-key, or begin a new authority with --new-ca';
@@ -129,7 +129,7 @@ export class CertificateFolder {
     return signer;
   }
 
-  /** Those whose keys are in the file, oldest first. */
+  /** The authorities whose keys are in the key file, oldest first. */
   private authorities(): Authority[] {
     const text = textAt(this.caKeyPath);
     const keys = (text.match(KEY_BLOCK) ?? [text]).map((block) => keyOf(this.caKeyPath, block));
@@ -144,7 +144,7 @@ export class CertificateFolder {
     return certificatesOf(path, textAt(path));
   }
 
-  /** It begins a day ago, for machines whose clock is behind. */
+  /** The validity period. It begins a day ago, for machines whose clock is behind. */
   private validity(days: number, latestEnd = Infinity): Validity {
     return {
       notBefore: new Date(this.now - DAY_MS),
@@ -153,11 +153,11 @@ export class CertificateFolder {
   }
 }
 
-/** A host as a certificate spells it. @throws ConfigError */
+/** A host name or address in the form that certificates use. @throws ConfigError */
 function nameOf(host: string): string {
   const address = host.replace(/^\[(.*)\]$/, '$1').replace(/%.*/, '');
   if (isIP(address) === 4) return address;
-  // A URL spells it in hexadecimal throughout; the library for certificates misreads `::ffff:1.2.3.4`.
+  // The URL parser writes the whole address in hexadecimal. The certificate library misreads `::ffff:1.2.3.4`.
   if (isIP(address) === 6) return new URL(`http://[${address}]`).hostname.slice(1, -1);
   const name = /[\s/:?#\\@]/.test(host) ? '' : domainToASCII(host.replace(/\.$/, ''));
   if (/^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/.test(name)) return name;

@@ -2,11 +2,11 @@ import { randomUUID, webcrypto, type KeyObject, type X509Certificate, createPubl
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 
-/** Every TLS library knows it, and a handshake costs a server far less than with RSA. */
+/** Every TLS library supports this curve, and its handshakes cost a server far less than those with RSA. */
 export const CURVE = 'P-256';
 const ALGORITHM = { name: 'ECDSA', namedCurve: CURVE, hash: 'SHA-256' };
 
-/** From when and until when a certificate is valid. */
+/** The validity period of a certificate. */
 export interface Validity {
   readonly notBefore: Date;
   readonly notAfter: Date;

@@ -147,7 +147,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
     const backup = await readBackup(file);
-    // With "all" it is only the parent of the data directories, and would get the default mode.
+    // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
     const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks };
     const result = await restoreBackup(backup, await SavedBlocks.beside(file), target);

@@ -10,9 +10,9 @@ import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wir
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
 /** A live server answers a short request within this time, even while it works on a long one. */
 const SHORT_MS = 5_000;
-/** Work in progress is not abandoned because of a shorter silence. */
+/** A long-running request is abandoned only after its server has been unresponsive for this long. */
 const LONG_MS = 60_000;
-/** The most hashes in one request. */
+/** The maximum number of hashes in one request. */
 const HASHES_MAX = 1_000;
 
 /** The usage of the store of a server. */
@@ -34,7 +34,7 @@ type CollectionStep =
 /** The state of a collection on one server after a step. */
 interface CollectionState {
   readonly epoch: number;
-  /** Whether all servers share one store: then a sweep by any of them is the whole collection. */
+  /** Whether all servers share one store. In that case a sweep by any server is the whole collection. */
   readonly shared?: boolean;
 }
 
@@ -49,7 +49,7 @@ export interface ServerSweep extends SweepResult {
   readonly shared: boolean;
 }
 
-/** A server did not do what it was asked; the message says which one, and why. */
+/** A request to a server failed. The message names the server and the reason. */
 export class BlockCallError extends Error {
   override readonly name = 'BlockCallError';
 
@@ -62,11 +62,14 @@ export class BlockCallError extends Error {
   }
 }
 
-/** Calls of a command to single servers about their blocks (docs/blocks.md). A call may take any time, as long as its server shows that it is alive. */
+/**
+ * Requests about blocks that a command sends to individual servers (docs/blocks.md). A request has no deadline as long
+ * as its server answers liveness probes.
+ */
 export class BlockCalls {
   private readonly client = new HttpClient({ credentials: credentialsOf() });
 
-  /** @param limits on silence; for tests */
+  /** @param limits the idle timeouts, which tests override */
   constructor(private readonly limits = { shortMs: SHORT_MS, longMs: LONG_MS }) {}
 
   usage(server: ServerAddress): Promise<ServerUsage> {
@@ -97,7 +100,7 @@ export class BlockCalls {
     return stored;
   }
 
-  /** The block from this server's own store, verified; undefined when it is not there, or damaged. */
+  /** The verified block from this server's own store, or undefined if the block is missing or corrupt. */
   async readOn(server: ServerAddress, hash: string): Promise<Buffer | undefined> {
     const response = await this.request(
       server,
@@ -145,7 +148,8 @@ export class BlockCalls {
     const { client } = this;
     const { id, host, port } = server;
     const headers: Record<string, string> = method === 'POST' ? { 'Content-Type': 'application/json' } : {};
-    // Asks about no block: with a silent object store the server is still alive, and will report that itself.
+    // The probe names no block, so a server whose object store hangs still answers. That server reports the problem
+    // itself.
     const question = questionTo(server, '/blocks/stored?local=1', { hashes: [] });
     const ping = (): Promise<boolean> => isAnswered(client, question, { silenceMs });
     const outcome = await requestWithIdleTimeout(

@@ -43,7 +43,7 @@ interface VerifyFlags {
   readonly output: Format;
 }
 
-/** Files whose missing blocks are shown one by one. */
+/** The maximum number of files whose missing blocks are listed individually. */
 const BROKEN_SHOWN_MAX = 20;
 
 export function blocksCommand(program: Command): void {

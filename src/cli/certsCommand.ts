@@ -52,7 +52,7 @@ export function certsCommand(program: Command): void {
 async function run(config: string, directory: string, flags: CertsFlags): Promise<void> {
   const hosts = [...readCluster(config).servers.map(({ host }) => host), ...(flags.host ?? [])];
   const caKey = caKeyPathOf(directory, flags.caKey);
-  // The library for certificates takes longer to load than a server takes to start.
+  // Loaded on demand: the certificate library takes longer to load than a server takes to start.
   const { CertificateFolder } = await import('../certs/certificateFolder.js');
   const folder = new CertificateFolder(directory, caKey);
   const { certificate, ca } = folder.paths;
@@ -77,7 +77,7 @@ async function run(config: string, directory: string, flags: CertsFlags): Promis
   }
 }
 
-/** Outside the directory, since that is copied to the servers as a whole. */
+/** The path of the CA key file. It is outside the directory, because the whole directory is copied to the servers. */
 function caKeyPathOf(directory: string, given: string | undefined): string {
   const full = resolve(directory);
   const beside = `${full}-ca.key`;

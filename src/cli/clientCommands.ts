@@ -114,7 +114,7 @@ async function serverFor(which: string, { cluster, client }: Session<SurfStoreCl
   return which === 'leader' ? (await client.findLeader()).id : serverOf(cluster, which).id;
 }
 
-/** @throws InvalidArgumentError for a text that would be stored as a different one */
+/** @throws InvalidArgumentError if XML-RPC cannot carry the text unchanged */
 function carried(text: string): string {
   try {
     requireCarried(text, 'it');
@@ -205,7 +205,7 @@ async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlag
   for (let after: string | null = flags.after ?? ''; after !== null && left > 0;) {
     const { keys, next }: KeyPage = await client.list({ prefix, after, limit: Math.min(left, PAGE_KEYS) });
     const broken = flags.json === true ? undefined : keys.find((key) => /[\r\n]/.test(key));
-    // A script would mistake its lines for other keys, and might delete those.
+    // A script would mistake the lines of a key with a line break for other keys, and might delete those.
     if (broken !== undefined && !process.stdout.isTTY)
       throw new CommandError(`the key ${shown(broken)} has a line break in it: list the keys with --json`);
     if (keys.length > 0)

@@ -43,7 +43,7 @@ export function clusterCommand(program: Command): void {
   });
 }
 
-/** Those that servers with these options present to each other. */
+/** The credentials that servers with these options present to each other. */
 function credentialsFor({ tokens, tls }: ServerOptions): CredentialOptions {
   return {
     token: tokens === undefined ? '' : (watchedTokens(tokens).current.peerToken ?? ''),
@@ -52,9 +52,10 @@ function credentialsFor({ tokens, tls }: ServerOptions): CredentialOptions {
 }
 
 /**
- * Runs all servers of the file until this process is told to stop.
+ * Runs all servers of the cluster file until this process is told to stop.
  *
- * @param credentials to ask them with; those of the environment belong to some other cluster
+ * @param credentials for calls to these servers; the credentials in the environment belong to another cluster
+ *
  * @param dataDir the parent of the servers' data directories
  */
 export async function runCluster(
@@ -77,7 +78,7 @@ export async function runCluster(
   });
   const ending = new AbortController();
   try {
-    // A server would create it with the default mode. The servers report a failure.
+    // Create the parent here, because a server would create it with the default mode. The servers report any failure.
     if (dataDir !== undefined) await makeDirectory(resolvePath(dataDir)).catch(() => undefined);
     const ready = children.startAll(cluster);
     const started = await Promise.race([ready, children.anyExit, interrupted]);
@@ -116,7 +117,7 @@ async function introduce(
   }
 }
 
-/** The others may not have heard of the leader yet. After a while, the status is shown as it is. */
+/** Waits briefly until all servers know the leader. After the timeout, the status is shown as it is. */
 async function waitForFollowers(
   cluster: ClusterConfig,
   client: SurfStoreClient,
@@ -163,10 +164,10 @@ class Children {
     return this.stopping;
   }
 
-  /** Tells all servers to stop, and ends those that have not done so in time. */
+  /** Tells all servers to stop, and kills those that have not stopped in time. */
   async stopAll(): Promise<void> {
     this.stopping = true;
-    // A child that has just ended cannot be told; the callback takes that error.
+    // Sending to a child that has just exited fails; the callback receives that error.
     for (const child of this.children.values()) child.send(ALL_STOP_MESSAGE, () => undefined);
     for (const child of this.children.values()) child.kill('SIGTERM');
     const deadline = setTimeout(() => this.killAll(), STOP_MS);
@@ -199,7 +200,7 @@ class Children {
         child.once('exit', (code, signal) =>
           end(signal ?? `exit code ${code ?? EXIT.failure}`, code === EXIT.usage ? EXIT.usage : EXIT.failure),
         );
-        // Without a process there is no exit either: too many processes, or too little memory.
+        // If the spawn fails, for lack of memory or process slots, there is no exit event.
         child.on('error', (error) => {
           if (child.pid === undefined) end(error.message, EXIT.failure);
         });
@@ -228,7 +229,7 @@ class Children {
   }
 }
 
-/** The flags that were given, as they have to be given to a server: each has its own directory inside the one given. */
+/** The flags for one server: those of the command, with the server's own subdirectory as its data directory. */
 function flagsOf(command: Command, id: number): string[] {
   return command.options.flatMap((option) => {
     const name = option.attributeName();

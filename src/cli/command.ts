@@ -26,7 +26,7 @@ export interface Session<Client> {
   readonly client: Client;
 }
 
-/** A command that talks to a running cluster: its cluster file, and how long it may take. */
+/** Declares a command that talks to a running cluster, with arguments for its cluster file and its deadline. */
 export function clientCommand(program: Command, name: string, description: string): Command {
   return program
     .command(name)
@@ -81,10 +81,12 @@ export function parseDuration(text: string): number {
 }
 
 const DAY_MS = 86_400_000;
-/** Its seconds must fit an int of XML-RPC. */
+/** The age in seconds must fit into an XML-RPC int. */
 const DAYS_MAX = 20_000;
 
-/** Days, or a duration. It needs a unit: a bare 30 would be seconds, and remove nearly everything. */
+/**
+ * Parses an age in days, or a duration. A unit is required: a bare 30 would mean seconds, and remove nearly everything.
+ */
 export function parseAge(text: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text) ?? [];
   if (count === undefined) throw new InvalidArgumentError('Write an age with its unit, such as 90d or 12h.');
@@ -102,8 +104,8 @@ export function stopText(signal: NodeJS.Signals): string {
 let needsOutput = true;
 
 /**
- * Decides how a process ends whose output cannot be written. A command whose answer was not delivered has failed, and
- * reports it. A reader that goes away (`surfstore files ... | head`) is no reason to complain.
+ * Handles errors on stdout and stderr. A command whose output could not be written has failed, and reports that. A
+ * reader that closes the pipe (`surfstore files ... | head`) is not an error.
  */
 export function watchOutput(): void {
   // The error cannot be reported anywhere.
@@ -116,7 +118,9 @@ export function watchOutput(): void {
   });
 }
 
-/** From now on this process keeps running without its output: a server's output is a courtesy. */
+/**
+ * From now on this process keeps running even if its output cannot be written. Servers do not depend on their output.
+ */
 export function liveWithoutOutput(): void {
   needsOutput = false;
 }
@@ -125,8 +129,8 @@ export function liveWithoutOutput(): void {
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /**
- * Untrusted text for a terminal: characters that could control it are shown as escapes, such as `\u001b`.
- * Unchanged where the output is not a terminal, since programs want the bytes.
+ * Escapes the characters of untrusted text that could control a terminal, for example as `\u001b`. The text is
+ * unchanged if the output is not a terminal, because programs need the original bytes.
  */
 export function terminalText(text: string, isTerminal: boolean = process.stdout.isTTY): string {
   return isTerminal ? text.replaceAll(UNSEEN, escaped) : text;

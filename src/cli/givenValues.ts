@@ -6,7 +6,7 @@ import { decodeText, shown } from '../config/savedText.js';
 import { messageOf } from '../util/errors.js';
 import { CommandError, EXIT } from './command.js';
 
-/** Where the values of a command come from, beside its arguments. */
+/** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
   readonly json?: boolean;
   /** A path, or `-` for stdin. */
@@ -29,7 +29,7 @@ export async function givenValue(texts: readonly string[], flags: ValueFlags): P
 
 /** The item that `append` adds: the argument, as it is or as JSON. @throws CommandError */
 export function givenItem(text: string, { json = false }: ValueFlags): JsonValue {
-  // `"$(cat value.json)"` brings the byte order mark of the file along.
+  // `"$(cat value.json)"` includes the file's byte order mark.
   if (json) return parsed(text.replace(/^\ufeff/, ''), shown(text));
   warnedOf([text]);
   return text;
@@ -70,7 +70,7 @@ function nameOf(file: string): string {
   return file === '-' ? 'stdin' : file;
 }
 
-/** Whichever line ends the system has, and without the blank lines that editors leave at the end. */
+/** Splits text at any kind of line ending, and drops the blank lines that editors leave at the end. */
 function linesOf(text: string): string[] {
   const lines = text.split(/\r\n|\r|\n/);
   return lines.slice(0, lines.findLastIndex((line) => line.trim() !== '') + 1);
@@ -87,7 +87,10 @@ function parsed(text: string, name: string): JsonValue {
   }
 }
 
-/** Arguments are stored as they are, including what `$(cat FILE)` leaves over from a file that Windows has saved. */
+/**
+ * Warns about the stray characters that `$(cat FILE)` leaves in an argument if the file was saved on Windows. The
+ * arguments are still stored unchanged.
+ */
 function warnedOf(texts: readonly string[]): readonly string[] {
   const odd = texts.find((text) => /^\ufeff|\r$|\ufffd/.test(text));
   if (odd !== undefined)

@@ -21,7 +21,7 @@ import {
   type ExitCode,
 } from './command.js';
 
-/** The pause between two rounds of questions. */
+/** The pause between two rounds of polling. */
 const STEP_MS = 250;
 /** The pause after a restart check that has failed: each check makes every server call all others. */
 const CHECK_STEP_MS = 1_000;
@@ -88,7 +88,10 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
   }
 }
 
-/** @throws CommandError when most servers and this command do not accept each other, which says nothing of their health */
+/**
+ * @throws CommandError when most servers and this command reject each other's credentials, which says nothing about the
+ * servers' health
+ */
 async function askAll(connections: Connections, servers: readonly ServerAddress[]): Promise<SampleAnswer[]> {
   const denials = new Denials(servers.length);
   const call = { methodName: 'surfstore.sample', params: [] };
@@ -137,7 +140,7 @@ async function withRestartCheck(
     const { concerns, failedCalls } = readSample(attempt.value, server.id);
     return { ...answer, sample: { ...answer.sample, concerns, failedCalls } };
   } catch (error) {
-    // Earlier versions have no such check.
+    // Earlier releases have no restart check.
     if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.INVALID_PARAMS) return answer;
     return { ...answer, sample: { ...answer.sample, checkFailure: reasonOf(error, CHECK_MS) } };
   }

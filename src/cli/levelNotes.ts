@@ -1,6 +1,9 @@
 import type { ServerStatus } from '../client/index.js';
 
-/** Lines about an upgrade that is not complete: who holds the cluster's level back, who is shut out, when it rises. */
+/**
+ * Describes a rolling upgrade in progress: which servers hold the feature level back, which are fenced, and when the
+ * level will rise.
+ */
 export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStatus | undefined): string[] {
   const newest = Math.max(0, ...statuses.map(({ programLevel = 0 }) => programLevel));
   const level = Math.max(0, ...statuses.map(({ clusterLevel = 0 }) => clusterLevel));

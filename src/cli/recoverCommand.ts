@@ -95,9 +95,9 @@ function whatToDo(id: number, count: number): string {
 }
 
 /**
- * The same log and snapshot, in a cluster with a new id that this directory is going to found: entries about the old
- * cluster become no-ops, so that servers with empty directories, which vote for the longest log, follow it into the new
- * one.
+ * Rewrites the log and snapshot for a cluster with a new id, which this directory will bootstrap. Identity entries of
+ * the old cluster become no-ops. Servers with empty directories vote for the longest log, so they follow this server
+ * into the new cluster.
  */
 function rewritten({ base, entries, hardState }: StoredState): StorageBatch {
   const isAboutCluster = ({ kind }: Entry): boolean => kind === 'cluster' || kind === 'admit';

@@ -23,14 +23,14 @@ import { createLogger } from '../server/process/logger.js';
 import { onStopSignal } from '../server/process/signals.js';
 import { tuneV8 } from '../server/process/v8.js';
 
-/** A start that takes longer is announced, once. */
+/** A start that takes longer than this is logged once. */
 const SLOW_START_MS = 1_000;
 const SLOW_START = 'still starting: reading the data directory';
 
-/** Sent over the channel to a parent process, if there is one, when the server answers. */
+/** Sent over the IPC channel to the parent process, if there is one, when the server is ready. */
 export const READY_MESSAGE = 'ready';
 
-/** Sent by a parent process before it stops all servers: none of them could take over, or finish a call. */
+/** Sent by the parent process before it stops all servers. No server can then take over leadership or finish a call. */
 export const ALL_STOP_MESSAGE = 'allStop';
 
 export function serverCommand(program: Command): void {
@@ -88,7 +88,10 @@ async function run(config: string, idText: string, flags: Partial<ServerOptions>
   if (process.connected) process.disconnect();
 }
 
-/** Aborted when all servers of `cluster` stop together: their parent says so, but Ctrl-C reaches them before that. */
+/**
+ * Returns a signal that is aborted when all servers of `cluster` stop together. Their parent announces that with a
+ * message, but Ctrl-C reaches the servers before the message does.
+ */
 function watchForAllStop(): AbortSignal {
   const allStop = new AbortController();
   process.on('message', (message) => message === ALL_STOP_MESSAGE && allStop.abort());
@@ -97,8 +100,8 @@ function watchForAllStop(): AbortSignal {
 }
 
 /**
- * Resolves to the exit code when the server is told to stop, loses its parent, or fails. A second signal ends it at
- * once.
+ * Resolves to the exit code when the server is told to stop, loses its parent, or fails. The first signal starts a
+ * graceful shutdown, and a second signal ends the process immediately.
  */
 function untilStopped(failed: Promise<Error>, log: Logger): Promise<number> {
   return new Promise((resolve) => {

@@ -74,7 +74,7 @@ async function watch(cluster: ClusterConfig, client: SurfStoreClient, flags: Sta
   }
 }
 
-/** @throws CommandError when most servers deny access: whether one of them leads cannot be seen */
+/** @throws CommandError when most servers deny access, so that it is unknown whether the cluster has a leader */
 function requireAccess(views: readonly ServerAnswer[]): void {
   const denied = views.filter(({ isDenied }) => isDenied === true);
   if (!canServe(views) && 2 * denied.length > views.length) throw new CommandError(denied[0]?.reason ?? '');
@@ -121,7 +121,7 @@ function jsonView({ server, status, answers, reason }: ServerAnswer): object {
 export interface ServerAnswer {
   readonly server: ServerAddress;
   readonly status: ServerStatus | undefined;
-  /** Whether it answers at all: another implementation may lack the call. */
+  /** Whether the server answers at all. Another implementation may answer without supporting the status call. */
   readonly answers: boolean;
   /** Why there is no status. */
   readonly reason?: string;
@@ -149,7 +149,7 @@ export async function viewCluster(
   );
 }
 
-/** In a few words, and with what to do where that is known. */
+/** A short reason why a server has no status, with advice where there is any. */
 function reasonOf({ host }: ServerAddress, error: unknown): string {
   const text = messageOf(error instanceof ClientError ? (error.cause ?? error) : error).replace(
     /^\S+:\d+: /,
@@ -165,7 +165,7 @@ function isOverloaded(reason: string | undefined): boolean {
   return reason?.startsWith('overloaded:') === true;
 }
 
-/** Whether one of them leads a majority. */
+/** Whether one of the servers is a leader with a majority. */
 export function canServe(views: readonly ServerAnswer[]): boolean {
   return leaderOf(views)?.hasQuorum === true;
 }

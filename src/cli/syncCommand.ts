@@ -90,7 +90,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
   const stopper = new Stopper(flags.deadline, reportFor(flags));
   try {
     const folder = await openFolder(path);
-    // Only for its warnings: each sync of a watch reads the file again.
+    // Read the file here only to print its warnings. Each sync of a watch reads it again.
     if (existsSync(args.server)) readCluster(args.server);
     const release = flags.dryRun === true ? undefined : await lockFolder(folder, () => stopper.lose());
     try {
@@ -146,7 +146,7 @@ const watchClock = {
   },
 };
 
-/** Syncs again after each change on either side, until it is stopped or a brake applies; returns the exit code. */
+/** Syncs after each change on either side, until the user stops it or a safety check fails. Returns the exit code. */
 async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
   const { server, flags } = args;
   const firstCode = await syncAndReport(folder, args, stopper);
@@ -260,7 +260,7 @@ function exitCodeOf({ brakes, isStopped, left, operations }: SyncResult, { dryRu
   return hasConflict ? SYNC_EXIT.conflicts : EXIT.ok;
 }
 
-/** Why a sync ends early: Ctrl-C, the deadline, a lost lock. */
+/** Tracks the reasons to end a sync early: Ctrl-C, the deadline, or a lost lock. */
 class Stopper {
   isStopping = false;
   private readonly controller = new AbortController();
@@ -275,7 +275,7 @@ class Stopper {
     /** The report of the running sync. */
     public report: SyncReport,
   ) {
-    // Every request under way listens, and there may be many.
+    // Every request in flight listens to this signal, and there may be many.
     setMaxListeners(0, this.signal);
     if (deadlineMs !== undefined) this.timer = setTimeout(() => this.abort('deadline'), deadlineMs);
     process.on('SIGINT', this.onSignal);

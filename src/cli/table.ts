@@ -10,7 +10,7 @@ type Style = 'green' | 'red' | 'yellow' | 'gray' | 'bold' | 'dim';
 
 /** The text in a colour, or as it is where colours are not wanted. */
 export function coloured(style: Style, text: string): string {
-  // It is decided here, not once more by `styleText`.
+  // Colour support was decided above, so `styleText` must not check the stream again.
   return wantsColour() ? styleText(style, text, { validateStream: false }) : text;
 }
 

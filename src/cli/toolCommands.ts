@@ -41,7 +41,7 @@ function passOn(command: Command, args: string, main: string): void {
     });
 }
 
-/** Prints the location of the page in which Raft runs. */
+/** Prints the location of the interactive Raft page. */
 export function learnCommand(program: Command): void {
   program
     .command('learn')
@@ -52,7 +52,7 @@ export function learnCommand(program: Command): void {
     });
 }
 
-/** The simulator, or with `--open` the run in a link of the page in which Raft runs. */
+/** Runs the simulator. With `--open`, it replays the run that a link of the Raft page describes. */
 export function simCommand(program: Command): void {
   program
     .command('sim')
@@ -72,8 +72,8 @@ export function simCommand(program: Command): void {
 }
 
 /**
- * Resolves to the program's exit code. The program gets every signal that asks this one to stop, and takes its time to
- * undo what it did. A Ctrl-C reaches it twice, which it counts as one.
+ * Runs a program and resolves to its exit code. Every signal that asks this process to stop is forwarded to the
+ * program, which may take time to clean up. Ctrl-C reaches the program twice, and it counts that as one request.
  */
 function runChild(main: string, args: readonly string[]): Promise<number> {
   const child = spawn(process.execPath, [main, ...args], { stdio: 'inherit' });

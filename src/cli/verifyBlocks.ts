@@ -9,16 +9,18 @@ import { messageOf } from '../util/errors.js';
 import { BlockCallError, type BlockCalls, type ServerSweep } from './blockCalls.js';
 import { blocksIn } from './folderBlocks.js';
 
-/** Blocks that are read at the same time. */
+/** The number of blocks that are read at the same time. */
 const READING_MAX = 8;
-/** Reasons of failures that are kept. */
+/** The maximum number of failure reasons that are reported. */
 const FAILURES_MAX = 20;
 
-/** How a verification is done. */
+/** The options of a verification. */
 export interface VerifyOptions {
   /** Whether blocks with too few copies, and those that `from` has, are stored again. */
   readonly repair: boolean;
-  /** A folder whose files may hold lost blocks, of `blockSize` bytes each; without that, of the likely sizes. */
+  /**
+   * A folder whose files may contain lost blocks. Files are split at `blockSize`, or at the likely sizes without it.
+   */
   readonly from: string | undefined;
   readonly blockSize: number | undefined;
 }
@@ -30,12 +32,12 @@ export interface Verification {
   readonly bytes: number;
   /** Blocks that are on every server that should have them. */
   readonly whole: number;
-  /** Blocks that can be read, but are missing or damaged on a server that should have them. */
+  /** Under-replicated blocks: readable, but missing or corrupt on a server that should have them. */
   readonly thin: number;
   readonly repaired: number;
   /** Files with a block that no server could return. */
   readonly broken: readonly { readonly name: string; readonly missing: readonly string[] }[];
-  /** Servers that did not answer; what only they have counts as missing. */
+  /** Servers that did not answer. Blocks that only these servers have count as missing. */
   readonly silent: readonly string[];
   /** Copies that could not be read or stored, and files of the folder that could not be read; the first few reasons. */
   readonly failed: number;
@@ -45,7 +47,10 @@ export interface Verification {
 /** The calls of a verification. */
 type VerifyCalls = Pick<BlockCalls, 'usage' | 'storedOn' | 'readOn' | 'store'>;
 
-/** Follows the map to the blocks, and reads every copy of them. No failure ends it: each is a part of the result. */
+/**
+ * Reads every copy of every block that the file map refers to. Failures do not end the verification; they are part of
+ * the result.
+ */
 export async function verifyBlocks(
   calls: VerifyCalls,
   servers: readonly ServerAddress[],
@@ -108,7 +113,7 @@ class Copies {
       if (usage?.status === 'fulfilled') this.isShared ||= usage.value.shared;
       else this.leaveOut(server, usage?.reason);
     }
-    // A shared store does not count what a collection has set aside as stored, but still returns it.
+    // A shared store does not list a block that garbage collection has set aside, but still returns that block.
     if (this.isShared) return;
     for (const server of [...this.up.keys()])
       for (const hash of (await this.ask(server, () => this.calls.storedOn(server, hashes))) ?? [])
@@ -126,7 +131,7 @@ class Copies {
     const homes = this.servers.filter(({ id }) => ids.includes(id));
     let block: Buffer | undefined;
     let isWhole = true;
-    // Also homes that do not list it: they show whether it is gone or merely unreadable.
+    // Also ask the assigned servers that do not list the block, to learn whether it is missing or merely unreadable.
     for (const server of new Set([...homes, ...(this.holders.get(hash) ?? [])])) {
       const copy = await this.ask(server, () => readOn(server));
       block ??= copy;
@@ -140,7 +145,9 @@ class Copies {
     return (await this.askAny((server) => this.calls.store(server, hash, block))) !== undefined;
   }
 
-  /** Whether the block is whole afterwards: it may have gone to servers other than those that lack it. */
+  /**
+   * Whether the block is fully replicated afterwards. It may have been stored on other servers than those that lack it.
+   */
   async repair(hash: string, block: Buffer): Promise<boolean> {
     if (!(await this.store(hash, block))) return false;
     const { isWhole } = await this.read(hash);
@@ -172,7 +179,7 @@ class Copies {
     return result;
   }
 
-  /** Asks the first server that stays. */
+  /** Asks the first server that is still answering. */
   private async askAny<T>(call: (server: ServerAddress) => Promise<T>): Promise<T | undefined> {
     for (const server of this.up.keys()) {
       const result = await this.ask(server, () => call(server));
@@ -208,12 +215,12 @@ export async function countGarbage(
 }
 
 /**
- * A garbage collection of all servers that answer. The order is what keeps it safe: a server first begins to note what
- * clients are told, then the epoch is raised, so that updates from clients that were told something earlier are
- * refused; then each server removes what no file needs and is not in its notes. A store that all servers share is
- * collected by the first of them that answers.
+ * Runs garbage collection on all servers that answer. Its safety depends on the order of three steps. First, each
+ * server starts to record the blocks that it reports to clients as stored. Next, the epoch is raised, so that updates
+ * based on earlier reports are refused. Finally, each server removes the blocks that no file needs and that it has not
+ * recorded. A store that all servers share is collected by the first server that answers.
  *
- * @throws BlockCallError when no server answers, or another collection is under way
+ * @throws BlockCallError when no server answers, or another collection is in progress
  */
 export async function collectGarbage(
   calls: CollectionCalls,
@@ -243,13 +250,16 @@ export async function collectGarbage(
     calls.sweep(server, { collection, epoch, grace_ms: graceMs }),
   );
   for (const server of begun) {
-    // A server that went down meanwhile has forgotten the collection anyway.
+    // A server that has restarted in the meantime has no collection to end.
     await calls.step(server, { step: 'end', collection }).catch(() => undefined);
   }
   return [...swept, ...absent].sort((a, b) => a.server - b.server);
 }
 
-/** One after another: removing files is hard work for a disk that also carries the log. A shared store is swept once. */
+/**
+ * Sweeps one server at a time, because removing files loads the disk that also holds the log. A shared store is swept
+ * once.
+ */
 async function sweepAll(
   servers: readonly ServerAddress[],
   sweep: (server: ServerAddress) => Promise<ServerSweep>,

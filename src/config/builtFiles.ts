@@ -1,5 +1,5 @@
-// Where the build puts the other programs and the pages. The bundled program sees itself as `src/cli/program.js`, so these
-// paths hold in it only because this file is just as deep in the tree.
+// The paths of the other programs and the pages in the build output. The bundled program is located at
+// `src/cli/program.js`, so these relative paths are valid in it only because this file is at the same depth.
 import { fileURLToPath } from 'node:url';
 
 export const monkeyProgram = fileURLToPath(new URL('../../chaos/main.js', import.meta.url));

@@ -22,7 +22,7 @@ export class ConfigError extends Error {
 
 /** One server of a cluster. */
 export interface ServerAddress {
-  /** The number of its metadata line, counted from 0: what the rest of the product calls the server's id. */
+  /** The server's id: the position of its metadata line, counted from 0. */
   readonly id: number;
   /** The label as it was written, such as `metadata0`. Labels may repeat. */
   readonly label: string;
@@ -66,7 +66,8 @@ export function parseClusterFile(text: string, name: string): ClusterConfig {
   try {
     return parseLines(text, name);
   } catch (error) {
-    // Only as a fallback: in a file that parses with them, a line that started to count would renumber the servers.
+    // Remove invisible characters only as a fallback. If the file parses with them, removing them could activate a
+    // skipped line and renumber the servers.
     const seen = text.replaceAll(UNSEEN, '');
     if (seen === text) throw error;
     return parseLines(seen, name);
@@ -137,7 +138,7 @@ function parseLines(text: string, name: string): ClusterConfig {
 
 const NAMED_LINES_MAX = 5;
 
-/** The end of a message about something that is missing, which may be in one of these lines. */
+/** The end of a message about a missing setting, listing the lines that were not understood and might contain it. */
 function notUnderstood(lines: readonly Line[]): string {
   return lines
     .slice(0, NAMED_LINES_MAX)
@@ -189,10 +190,10 @@ function withoutLoopbackName(address: string): string {
 }
 
 /**
- * A digest of the servers of a cluster and their order: two files that name the same ones, possibly by a different name
- * of the loopback interface, have the same roster.
+ * The peer-list hash, called `roster` on the wire: a digest of the servers of a cluster and their order. Two cluster
+ * files that list the same servers have the same hash, even with different names for the loopback interface.
  *
- * @param name given by the user in place of the addresses, where those differ from server to server
+ * @param name the cluster name, which replaces the addresses when those differ from server to server
  */
 export function rosterOf({ servers }: ClusterConfig, name?: string): string {
   const text =

@@ -4,7 +4,7 @@ import { getHeapStatistics } from 'node:v8';
 interface FlagBase {
   /** Its line in `--help`. */
   readonly text: string;
-  /** The environment variable that stands in for it. */
+  /** The environment variable that can set the flag. */
   readonly env?: string;
 }
 
@@ -33,7 +33,7 @@ interface TextFlag extends FlagBase {
   readonly complaint?: (value: string) => string | undefined;
 }
 
-/** One that is on by default is written `--no-NAME`. */
+/** A boolean flag. If it is on by default, it is written `--no-NAME`. */
 interface SwitchFlag extends FlagBase {
   readonly kind: 'switch';
   readonly default: boolean;
@@ -49,9 +49,9 @@ const DURATION_MS_MAX = 60 * 60 * 1000;
 /** A body is read into one string, and V8's strings are limited to 512 MiB. */
 export const BODY_BYTES_LIMIT = 256 * MIB;
 
-/** The program and its buffers. */
+/** The memory that the program and its buffers need. */
 const OWN_BYTES = 64 * MIB;
-/** The log and a snapshot take as much again as the state each, and the garbage collector needs room. */
+/** The log and a snapshot can each take as much memory as the state, and the garbage collector needs headroom. */
 const STATE_SHARE = 4;
 
 /**
@@ -133,7 +133,7 @@ export const serverFlags = {
     default: true,
     text: 'do not offer the calls that crash this server or cut it off from others',
   },
-  // Off, because the assignment requires a leader to keep its clients waiting.
+  // Off by default, because the assignment requires a leader without a majority to keep its clients waiting.
   checkQuorum: {
     kind: 'switch',
     default: false,
@@ -168,7 +168,7 @@ export const serverFlags = {
   bodyBytesMax: {
     kind: 'number',
     default: 8 * MIB,
-    // Room for a reasonable file.
+    // Large enough for a file of reasonable size.
     min: 65_536,
     max: BODY_BYTES_LIMIT,
     text: 'largest request body, in bytes',

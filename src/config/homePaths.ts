@@ -10,9 +10,9 @@ const PATH_ARGUMENTS: readonly string[] = ['backup', 'config', 'folder', 'server
 const READS_STDIN = '- is stdin';
 
 /**
- * Makes a leading `~/` the home directory in every path that a program and its commands take. Shells leave it alone
- * after `--flag=` and in quotes, and systemd and Docker always do. Also refuses `-`, by which users mean stdin or
- * stdout, instead of taking it for a file name. To be called when all flags are added.
+ * Expands a leading `~/` to the home directory in every path that a program and its commands take. Shells do not expand
+ * it after `--flag=` or in quotes, and systemd and Docker never do. Also refuses `-`, by which users mean stdin or
+ * stdout, instead of treating it as a file name. Call this function after all flags have been added.
  */
 export function expandHomePaths(command: Command): Command {
   for (const option of command.options) if (PATH_FLAG.test(option.flags)) expandFirst(option);
@@ -36,7 +36,7 @@ function expandFirst(taker: Argument | Option): void {
 
 function withHome(path: string): string {
   if (path !== '~' && !path.startsWith('~/')) return path;
-  // Earlier versions made such a folder, and a user's data may be in it.
+  // Earlier releases created a folder named `~`, which may contain the user's data.
   if (existsSync('~')) {
     const meant = resolve(path);
     warn(

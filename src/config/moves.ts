@@ -1,9 +1,9 @@
 import { areSameServers } from './clusterFile.js';
 
 /**
- * Whether one list of addresses can have come from another by moving a minority of the servers. A list of another
- * cluster, or of copies of this one's directories, has little in common with it. An address that another server had means
- * that lines were exchanged, which would give the servers other numbers.
+ * Whether the new list of addresses results from the old one by moving a minority of the servers. The list of another
+ * cluster, or of a copy of this cluster, has few addresses in common with the old list. If a server takes an address
+ * that another server had, lines were swapped, which would change the servers' ids.
  */
 export function isMove(before: readonly string[], after: readonly string[]): boolean {
   const placeOf = (address: string): number => before.findIndex((old) => areSameServers([old], [address]));

@@ -71,11 +71,11 @@ export function validateOptions(options: ServerOptions): ServerOptions {
 export const loweredOptions = ['rpcTimeoutMs', 'waitingCallsMax'] as const;
 
 /**
- * Lowers values that are higher than is useful, where programs that start servers may rely on a server that starts: the
- * highest one may depend on another flag, or have been higher in an earlier version. A request that is lost must not
- * cost an election, so its timeout stays below the shortest election timeout.
+ * Lowers excessive values instead of refusing them, because existing scripts may rely on the server starting: the upper
+ * bound may depend on another flag, or may have been higher in an earlier release. A lost request must not cause an
+ * election, so the RPC timeout stays below the shortest election timeout.
  *
- * @param options that {@link validateOptions} has accepted
+ * @param options options that {@link validateOptions} has accepted
  */
 export function withinBounds(options: ServerOptions): ServerOptions {
   const { electionMinMs, rpcTimeoutMs, waitingCallsMax } = options;

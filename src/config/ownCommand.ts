@@ -2,9 +2,10 @@ import { existsSync } from 'node:fs';
 import { join, sep } from 'node:path';
 
 /**
- * The words that start a tool from the current folder. npm scripts work only in the root of a clone.
+ * The command line that starts a tool from the current directory. npm scripts work only in the root of a clone.
  *
- * @param name of its script, and of its command of `surfstore`
+ * @param name the name of both the npm script and the `surfstore` subcommand
+ *
  * @param main the built program, somewhere in `ROOT/dist`
  */
 export function toolCommand(name: 'chaos' | 'sim', main: string, cwd = process.cwd()): string {

@@ -16,7 +16,7 @@ export interface TlsFiles {
   readonly ca: string;
   /** The serial number of the certificate, in hexadecimal. */
   readonly serial: string;
-  /** When the certificate ends, or one that vouches for it, in milliseconds since 1970. */
+  /** When the certificate or its issuer's certificate expires, in milliseconds since 1970. */
   readonly endsAt: number;
 }
 
@@ -34,11 +34,12 @@ const WHAT_CA_HOLDS =
   "download the issuer's root certificate, or copy the system's bundle, such as /etc/ssl/certs/ca-certificates.crt";
 
 /**
- * Reads the directory of `--tls`. New files replace those in use unless they do worse in a handshake. A failed handshake
- * is no reason not to start, though: the clock may be wrong for a while, and others may know this server under another
- * name.
+ * Reads and watches the directory of `--tls`. Changed files replace those in use unless they do worse in a test
+ * handshake. At startup, however, a failed test handshake is not fatal: the clock may be wrong for a while, and peers
+ * may know this server under another name.
  *
  * @param host the name of this server in the cluster file
+ *
  * @throws ConfigError
  */
 export function watchTlsFiles(directory: string, host: string): WatchedFiles<TlsFiles> {
@@ -93,7 +94,7 @@ function parse(paths: Three, texts: Three): TlsFiles {
       `${paths.key} is not the key of the first certificate in ${paths.certificate}; copy both together`,
     );
   const vouching = authorities.filter((authority) => chain.some((one) => isVouchedFor(one, authority)));
-  // Of an authority that was extended, the file may hold both certificates.
+  // If an authority's validity was extended, the file may contain both its old and its new certificate.
   const vouchedUntil = vouching.length === 0 ? Infinity : Math.max(...vouching.map(endOf));
   const endsAt = Math.min(...chain.map(endOf), vouchedUntil);
   return { context: contextOf(paths, texts), ca: texts.ca, serial: own.serialNumber, endsAt };
@@ -135,7 +136,7 @@ export function keyOf(path: string, text: string): KeyObject {
 
 function contextOf(paths: Three, { certificate, key }: Three): SecureContext {
   try {
-    // A renegotiation would be a handshake that has not waited for its turn.
+    // Disable renegotiation, because it would bypass the limit on concurrent handshakes.
     return createSecureContext({ cert: certificate, key, secureOptions: constants.SSL_OP_NO_RENEGOTIATION });
   } catch (error) {
     throw new ConfigError(`${paths.certificate} cannot be used: ${(error as Error).message}`);

@@ -25,15 +25,17 @@ export interface Holder {
 
 /** The contents of the file of `--tokens`. */
 export interface Tokens {
-  /** A caller without a token. */
+  /** The permissions of a caller without a token. */
   readonly everybody: Holder;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
   /** The numbers of the lines whose token can be guessed. */
   readonly guessableLines: readonly number[];
-  /** For the operator; they hold no token. */
+  /** Warnings for the operator. They never contain a token. */
   readonly warnings: readonly string[];
-  /** Undefined for a token that is not in the file. A holder may do all that everybody may. */
+  /**
+   * Undefined for a token that is not in the file. A token holder has at least the permissions of anonymous callers.
+   */
   holderOf(token: string): Holder | undefined;
 }
 
@@ -93,7 +95,7 @@ export function parseTokens(text: string, source: string): Tokens {
     warnings.push(
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
     );
-  // Digests are looked up, so the time that it takes tells nothing about a token.
+  // Tokens are looked up by their digests, so the lookup time reveals nothing about a token.
   const holders = new Map<string, Holder>(
     secret.map(({ level, token, name }) => [
       digestOf(token),
@@ -156,7 +158,7 @@ function refuseAmbiguity(lines: readonly Line[], source: string): void {
   }
   for (const { name, number } of lines) {
     const words = name.split(' ');
-    // After a level, a long word is the token of a line that has lost its line break.
+    // A long word after a level is the token of a second line whose line break is missing.
     const isToken = (word: string, at: number): boolean =>
       word.length >= TOKEN_CHARS_MIN &&
       (firstLines.has(word) || accessLevels.some((level) => words[at - 1]?.endsWith(level)));

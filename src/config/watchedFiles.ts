@@ -4,14 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigError } from './clusterFile.js';
 
 const PERIOD_MS = 5_000;
-/** New contents count when they are still the same after this long: an editor may be in the middle of writing them. */
+/** New contents are accepted once they are unchanged after this time, because an editor may still be writing them. */
 const SETTLE_MS = 100;
 const FILE_BYTES_MAX = 1024 * 1024;
 
 /** Receives the changes of watched files; must not throw. */
 interface FileListener<T> {
   changed(value: T): void;
-  /** The files cannot be used, and the last value stays. Called once for each such change. */
+  /** Called once for each change that makes the files unusable. The last usable value stays in effect. */
   unusable(reason: string): void;
 }
 
@@ -26,8 +26,8 @@ interface WatchOptions<T> {
 type Reading = readonly Buffer[] | string;
 
 /**
- * Small files that may change while the program runs, and the value that they stand for. They are compared by content:
- * Kubernetes replaces a secret by swapping links, which changes no time of modification.
+ * Small files that may change while the program runs, and the value that is parsed from them. The files are compared by
+ * content, because Kubernetes replaces a secret by swapping links, which changes no modification time.
  */
 export class WatchedFiles<T> {
   /** Why the files on disk are not the ones in use; undefined when they are. */
@@ -68,12 +68,14 @@ export class WatchedFiles<T> {
     };
   }
 
-  /** Reads the files now, unless that is under way: a disk that hangs must not take all threads. Never rejects. */
+  /**
+   * Reads the files now, unless a read is in flight: a hanging disk must not occupy every I/O thread. Never rejects.
+   */
   check(): Promise<void> {
     return (this.checking ??= this.compare().finally(() => (this.checking = undefined)));
   }
 
-  /** As {@link check}, but never settles for a reading that began before this call. */
+  /** Like {@link check}, but never reuses a read that began before this call. */
   async refresh(): Promise<void> {
     await this.checking;
     await this.check();

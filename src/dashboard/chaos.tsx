@@ -7,12 +7,12 @@ import { sample } from './store.js';
 const durations = [15, 30, 60, 120, 300] as const;
 const USUAL_SECONDS = 30;
 
-/** The scenarios, once somebody has asked for them; null: not yet. */
+/** The scenarios, or null until the user has asked for them. */
 const scenarios = signal<readonly ChaosScenario[] | null>(null);
 const chosen = signal('random');
 const seconds = signal<number>(USUAL_SECONDS);
 const isOpen = signal(false);
-/** Why the last button did nothing. */
+/** Why the last button press was refused. */
 const refusal = signal('');
 
 async function load(): Promise<void> {
@@ -31,7 +31,7 @@ async function post(path: string): Promise<void> {
   }
 }
 
-/** A scenario of the chaos monkey, let loose on this cluster; its effects are what the rest of the page shows. */
+/** Runs a chaos monkey scenario against this cluster. The rest of the page shows its effects. */
 export function Chaos(): JSX.Element {
   const run = sample.value?.chaos ?? null;
   const isRunning = run !== null && run.state !== 'ended';
@@ -115,7 +115,7 @@ export function Chaos(): JSX.Element {
 
 const signs = { fail: '✗ FAIL', unknown: '? UNKNOWN', pass: '✓ PASS' } as const;
 
-/** Failures come first and say why; the report has the figures of what has passed. */
+/** Lists failed checks first, with their reasons. The full report has the figures of the checks that passed. */
 function Checks({ checks }: { readonly checks: readonly ChaosCheck[] }): JSX.Element {
   const of = (wanted: ChaosCheck['verdict']): ChaosCheck[] =>
     checks.filter(({ verdict }) => verdict === wanted);

@@ -6,18 +6,18 @@ import { clockTime, duration, rate, whole } from './format.js';
 import { leader, points, sample, servers } from './store.js';
 
 const HEIGHT = 170;
-/** The charts show this much of the past, however little of it is known. */
+/** The charts always span this much time, even if there is less data. */
 const SPAN_SECONDS = 120;
 
 interface Line {
   readonly name: string;
-  /** Of the style sheet. */
+  /** The name of a CSS variable. */
   readonly colour: string;
   readonly dash?: number[];
   readonly valueOf: (point: Point) => number | null;
 }
 
-/** Lines of servers, by id; the ring has no room for more than ten. */
+/** The line colour of each server, by id. The ring shows at most ten servers. */
 const serverColours = Array.from({ length: 10 }, (_, id) => `--line-${id}`);
 
 export function Charts(): JSX.Element {
@@ -145,7 +145,7 @@ function optionsOf(
   return {
     width: element.clientWidth,
     height: HEIGHT,
-    // The label of a time at the right edge reaches beyond it by half its width.
+    // A time label at the right edge extends beyond the edge by half its width.
     padding: [null, 36, null, null],
     legend: { show: false },
     cursor: { y: false, points: { size: 6 }, drag: { x: false, y: false } },
@@ -175,7 +175,7 @@ function optionsOf(
   };
 }
 
-/** A colour of the style sheet as a canvas understands it: light or dark is decided. */
+/** Resolves a CSS colour variable for the current light or dark theme, because a canvas cannot use variables. */
 function resolved(element: HTMLElement, name: string): string {
   const probe = document.createElement('span');
   probe.style.color = `var(${name})`;

@@ -7,7 +7,7 @@ import { request } from './request.js';
 import { roleOf } from './roles.js';
 import { busy, hasHooks, leader, outcome, servers } from './store.js';
 
-/** Presses one button of one server, and says what became of it. */
+/** Sends one fault action to one server, and shows the outcome. */
 async function press(action: FaultAction, id: number): Promise<void> {
   busy.value = new Set([...busy.value, id]);
   try {
@@ -56,7 +56,7 @@ export function ServerButtons({ view }: { readonly view: ServerView }): JSX.Elem
   );
 }
 
-/** Faults of several servers at once, and what the last button did. */
+/** The faults that affect several servers at once, and the outcome of the last action. */
 export function Faults(): JSX.Element | null {
   if (!hasHooks.value) return null;
   const views = servers.value;
@@ -111,7 +111,9 @@ export function Faults(): JSX.Element | null {
   );
 }
 
-/** The leader first, then others, until too few are left; empty when that is so already. */
+/**
+ * The servers to crash so that no majority is left, starting with the leader. Empty if there is no majority already.
+ */
 function majorityToCrash(views: readonly ServerView[], leaderId: number | null): number[] {
   const running = views.filter((view) => !['crashed', 'gone', 'unknown'].includes(roleOf(view)));
   const majority = Math.floor(views.length / 2) + 1;
@@ -122,7 +124,7 @@ function majorityToCrash(views: readonly ServerView[], leaderId: number | null):
   return order.slice(0, Math.max(0, needed)).map(({ id }) => id);
 }
 
-/** A button that asks once more. Leaving it, or Escape, withdraws the first press. */
+/** A button that requires a second press for confirmation. Moving the focus away or pressing Escape cancels it. */
 function ConfirmButton({
   label,
   question,

@@ -4,14 +4,14 @@ import type { ClusterSample, Hello, Point } from '../server/health/sample.js';
 export type StreamState =
   | { readonly kind: 'connecting' }
   | { readonly kind: 'open' }
-  /** No page is visible, so nothing is asked for. */
+  /** No page is visible, so the stream is closed. */
   | { readonly kind: 'resting' }
   | { readonly kind: 'lost'; readonly reason: string };
 
-/** All that a page shows of the stream. Each one replaces the one before, so a page may skip any. */
+/** A complete view of the stream's data. Each view replaces the previous one, so a page may skip views. */
 export interface FeedView {
   readonly state: StreamState;
-  /** The newest; null before the first. */
+  /** The latest sample, or null before the first one arrives. */
   readonly sample: ClusterSample | null;
   readonly points: readonly Point[];
 }
@@ -25,14 +25,15 @@ interface Source {
 /** A running server sends two samples a second. */
 export const SILENT_MS = 4_000;
 export const RETRY_MS = 1_000;
-/** The stream is closed when no page has asked for this long, which lets the server rest. */
+/** The stream is closed when no page has requested a view for this long, so that the server can stop sampling. */
 export const UNASKED_MS = 5_000;
 /** The most points that the charts show; the server keeps as many. */
 const POINTS_MAX = 300;
 
 /**
- * One stream of samples for any number of pages, opened again whenever it breaks. Pages ask for the next view when they are
- * ready for it: a slow page has no backlog and delays no other, and one that is hidden or closed just stops asking.
+ * One stream of samples for any number of pages, which reconnects whenever it breaks. Pages request the next view when
+ * they are ready for it, so a slow page builds up no backlog and delays no other page. A hidden or closed page simply
+ * stops requesting views.
  */
 export class Feed {
   private view: FeedView = { state: { kind: 'resting' }, sample: null, points: [] };
@@ -43,7 +44,7 @@ export class Feed {
 
   constructor(private readonly connect: () => Source) {}
 
-  /** The newest view, as soon as it is another than the one that the caller has seen. */
+  /** Resolves to the latest view as soon as it differs from the view that the caller has seen. */
   async next(seen: FeedView | undefined): Promise<FeedView> {
     if (this.view.state.kind === 'resting') {
       this.publish({ state: { kind: 'connecting' } });

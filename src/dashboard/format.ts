@@ -34,7 +34,7 @@ export function bytes(value: number | null | undefined): string {
   return `${scaled < 9.95 && power > 0 ? scaled.toFixed(1) : String(Math.round(scaled))} ${UNITS[power] ?? 'B'}`;
 }
 
-/** `14:03:27`, by the clock and the habits of the reader. */
+/** `14:03:27`, in the reader's time zone and locale. */
 export function clockTime(atMs: number): string {
   return new Date(atMs).toLocaleTimeString([], { hour: '2-digit', minute: '2-digit', second: '2-digit' });
 }

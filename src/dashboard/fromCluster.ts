@@ -4,16 +4,17 @@ import type { Entry } from '../raft/types.js';
 import type { Start, StartServer } from '../protocol/pageLinks.js';
 
 /**
- * The start of a world from the logs of a running cluster. These were taken one after another, within seconds: so this is not what
- * all servers were at one moment, but a state that they could have been in together, as close to that as can be had.
+ * Builds the initial state of a simulation from the logs of a running cluster. The logs were fetched one after another
+ * within a few seconds, so they are not a consistent snapshot. The result is the closest state that the servers could
+ * have been in at the same time.
  *
- * - Entries are numbered from the first one that the leader has shown. What is older counts as held by all.
- * - A follower asked after its leader may have newer entries: as though they had not arrived yet.
- * - An older leader, which others have heard more of than it had told when it was asked, leads no more.
- * - A commit index is not above what a majority of these logs holds for good.
- * - A server that did not answer is stopped, and has those committed entries that the leader knows it to have.
+ * Entries are numbered from the first entry that the leader returned, and all servers are assumed to have the older
+ * entries. If a follower returned newer entries than its leader, they are treated as not yet delivered. A leader of an
+ * older term steps down if other servers have more of its entries than it returned itself. No commit index exceeds what
+ * a majority of these logs has safely stored. A server that did not answer is stopped, and has the committed entries
+ * that the leader knows it to have.
  *
- * Undefined when no server has told anything.
+ * Returns undefined when no server has answered.
  */
 export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
   const told = servers.flatMap(({ log }) => log ?? []);
@@ -63,8 +64,8 @@ export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
 }
 
 /**
- * The newest leader, unless another server has a later term; else the most up-to-date log, which has all that is
- * committed (5.4.1).
+ * The reference log: that of the newest leader, unless another server has a later term. Otherwise it is the most
+ * up-to-date log, which contains every committed entry (section 5.4.1).
  */
 function referenceOf(told: readonly ShownLog[]): ShownLog | undefined {
   const newest = Math.max(...told.map(({ term }) => term));
@@ -74,8 +75,9 @@ function referenceOf(told: readonly ShownLog[]): ShownLog | undefined {
 }
 
 /**
- * How many entries a server has that did not answer. One that has never answered this leader has none of its term, and is taken to
- * have the earlier ones. Without a leader nothing is known against it.
+ * Estimates the log length of a server that did not answer. A server that has never answered this leader is assumed to
+ * have all entries of earlier terms, and none of the leader's term. Without a leader, it is assumed to have the whole
+ * log.
  */
 function heldBy(id: number, { matches, base, term }: ShownLog, main: readonly Entry[]): number {
   const match = matches?.find((other) => other.id === id)?.index;
@@ -91,7 +93,7 @@ function logOf(log: ShownLog, reference: ShownLog, main: readonly Entry[]): read
   const first = log.base.index - offset;
   if (first <= 0) {
     const before = first === 0 ? log.base.term : log.entries[-first - 1]?.term;
-    // Before the first entry of a whole log all servers are alike.
+    // Before the first entry of an uncompacted log, all logs match.
     if (before !== reference.base.term) return [];
     return renumbered(log.entries.slice(-first), 1).filter((entry) => !isFrom(entry));
   }
@@ -101,8 +103,8 @@ function logOf(log: ShownLog, reference: ShownLog, main: readonly Entry[]): read
 }
 
 /**
- * How many entries are committed for good: a majority has the last of them, and no server without it has an entry of a later term,
- * with which it could win an election and replace it (figure 8).
+ * The number of entries that are safely committed: a majority has the last of them, and no server without that entry
+ * has an entry of a later term, with which it could win an election and overwrite the entry (figure 8).
  */
 function committedIn(logs: readonly (readonly Entry[])[], main: readonly Entry[], majority: number): number {
   const isCommitted = ({ index, term }: Entry): boolean => {
@@ -114,7 +116,7 @@ function committedIn(logs: readonly (readonly Entry[])[], main: readonly Entry[]
   return main.findLast(isCommitted)?.index ?? 0;
 }
 
-/** Whether a leader has all entries of its term: it will write the next one, and must be the only one to do so. */
+/** Whether a leader has all entries of its term. Otherwise it would write a second entry at an index that is in use. */
 function hasAllOf(term: number, own: readonly Entry[], logs: readonly (readonly Entry[])[]): boolean {
   return logs.every((log) =>
     log.every((entry) => entry.term !== term || own[entry.index - 1]?.term === term),

@@ -44,7 +44,7 @@ function App(): JSX.Element {
   );
 }
 
-/** Where this page looks from, and whether it still hears anything. */
+/** Shows which server this page is connected to, and whether the connection is alive. */
 function Connection(): JSX.Element {
   const { kind } = stream.value;
   const told = sample.value;
@@ -60,7 +60,7 @@ function Connection(): JSX.Element {
   );
 }
 
-/** The page must not disturb what it shows, and says what it costs. */
+/** Shows the load that the dashboard itself puts on the cluster. */
 function Costs(): JSX.Element | null {
   const told = sample.value;
   if (told === null) return null;
@@ -82,11 +82,12 @@ if (username === '' && password === '') {
   followNames();
   render(<App />, place);
 } else {
-  // Every relative link would repeat the token in this page's address. The browser remembers it, and sends it by itself.
+  // Remove the token from the page's address, or every relative link would repeat it. The browser remembers the token
+  // and keeps sending it.
   location.replace(location.origin + location.pathname + location.search + location.hash);
 }
 
-/** Those that are shown without being asked for. */
+/** The number of elections that are shown before the list is expanded. */
 const SHOWN = 8;
 
 /** The elections of this cluster that servers remember, the newest first. */
@@ -128,7 +129,7 @@ function Elections(): JSX.Element {
   );
 }
 
-/** A server that was down itself has not seen when the leader before was lost. */
+/** A server that was down itself does not know when the previous leader was lost. */
 function gapUnseen(previous: number | null): string {
   return previous === null ? 'from the start' : 'not known';
 }

@@ -8,12 +8,12 @@ import { sample, servers, stream } from './store.js';
 
 const ROW_HEIGHT = 32;
 const VIEW_HEIGHT = 416;
-/** Rows that are asked for together, and that stand ready above and below what is seen. */
+/** The number of rows in one request, and the number of extra rows that are rendered above and below the viewport. */
 const PART = 100;
 const SPARE = 8;
 /** A search begins when nothing was typed for this long. */
 const TYPING_MS = 200;
-/** While somebody looks at the list, it is asked for again after this long. */
+/** While the list is visible, it is refreshed at this interval. */
 const REFRESH_MS = 3_000;
 
 const kind = signal<NamePage['kind']>('files');
@@ -23,11 +23,11 @@ const problem = signal<string | null>(null);
 /** Whether the list is on the screen. */
 const isSeen = signal(false);
 
-/** The question that the servers are asked now: it follows what is typed after a moment. */
+/** The current search. It follows the input field after a short delay. */
 let search: Pick<NamePage, 'kind'> & { readonly text: string } = { kind: 'files', text: '' };
-/** The parts of its answer that are on their way. */
+/** The parts of the search result that have been requested and have not arrived yet. */
 const underway = new Set<number>();
-/** The newest answer. It is shown until the next search has its own, so that the list is never without names. */
+/** The latest result. It stays visible until the next search has a result, so that the list never goes blank. */
 const answer = signal<{
   readonly search: typeof search;
   readonly counts: Pick<NamePage, 'total' | 'matches' | 'isCut'>;
@@ -46,7 +46,7 @@ const seenParts = computed(() => {
   return from === to ? [from] : [from, to];
 });
 
-/** Asks for what is seen, and keeps it up to date. */
+/** Fetches the visible rows, and keeps them up to date. */
 export function followNames(): void {
   let typing: ReturnType<typeof setTimeout> | undefined;
   let shownApplied = -1;
@@ -70,7 +70,7 @@ export function followNames(): void {
   });
   effect(() => {
     const hasChanged = applied.value !== shownApplied && stream.value.kind === 'open';
-    // Each sample comes by here; it is the clock of the list.
+    // This effect runs for each sample, which also drives the periodic refresh of the list.
     const now = sample.value === null ? 0 : performance.now();
     if (!isSeen.value || !hasChanged || now - refreshedAt < REFRESH_MS) return;
     shownApplied = applied.value;
@@ -109,7 +109,7 @@ async function ask(part: number): Promise<void> {
   }
 }
 
-/** Files and keys of this server, searched there; only what is seen is ever fetched. */
+/** The files and keys of this server. The server does the searching, and only the visible rows are fetched. */
 export function Names(): JSX.Element {
   const scroller = useRef<HTMLDivElement>(null);
   const choose = (chosen: NamePage['kind']): void => {
@@ -215,7 +215,7 @@ function backToTop(element: HTMLElement | null): void {
   element?.scrollTo({ top: 0 });
 }
 
-/** Rows that are not on the screen are not asked for. */
+/** Tracks whether the list is on the screen, so that no rows are fetched while it is not. */
 function watchSight(element: HTMLElement | null): (() => void) | undefined {
   if (element === null) return undefined;
   const observer = new IntersectionObserver(([entry]) => (isSeen.value = entry?.isIntersecting === true));
@@ -223,13 +223,13 @@ function watchSight(element: HTMLElement | null): (() => void) | undefined {
   return () => observer.disconnect();
 }
 
-/** As much of a hash as tells blocks apart. */
+/** The number of hash characters that are shown, which is enough to tell blocks apart. */
 const HASH_SHOWN = 16;
 
-/** The file whose blocks are shown, and what is known of them: null while the servers are asked. */
+/** The file whose blocks are shown, and their locations: null while the request is in flight. */
 const chosen = signal<{ readonly name: string; readonly found: FileBlocks | string | null } | null>(null);
 
-/** Asks where the blocks of a file lie, and shows it. */
+/** Fetches and shows the locations of a file's blocks. */
 async function showBlocks(name: string): Promise<void> {
   chosen.value = { name, found: null };
   const found = await request(`blocks?name=${encodeURIComponent(name)}`)

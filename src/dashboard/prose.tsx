@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
 
 /**
- * Words that the browser may translate. A translator replaces the nodes of a text, and Preact would go on writing into
- * the old ones: the page would say "healthy" for ever. So the pages forbid translation as a whole, and allow it here,
- * where each new text gets a new element.
+ * Text that the browser may translate. A translator replaces text nodes, and Preact would keep updating the detached
+ * originals, so the page would say "healthy" forever. The pages therefore disable translation as a whole, and enable it
+ * only in this component, which creates a new element for each new text.
  */
 export function Prose({ text }: { readonly text: string }): JSX.Element {
   return (

@@ -11,7 +11,7 @@ import { leader, sample, servers } from './store.js';
 
 const HEIGHT = 420;
 const RADIUS = 148;
-/** From this many servers on they are drawn smaller, in a narrower ring, with their words outside of it. */
+/** With this many servers or more, the servers are drawn smaller, in a narrower ring, with their labels outside it. */
 const MANY = 8;
 const RADIUS_OF_MANY = 132;
 const WIDTH_OF_MANY = 540;
@@ -23,7 +23,10 @@ interface Place {
   readonly y: number;
 }
 
-/** The servers in a ring: role by shape, word and colour; who hears whom; how much of each election timeout has passed. */
+/**
+ * Draws the servers in a ring: each role by shape, label and colour, the links that carry heartbeats, and the elapsed
+ * part of each election timeout.
+ */
 export function Ring(): JSX.Element {
   const views = servers.value;
   const places = views.map((_view, position) => placeOf(position, views.length));
@@ -163,7 +166,7 @@ function placeOf(position: number, size: number): Place {
   return { x: round(radius * Math.cos(angle)), y: round(radius * Math.sin(angle) - 6) };
 }
 
-/** Where the word of a server stands, outside of the ring: neighbours leave no room between them. */
+/** The position of a server's label, outside the ring because there is no space between neighbours. */
 function outside({ x, y }: Place, size: number): { x: number; y: number; style: { textAnchor: string } } {
   const distance = Math.hypot(x, y) || 1;
   const away = size + 15;
@@ -171,7 +174,7 @@ function outside({ x, y }: Place, size: number): { x: number; y: number; style: 
   return { x: (x / distance) * away, y: (y / distance) * (away + 6) + 5, style: { textAnchor: side } };
 }
 
-/** The picture in words. */
+/** A description of the picture for screen readers. */
 function spoken(views: readonly ServerView[]): string {
   return views
     .map((view) => {
@@ -182,7 +185,7 @@ function spoken(views: readonly ServerView[]): string {
     .join('; ');
 }
 
-/** The seed of the page's own draws: the same one each time, so that two looks at one cluster have one future. */
+/** A fixed seed for the simulation, so that the same cluster state always leads to the same run. */
 const SEED = 1;
 
 type Look =
@@ -192,7 +195,7 @@ type Look =
 
 const look = signal<Look>({ kind: 'none' });
 
-/** The address of the page that runs Raft, at this state of the cluster. */
+/** A link that opens the interactive Raft page in the current state of this cluster. */
 async function simulatorLink(): Promise<string> {
   const reply = await request('logs');
   if (!reply.ok) throw new Error((await reply.text()).trim());
@@ -206,14 +209,14 @@ async function open(): Promise<void> {
   try {
     const link = await simulatorLink();
     look.value = { kind: 'ready', link };
-    // A browser may refuse this when the answers took their time; then there is the link.
+    // A browser may block the popup if the request took long. The page also shows the link for that case.
     window.open(link, '_blank');
   } catch (error) {
     look.value = { kind: 'failed', text: error instanceof Error ? error.message : String(error) };
   }
 }
 
-/** Takes logs, terms, votes, commit indices and roles of the servers into the page that runs Raft. */
+/** Opens the interactive Raft page with the logs, terms, votes, commit indices and roles of these servers. */
 function SimulatorButton(): JSX.Element {
   const now = look.value;
   return (

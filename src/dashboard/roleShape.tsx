@@ -7,8 +7,8 @@ type Shape = 'follower' | 'preCandidate' | 'candidate' | 'leader' | 'down';
 const corners = Array.from({ length: 6 }, (_, corner) => (corner * Math.PI) / 3 - Math.PI / 2);
 
 /**
- * The outline of a server, around the origin, on both pages alike: a role can be told without its colour. A pre-candidate and a
- * server that is down differ from their neighbours by the dashes that the style gives them.
+ * The outline of a server, centred on the origin, for both the dashboard and the Raft page. The shape identifies the
+ * role without relying on colour. The style sheet adds dashes for a pre-candidate and for a server that is down.
  */
 export function RoleShape(props: {
   readonly shape: Shape;
@@ -36,7 +36,7 @@ export function RoleShape(props: {
   }
 }
 
-/** Stands on the shape of a leader. */
+/** Drawn on top of a leader's shape. */
 export function Crown({ size }: { readonly size: number }): JSX.Element {
   return (
     <path
@@ -47,7 +47,7 @@ export function Crown({ size }: { readonly size: number }): JSX.Element {
   );
 }
 
-/** The number of colours for terms; then they begin anew. */
+/** The number of term colours; later terms reuse them in rotation. */
 const TERM_COLOURS = 8;
 
 /** The CSS variable of a term's colour. */

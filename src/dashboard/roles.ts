@@ -1,6 +1,9 @@
 import type { ServerView } from '../server/health/sample.js';
 
-/** How a server is drawn and named: a role of Raft, or why it has none. A leader is unheard when no majority answers it. */
+/**
+ * How a server is drawn and labelled: its Raft role, or the reason why it has none. `unheard` is a leader that no
+ * majority answers.
+ */
 export type ShownRole = 'leader' | 'unheard' | 'follower' | 'candidate' | 'crashed' | 'gone' | 'unknown';
 
 export const roleWords: Readonly<Record<ShownRole, string>> = {

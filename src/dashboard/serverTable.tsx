@@ -19,7 +19,7 @@ const columns = [
   'Version, up',
 ] as const;
 
-/** All servers: how far each has got, when it was heard, what it receives, where it keeps its state. */
+/** A table of all servers: log position, last contact, request rate and storage. */
 export function ServerTable(): JSX.Element {
   return (
     <section class="card wide" aria-labelledby="table-title">
@@ -85,7 +85,7 @@ function Row({ view }: { readonly view: ServerView }): JSX.Element {
   );
 }
 
-/** On a narrow screen each cell stands on a line of its own, behind its name. */
+/** On a narrow screen each cell is on its own line, after the name of its column. */
 function Cell({
   name,
   children,
@@ -112,7 +112,7 @@ function behindText({ lag, failure }: ServerView): string {
   return `${whole(lag.entries)} (${duration(lag.seconds * 1000)})`;
 }
 
-/** The leader says when it last heard from a follower; where nobody leads, how old the follower's last word is. */
+/** The time since the leader last heard from a follower or, without a leader, the age of the follower's last sample. */
 function contactText({ id, contactMs, ageMs, failure }: ServerView): string {
   if (leader.value?.id === id) return 'leads';
   if (contactMs !== null) return `${duration(contactMs)} ago`;
@@ -128,7 +128,7 @@ function diskText({ directory, freeBytes }: NonNullable<Told['disk']>): JSX.Elem
   );
 }
 
-/** Requests of other servers per second beside what an idle server may receive. */
+/** The rate of requests from peers, compared with the limit for an idle server. */
 function Budget({ perSecond }: { readonly perSecond: number | null }): JSX.Element {
   if (perSecond === null) return <>–</>;
   const words = `${rate(perSecond)} per second; an idle server may receive about ${PEER_RPC_BUDGET}, and each write adds to it`;
@@ -156,7 +156,7 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
   unknown: 'M7 12h.5M11.75 12h.5M16.5 12h.5',
 };
 
-/** The first line of the page: how the cluster is, and what to do next. */
+/** The first line of the page: the cluster's health status, and what to do next. */
 export function VerdictBanner(): JSX.Element {
   const { level, headline, next, notes, warnings } = verdict.value;
   return (

@@ -4,18 +4,18 @@ import type { StreamState } from './feed.js';
 import { roleOf } from './roles.js';
 import { followStream } from './stream.js';
 
-/** The newest that the server has told; null before its first word. */
+/** The latest sample from the server, or null before the first one arrives. */
 export const sample = signal<ClusterSample | null>(null);
 export const points = signal<readonly Point[]>([]);
 export const stream = signal<StreamState>({ kind: 'connecting' });
-/** The outcome of the last button; null: none was pressed. */
+/** The outcome of the last button press, or null if no button was pressed. */
 export const outcome = signal<{ readonly text: string; readonly isError: boolean } | null>(null);
-/** The servers whose button waits for its answer. */
+/** The servers for which an action is in flight. */
 export const busy = signal<ReadonlySet<number>>(new Set());
 
 export const servers = computed<readonly ServerView[]>(() => sample.value?.servers ?? []);
 
-/** The first line of the page: the word of the server, or that it has none. */
+/** The health status for the first line of the page: the server's, or a notice that the server does not answer. */
 export const verdict = computed<HealthStatus>(() => {
   const { value: state } = stream;
   const told = sample.value;
@@ -33,7 +33,7 @@ export const verdict = computed<HealthStatus>(() => {
   return told.verdict;
 });
 
-/** Whether the hooks exist on all servers that have told of themselves. */
+/** Whether the fault hooks are enabled on all servers that have answered. */
 export const hasHooks = computed(() => {
   const told = servers.value.flatMap(({ sample: one }) => one ?? []);
   return told.length > 0 && told.every(({ chaosHooks }) => chaosHooks);
@@ -45,7 +45,7 @@ export const leader = computed(() => {
   return leading.sort((a, b) => (b.sample?.term ?? 0) - (a.sample?.term ?? 0))[0] ?? null;
 });
 
-/** Opens the stream, for good. */
+/** Opens the stream and keeps it open. */
 export function follow(): void {
   void followStream((view) =>
     batch(() => {

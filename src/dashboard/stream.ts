@@ -3,14 +3,17 @@ import { Feed, type FeedView } from './feed.js';
 /** Resolves to the next view that this page has not seen. */
 type NextView = () => Promise<FeedView>;
 
-/** A feed has a new view at least every five seconds. A worker that takes this long may have ended with its process. */
+/**
+ * A feed produces a new view at least every five seconds. A worker that is silent for this long may have been
+ * terminated.
+ */
 const WORKER_SILENT_MS = 15_000;
 
 /**
- * Shows every view of the server's stream that the page has time for, while the page is visible.
+ * While the page is visible, shows as many views of the server's stream as the page has time to render.
  *
- * A browser has six connections for one server, and a stream keeps one for good. So no page opens one: a shared worker
- * holds the stream for all of them, on a thread that does not wait for their rendering.
+ * A browser allows six connections per server, and a stream occupies one permanently. Pages therefore do not open
+ * streams themselves: a shared worker holds one stream for all of them, on a thread that rendering does not block.
  */
 export async function followStream(show: (view: FeedView) => void): Promise<never> {
   const next = sharedFeed();

@@ -26,8 +26,8 @@ type LocalAttributes = KnownAttributes['seen'];
 interface Settlement {
   readonly line: Attributes;
   /**
-   * Its local attributes now. `gone`: it no longer needs a record; `kept`: the record stays; `open`: the next sync has
-   * to look again.
+   * The current local attributes, or `gone` if the path no longer needs a record, `kept` if its record stays unchanged,
+   * or `open` if the next sync has to look at the path again.
    */
   readonly seen: LocalAttributes | 'gone' | 'kept' | 'open';
 }
@@ -60,11 +60,11 @@ export class AttributeChanges {
     if (here === undefined || version === undefined)
       return this.view.isInStore(name) ? { line, seen: 'kept' } : { line: noAttributes, seen: 'gone' };
     const known = this.options.state.attributes.get(name);
-    // A time with a version that does not exist yet would win forever.
+    // Ignore a time that refers to a version that does not exist yet, because that time would win every merge.
     const theirs = (line.time?.version ?? 0) > version ? { mode: line.mode } : line;
     let ours = attributesWanted(known, here);
     if (this.view.isToClaim(name)) {
-      // The file's author may still publish its permissions, so they are claimed last.
+      // The folder that uploaded the file may still publish its permissions, so this folder publishes its own last.
       const isModeUnpublished = theirs.mode === undefined && theirs.time !== undefined;
       ours = {
         mode: ours.mode ?? (isModeUnpublished ? here.mode : undefined),
@@ -91,7 +91,7 @@ export class AttributeChanges {
     return { line: merged, seen: await this.change(name, { mode, mtimeMs }, taken) };
   }
 
-  /** @param taken the record that holds right after the change, in case the client is killed then */
+  /** @param taken the record that is valid right after the change, in case the client is killed at that point */
   private async change(
     name: string,
     attributes: NewAttributes,
@@ -105,7 +105,7 @@ export class AttributeChanges {
     const { size, inode, mtimeMs } = scanned.stat;
     const stamp = { size, inode, mtimeMs: attributes.mtimeMs ?? mtimeMs };
     await state.beginPlacing(name, { ...entry, stamp }, taken);
-    // The user may have changed it in the meantime.
+    // The user may have changed the file since the scan.
     const stat = await this.attempt(name, () => files.setAttributes(name, attributes, scanned.stat));
     if (stat === undefined || stat === 'missing') return 'open';
     if (stat === 'refused') return { mode: scanned.stat.mode, ms: syncedTimeMs(mtimeMs) };
@@ -128,7 +128,7 @@ export class AttributeChanges {
     const { state, scan } = this.options;
     const folder = path.slice(0, -1);
     if (scan.isIgnored(path)) {
-      // Nothing else would show that this line is still to be applied once the rule is removed.
+      // Without this mark, nothing would show that the line still has to be applied once the ignore rule is removed.
       if (!state.attributes.has(path)) state.setIgnored(path, true);
       return { line: theirs, seen: 'kept' };
     }
@@ -144,8 +144,8 @@ export class AttributeChanges {
     const line = { mode };
     if (here === undefined) {
       if (mode === undefined) return { line, seen: 'gone' };
-      // The user has removed or renamed it since the contents were synced: the next sync deletes its files in the
-      // store.
+      // The user has removed or renamed the folder since the contents were synced. The next sync deletes its files from
+      // the store.
       if (this.view.hasLostFiles(folder)) return { line: theirs, seen: 'open' };
       const seen = await this.make(folder);
       return { line: seen === 'gone' ? noAttributes : line, seen };
@@ -163,14 +163,15 @@ export class AttributeChanges {
       ? undefined
       : await this.attempt(folder, () => arrivals.makeFolder(folder), 'it cannot be made');
     if (obstacle === undefined) {
-      // Without a record, the user has only just created it, and its removal would go unnoticed.
+      // A folder without a record has only just been created by the user, who would not notice its removal.
       if (!isDryRun && !state.attributes.has(`${folder}/`)) return 'open';
       this.options.done({ kind: 'makeFolder', name: `${folder}/` });
       return 'kept';
     }
     if (typeof obstacle !== 'object') return 'open';
     const { twin = '', reason } = obstacle;
-    // An empty folder yields to a twin that stays: usually it is left over from a rename that changed only the case.
+    // An empty folder gives way to a folder whose name the disk treats as the same. The empty folder is usually left
+    // over from a rename that changed only the letter case.
     const isTwinStaying =
       this.view.isNeeded(twin) || (await this.options.entries.lineOf(`${twin}/`)).mode !== undefined;
     if (foldedName(twin) === foldedName(folder) && isTwinStaying && !this.view.isNeeded(folder))
@@ -211,7 +212,10 @@ export class AttributeChanges {
     return { mode: stat.mode };
   }
 
-  /** Reports a refusal by the system, as for another user's files. `missing`: the file has disappeared. */
+  /**
+   * Runs a step and reports a refusal by the operating system, for example on another user's files. Returns `missing`
+   * if the file has disappeared.
+   */
   private async attempt<T>(
     name: string,
     action: () => Promise<T>,

@@ -98,14 +98,14 @@ interface EntriesOptions {
 /** Enough for a folder of a hundred thousand files. A larger entry is neither read nor written. */
 const TEXT_BYTES_MAX = 32 * 1024 * 1024;
 
-/** The same for all clients, so that the same lines have the same blocks. */
+/** All clients use this block size, so that equal lines produce equal blocks. */
 const BLOCK_BYTES = 65_536;
 
 const nothing: FolderEntry = { lines: new Map(), text: '', problem: undefined };
 
 /** A snapshot of the store's attribute entries, one per folder. */
 export class AttributeEntries {
-  /** By the name of the entry; several downloads may need one at the same time. */
+  /** The cached entries by name. Several downloads may need the same entry at the same time. */
   private readonly read = new Map<
     string,
     { readonly content: Content; readonly entry: Promise<FolderEntry | string> }
@@ -208,7 +208,7 @@ interface Arrival {
   readonly mode: number | undefined;
   /** Undefined: the time of the download. */
   readonly mtimeMs: number | undefined;
-  /** @param stat the new file's, which may lack some of the wanted attributes */
+  /** @param stat the stat of the new file, which may lack some of the requested attributes */
   readonly known: (stat: FileStat) => KnownAttributes;
 }
 
@@ -228,7 +228,10 @@ export class Arrivals {
   /** The local folders, by their case-folded names. */
   private folders: Map<string, string> | undefined;
   private readonly made = new Set<string>();
-  /** By case-folded name: on a disk that ignores case, two spellings of a folder must not be created at once. */
+  /**
+   * Serializes folder creation by case-folded name. On a disk that ignores case, two spellings of a folder must not be
+   * created at the same time.
+   */
   private readonly turns = new Map<string, Promise<unknown>>();
 
   constructor(
@@ -240,8 +243,9 @@ export class Arrivals {
   ) {}
 
   /**
-   * The store may already have the new content but not yet its time. Such a file gets the time of its download, which
-   * does not count as a change; with the time of its old content it would look as if nothing had happened.
+   * The attributes for a file that is being downloaded. The store may already have the new content but not yet its
+   * modification time. Such a file gets the time of the download, which does not count as a local change. With the time
+   * of its old content, other programs would not notice that the file has changed.
    */
   async forFile(name: string, version: number): Promise<Arrival> {
     this.arrived.add(name);
@@ -286,7 +290,7 @@ export class Arrivals {
     else if (!made.has(folder) && !scan.folders.has(folder)) {
       const twin = this.folders.get(foldedName(folder));
       if (twin === undefined || (await files.stat(twin))?.inode !== stat.inode) return undefined;
-      // Its files would be listed under the other spelling, and look renamed.
+      // Files in this folder would be listed under the other spelling, and would appear to have been renamed.
       if (!mayRespell || !this.isWithoutFiles(twin)) {
         const names = `${JSON.stringify(folder)} and ${JSON.stringify(twin)}`;
         return { reason: `this disk takes the folders ${names} for one: rename one of them`, twin };
@@ -307,7 +311,7 @@ export class Arrivals {
     );
   }
 
-  /** Its initial attributes do not count as a change, even when the store has no line for it yet. */
+  /** Creates one folder. Its initial attributes do not count as a change, even if the store has no line for it yet. */
   private async make(folder: string): Promise<void> {
     this.arrived.add(`${folder}/`);
     const stored = await this.entries.lineOf(`${folder}/`);

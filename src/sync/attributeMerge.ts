@@ -19,15 +19,15 @@ export interface KnownAttributes {
   /** In the store. */
   readonly stored: Attributes;
   /**
-   * As seen locally: not every file system can hold what the store has. A current value that differs from this, or
-   * whose field is missing here, is a local change.
+   * The values that were observed locally. They can differ from `stored`, because not every file system can hold every
+   * value. A current value that differs from the observed one, or that was never observed, is a local change.
    */
   readonly seen: { readonly mode?: number | undefined; readonly ms?: number | undefined };
 }
 
-/** This folder's contribution to a file on which it and the store do not agree yet. */
+/** What this folder has done to a file whose attributes it has not yet agreed with the store. */
 interface OwnPart {
-  /** It sent the content, so its time is the right one. */
+  /** This folder uploaded the content, so its modification time is authoritative. */
   readonly isAuthor: boolean;
   /** The user has set the permissions: on a downloaded file, or to something other than the default for a new file. */
   readonly isModeSet: boolean;
@@ -75,8 +75,9 @@ export function mergeFile(
 }
 
 /**
- * The same for a folder and its permissions. Undefined: there is no such folder. A change wins over a removal. A folder
- * that was created on both sides gets only the permissions that both gave it, so a private folder stays private.
+ * Merges the permissions of a folder; undefined means that the folder does not exist. A change wins over a removal. A
+ * folder that was created on both sides gets only the permissions that both sides gave it, so a private folder stays
+ * private.
  */
 export function mergeFolder(
   base: number | undefined,

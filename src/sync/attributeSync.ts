@@ -28,7 +28,7 @@ interface AttributeSyncOptions {
   readonly emit: (event: SyncEvent) => void;
 }
 
-/** Changes of attributes that were made; in a dry run, those that would be. */
+/** The attribute changes that were made or, in a dry run, that would be made. */
 interface SettledAttributes {
   readonly operations: readonly AttributeOperation[];
   readonly left: readonly LeftFile[];
@@ -48,7 +48,7 @@ export class AttributeSync {
     this.entries = new AttributeEntries(options);
   }
 
-  /** For the downloads of one round. */
+  /** Creates the object that supplies attributes to the downloads of one round. */
   arrivalsIn(scan: Scan, map: RemoteMap): Arrivals {
     const { files, state } = this.options;
     this.entries.renew(map);
@@ -176,8 +176,8 @@ class AttributeRound {
   }
 
   /**
-   * Whether a record that is kept will still reveal pending work. The record of an older line will not: a file that was
-   * absent during this sync, or is ignored, may come back unchanged, and would never get the new line.
+   * Whether the existing record is enough for a later sync to notice pending work. The record of an older line is not:
+   * a file that was absent or ignored during this sync may come back unchanged, and would then never get the new line.
    */
   private isRecorded(path: string, line: Attributes): boolean {
     const stored = this.options.state.attributes.get(path)?.stored;

@@ -10,7 +10,7 @@ import type { RemoteMap } from './store.js';
 export interface SyncedView {
   readonly scan: Scan;
   readonly map: RemoteMap;
-  /** Without the files that are left alone. */
+  /** The three trees, without the skipped files. */
   readonly trees: Trees;
 }
 
@@ -49,15 +49,16 @@ export class AttributeView {
     }
   }
 
-  /** This file or folder exists, so its ancestors stay. */
+  /** Records that this file or folder exists, so that its ancestors are not removed. */
   keep(path: string): void {
     for (let at = directoryOf(path); at !== '' && !this.needed.has(at); at = directoryOf(at))
       this.needed.add(at);
   }
 
   /**
-   * Whether a path that arrived in an earlier sync still has no line, or only an incomplete one for its content. Its
-   * author may have lost the record of it, or be a client that writes no lines.
+   * Whether this folder should publish the attributes of a path that it downloaded in an earlier sync, because the
+   * store still has no complete line for that content. The uploader may have lost its record, or may be a client that
+   * writes no attributes.
    */
   isToClaim(path: string): boolean {
     const stored = this.state.attributes.get(path)?.stored;
@@ -115,7 +116,7 @@ export class AttributeView {
       if (!isKnown || this.isToClaim(path)) open(directoryOf(path));
     }
     for (const path of state.attributes.keys()) {
-      // A path that is ignored or left alone here may well exist in other folders.
+      // A path that is ignored or skipped here may still exist in other folders.
       const isElsewhere = path.endsWith('/') ? scan.isIgnored(path) : this.isInStore(path);
       if (!this.here.has(path) && !isElsewhere) open(directoryOf(path));
     }

@@ -19,7 +19,7 @@ interface Prefix {
 
 export const NO_PREFIX: Prefix = { blocks: 0, bytes: 0, blockSize: 0 };
 
-/** Where the folder has a block; without a path it is all zeros. */
+/** Where a block can be read in the local folder. A location without a path stands for a block of zeros. */
 interface BlockLocation {
   readonly path: string | undefined;
   readonly offset: number;
@@ -66,7 +66,7 @@ export class BlockSource {
   }
 
   /**
-   * Hands the blocks of a file that follow `prefix` to `write`, in order, which writes them to `path`.
+   * Passes the blocks that follow `prefix` to `write`, in order. `write` appends them to the file at `path`.
    *
    * @throws MissingBlock
    */
@@ -87,7 +87,7 @@ export class BlockSource {
           throw new MissingBlock(`block ${index} of ${content.length} is on no server that answers`);
         await write(block, index);
         this.remember(hash, block, path, offset);
-        // A run of equal blocks is not read back for each of them.
+        // Keep the block in memory during a run of equal blocks, instead of reading it back for each repetition.
         if (content[index + 1] !== hash) this.underWay.delete(hash);
         offset += block.length;
         index += 1;
@@ -110,7 +110,7 @@ export class BlockSource {
     const shared = this.underWay.get(hash);
     const block = shared?.then((bytes) => this.spared(bytes)) ?? this.find(hash);
     if (shared === undefined) this.underWay.set(hash, block);
-    // The download that waits for it sees the failure.
+    // Avoid an unhandled rejection. The download that awaits this block reports the failure.
     block.catch(() => undefined);
     return block;
   }

@@ -34,7 +34,7 @@ export interface BlockTransport {
   close(): void;
 }
 
-/** A server that shows no sign of life for this long is abandoned for the next one. */
+/** If a server sends nothing for this long, the client moves on to the next server. */
 const SILENCE_MS = 30_000;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
@@ -76,7 +76,7 @@ class Rounds {
   }
 }
 
-/** `/blocks/HASH` of our own servers: any server has every block. */
+/** Transfers blocks over the `/blocks/HASH` routes of SurfStore servers. Any server can return any block. */
 export class HttpBlocks implements BlockTransport {
   trouble: string | undefined;
   private readonly client = new HttpClient({ credentials: credentialsOf() });
@@ -84,7 +84,7 @@ export class HttpBlocks implements BlockTransport {
   /** Limits the blocks that are sent individually; halved when a server or a proxy times an upload out. */
   private readonly uploads = new WorkLimit(CONNECTIONS);
   private readonly rounds: Rounds;
-  /** Whether each block was stored; if not, it is sent individually. */
+  /** Batches small blocks. The result says whether each block was stored; a block that was not is sent individually. */
   private readonly small = new Batches<NamedBlock, boolean>(blockBatches, (blocks) =>
     this.putTogether(blocks),
   );
@@ -127,7 +127,7 @@ export class HttpBlocks implements BlockTransport {
     if (block.length <= SMALL_BLOCK_BYTES && (await this.small.add({ hash, block }))) return;
     const isStored = ({ status }: HttpResponse): true | undefined => {
       if (status === 408) this.uploads.halve();
-      // Not every 2xx will do: a login page answers everything with 200.
+      // Other 2xx statuses do not count as success: a login page answers every request with 200.
       return status === 201 || status === 204 || undefined;
     };
     await this.rounds.until((server, round) =>
@@ -212,8 +212,8 @@ function transferOf({ host, port }: ServerInfo, name: string, bytes?: Uint8Array
 const MISSING_ROUNDS = 3;
 
 /**
- * The course's calls, for servers that support nothing else. Such servers do not replicate blocks, so a block is sent
- * to every server that answers, and looked for on all.
+ * Transfers blocks with the XML-RPC calls of the course assignment, for servers that support nothing else. Such servers
+ * do not replicate blocks, so a block is sent to every server that answers, and is looked for on all of them.
  */
 export class CourseBlocks implements BlockTransport {
   private readonly rounds: Rounds;
@@ -295,7 +295,7 @@ export class CourseBlocks implements BlockTransport {
   }
 }
 
-/** Lets bytes through at a steady rate: each amount waits until those before it have had their time. */
+/** A rate limiter: each transfer waits until the earlier transfers have used up their share of time. */
 export class Limiter {
   private freeAtMs = 0;
 

@@ -43,7 +43,9 @@ interface ClusterStoreOptions {
   readonly newId: () => string;
 }
 
-/** The key that holds the cluster's name: the first item of its list, so the first client to append wins. */
+/**
+ * The key that holds the cluster's name. The name is the first item of its list, so the first client to append wins.
+ */
 const CLUSTER_KEY = 'surfstore/cluster';
 
 /** The delay after which the user is told why a call is waiting. */
@@ -69,7 +71,7 @@ export class ClusterStore implements Store {
   private readonly client: SurfStoreClient;
   private readonly keys: KeyValueClient;
   private blocks: BlockTransport | undefined;
-  /** Whether the servers are our own, which deduplicate requests. */
+  /** Whether the servers run this implementation, which deduplicates requests by their ids. */
   private isOwn: boolean | undefined;
   /** The calls in flight, oldest first. */
   private readonly calls = new Set<{ readonly startedAt: number }>();
@@ -100,13 +102,13 @@ export class ClusterStore implements Store {
     for (let before = await this.forgotten(); ;) {
       const listing = await this.reportingWaits(() => this.client.getFileInfoMap({ signal }));
       const forgotten = await this.forgotten();
-      // Otherwise it is unknown whether the listing still has those names.
+      // If the cluster purged tombstones during the listing, it is unknown whether the listing still has those names.
       if (forgotten?.names === before?.names) return { ...remoteMapOf(listing), forgotten };
       before = forgotten;
     }
   }
 
-  /** Undefined for other implementations and older versions, which forget nothing. */
+  /** The cluster's tombstone purge counter. Undefined for other implementations and for releases that never purge. */
   private async forgotten(): Promise<ForgottenNames | undefined> {
     if (!(await this.knowsRequests())) return undefined;
     try {
@@ -174,7 +176,7 @@ export class ClusterStore implements Store {
     return updates.map(() => undefined);
   }
 
-  /** Other servers accept no request id, so the map must show what became of an unanswered update. */
+  /** Other implementations accept no request id, so the outcome of an unanswered update is read from the file map. */
   private async updateOnce({ name, version, content }: FileUpdate): Promise<UpdateResult> {
     const { signal } = this.options;
     for (let attempt = 1; ; attempt += 1) {
@@ -281,7 +283,7 @@ export class ClusterStore implements Store {
       if (this.calls.has(oldest))
         this.options.onWaiting(reason && `${reason} for ${Math.round(waitedMs() / 1_000)} s`);
     }
-    // Unless all calls have ended in the meantime, and new ones have started their own timer.
+    // Schedule the next report, unless all calls have ended in the meantime and new calls have started their own timer.
     if (this.reportTimer === reportTimer)
       this.reportTimer = setTimeout(() => void this.reportWait(), REPORT_EVERY_MS);
   }
@@ -345,7 +347,7 @@ export async function findServers(
   }
 }
 
-/** For the record in the folder. */
+/** The addresses in the form in which the folder's state records them. */
 export function addressesOf(servers: readonly ServerInfo[]): string[] {
   return servers.map((server) => addressOf(server));
 }

@@ -136,7 +136,8 @@ export class Downloads {
     // The new file gets the permissions that this one had.
     if (scanned.stat.mode !== stat?.mode) return false;
     if (scanned.stamp !== undefined && scanned.stamp.ctimeMs === stat.ctimeMs) return true;
-    // Its stat cannot tell: it was changed just before the scan, or its ctime has moved, as our own link makes it do.
+    // The stat is inconclusive, so compare the content. Either the file was changed just before the scan, or its ctime
+    // has changed, which the client's own hard link also causes.
     const file = await files.open(name);
     try {
       if (!isSame(await hashesOf(file, scanned.blockSize, scanned.stat.size), content)) return false;
@@ -147,7 +148,11 @@ export class Downloads {
     return isSameStatAndCtime(stat, now) && stat.mode === now?.mode;
   }
 
-  /** Creates a new file's folders, and frees its name if nothing is lost by that. @returns undefined on success */
+  /**
+   * Creates the parent folders of a new file, and frees the file's name if that loses nothing.
+   *
+   * @returns undefined on success
+   */
   private async clearWay(name: string): Promise<OperationEnd | undefined> {
     const { files, scan, state, arrivals, isFirstSurprise } = this.round;
     const obstacle = parentOf(name) === '' ? undefined : await arrivals?.makeFolder(parentOf(name), true);
@@ -210,7 +215,7 @@ export class Downloads {
       },
       prefix.bytes,
     );
-    // Backdated, so that every later change has a different time.
+    // Backdate the file, so that any later change gives it a different modification time.
     const mtimeMs = arrival?.mtimeMs ?? Math.floor(nowMs()) - 2_000;
     const dated = await unlessRefused(files.setAttributes(path, { mtimeMs }));
     const stat = dated ?? (await files.stat(path));

@@ -16,7 +16,7 @@ export interface FileStat {
   readonly links?: number;
   /** The disk space that it uses: less than its size if it has holes. */
   readonly usedBytes?: number;
-  /** When its inode last changed, and when it was created. Programs that copy files cannot set the former. */
+  /** When the inode last changed, and when it was created. Programs that copy files cannot set the ctime. */
   readonly ctimeMs?: number | undefined;
   readonly birthtimeMs?: number;
 }
@@ -43,9 +43,9 @@ export interface OpenFile {
 export interface NewFile {
   /** Zeros become holes where the file system has them. */
   write(bytes: Uint8Array): Promise<void>;
-  /** Closes it; its bytes are durable. */
+  /** Flushes the file to disk and closes it. */
   finish(): Promise<void>;
-  /** Closes it when it is no longer wanted. */
+  /** Closes a file that is no longer wanted, without flushing it. */
   abandon(): Promise<void>;
 }
 
@@ -72,7 +72,7 @@ export interface FileSystem {
   /** Creates a hard link. False when `to` exists. Not every file system supports hard links. */
   link(from: string, to: string): Promise<boolean>;
   remove(path: string): Promise<void>;
-  /** With its parents; nothing happens when it exists. */
+  /** Creates a directory and its parents. Does nothing if the directory exists. */
   makeDirectory(path: string): Promise<void>;
   /** False when it is not empty. */
   removeDirectory(path: string): Promise<boolean>;
@@ -148,9 +148,10 @@ export async function readText(files: FileSystem, path: string): Promise<string 
 }
 
 /**
- * Writes a durable file. One that cannot be finished is removed: it may be the one that has filled the disk.
+ * Writes a file and flushes it to disk. A file that cannot be completed is removed, because it may be what has filled
+ * the disk.
  *
- * @param resumeAt for a resumable file, the number of bytes to keep; only an error of the disk removes such a file
+ * @param resumeAt for a resumable file, the number of bytes to keep; only a disk error removes such a file
  */
 export async function writeFile(
   files: FileSystem,
@@ -223,9 +224,10 @@ const causes: Readonly<Record<string, string>> = {
 };
 
 /**
- * Why a file is left alone, in words and with the system's code.
+ * The reason why a file is skipped, in words and with the operating system's error code.
  *
  * @param failure such as "it cannot be written"
+ *
  * @throws the error itself, unless it comes from the operating system
  */
 export function reasonOf(failure: string, error: unknown): string {

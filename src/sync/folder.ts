@@ -20,7 +20,7 @@ export class FolderError extends Error {
   override readonly name = 'FolderError';
 }
 
-/** How long the lock of a process that is invisible from here lasts without renewal. */
+/** The lock of a process on another machine or in another container expires after this time without renewal. */
 const LOCK_STALE_MS = 10_000;
 const LOCK_RENEWAL_MS = 1_000;
 /** The prefix of a file that names a process that works in the folder, or wants to: `owner.PID.HOST@PID_SPACE`. */
@@ -121,9 +121,9 @@ export async function lockFolder(folder: string, onLost: () => void): Promise<()
 
 interface Claim {
   readonly path: string;
-  /** For a message. */
+  /** A description of the owner, for messages. */
   readonly owner: string;
-  /** It has this host's name, but its pid means nothing here. */
+  /** The owner has the same host name but another pid namespace, so its pid cannot be checked from here. */
   readonly isUnseen: boolean;
 }
 

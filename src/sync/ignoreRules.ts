@@ -35,7 +35,7 @@ export interface IgnoreRules {
 interface RuleFile {
   readonly name: string;
   readonly lines: readonly string[];
-  /** It is not Unicode. */
+  /** The file is in a single-byte code page, not in Unicode. */
   readonly isLegacy: boolean;
 }
 

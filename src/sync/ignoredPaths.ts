@@ -18,7 +18,7 @@ export function followIgnoreRules(state: SyncState, scan: Scan, isIgnored: (path
     if (scan.isIgnored(path)) continue;
     const name = path.replace(/\/$/, '');
     const entry = attributesEntryOf(directoryOf(path));
-    // An open update may yet add a record.
+    // A pending update may still add a record.
     if (skipped.has(name) || intents.has(path) || intents.has(entry)) continue;
     state.setIgnored(path, false);
     if ((name === path ? scan.files : scan.folders).has(name)) continue;

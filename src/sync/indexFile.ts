@@ -47,7 +47,7 @@ export class IndexFile {
     return this.isOfClient(lines) ? new Map(lines.map(({ name, file }) => [name, file])) : undefined;
   }
 
-  /** Writes the file if `mayWrite`, unless it is up to date or is the user's. @returns the file, if it is left alone */
+  /** Writes the file if `mayWrite`, unless it is up to date or is the user's. @returns the file, if it is skipped */
   async update(base: ReadonlyMap<string, BaseFile>, mayWrite: boolean): Promise<LeftFile[]> {
     const { files } = this;
     try {

@@ -3,7 +3,7 @@ import { byteLength, foldedName, isSame, NAME_BYTES_MAX, type Trees } from './pl
 /** Which names a profile syncs: one folder without its subfolders as in the course, or a whole tree. */
 export type Profile = 'classic' | 'tree';
 
-/** A file that is left alone on both sides, and why. */
+/** A file that is skipped on both sides, and the reason. */
 export interface LeftFile {
   readonly name: string;
   readonly reason: string;
@@ -89,7 +89,7 @@ function isLonger(text: string, bytes: number): boolean {
   return text.length * 3 > bytes && byteLength(text) > bytes;
 }
 
-/** Separates the files that are left alone from the trees. */
+/** Removes the files that must be skipped from the trees, and returns them with their reasons. */
 export function judgeNames(
   trees: Trees,
   profile: Profile,
@@ -147,8 +147,9 @@ export function twinReason(other: string): string {
 export const FOLDER_HERE = 'it is a file in the store and a subfolder here';
 
 /**
- * Names that have a twin which is kept instead: the one that is about to be deleted, else the one that both sides know,
- * else the store's. Among equals, the local name is kept, else the first in sort order.
+ * Names that collide with another name on a disk that ignores case or Unicode form, each with the name that is kept.
+ * The kept name is the one that is about to be deleted, else the one that both sides know, else the store's. If that
+ * does not decide, the local name is kept, and otherwise the first in sort order.
  */
 function* twins(names: readonly string[], trees: Trees): Iterable<readonly [name: string, kept: string]> {
   const groups = new Map<string, string[]>();
@@ -180,7 +181,7 @@ function* clashes(names: readonly string[], trees: Trees): Iterable<readonly [na
     for (let end = name.indexOf('/'); end !== -1; end = name.indexOf('/', end + 1)) {
       const parent = name.slice(0, end);
       if (!all.has(parent)) continue;
-      // The local entry stays where it is; the other side waits.
+      // The local entry stays where it is, and the store's entry is skipped.
       if (trees.local.has(parent)) yield [name, `${JSON.stringify(parent)} is a file in the folder`];
       else if (trees.local.has(name)) yield [parent, FOLDER_HERE];
       else yield [name, `${JSON.stringify(parent)} is also a file in the store`];

@@ -35,7 +35,7 @@ const TURN_MS = 20;
 /** The shortest run of zeros that is looked for within a larger write. */
 const HOLE_BYTES = 64 * 1024;
 
-/** A link or a pipe may have replaced a file since it was listed: do not follow the one, or block on the other. */
+/** A symbolic link or a pipe may have replaced a file since it was listed. Do not follow links or block on pipes. */
 const FOR_READING = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 /** A folder on this machine. */

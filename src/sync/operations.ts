@@ -18,15 +18,15 @@ export interface RoundOutcome {
   readonly done: SyncOperation[];
   /** Files that need another plan. */
   readonly open: string[];
-  /** Given up for this sync. */
+  /** Files that this sync will not try again. */
   readonly failed: LeftFile[];
-  /** Worth another attempt if something else was done. */
+  /** Files that are worth another attempt once another operation has completed. */
   readonly blocked: LeftFile[];
 }
 
 interface Settings {
   readonly smallFilesAtOnce: number | undefined;
-  /** Whether a brake would stop the plan if only these files counted as renamed. */
+  /** Whether a safety check would stop the plan if only these files counted as renamed. */
   readonly isHeld: (renames: ReadonlyMap<string, string>) => boolean;
 }
 
@@ -41,12 +41,12 @@ const failures: Readonly<Record<SyncOperation['kind'], string>> = {
   deleteLocal: 'it cannot be moved to the trash',
 };
 
-/** Why one file is left alone. @throws the error itself, unless it is a refusal of the disk or the store */
+/** The reason why one file is skipped. @throws the error itself, unless the disk or the store refused the file */
 export function failureOf(failure: string, error: unknown): string {
   return error instanceof StoreRefusal ? `${failure}: ${error.message}` : reasonOf(failure, error);
 }
 
-/** Carries out a plan. An operation that the disk or the store refuses leaves its file alone, and the others go on. */
+/** Carries out a plan. If the disk or the store refuses an operation, its file is skipped and the others continue. */
 export async function carryOut(
   operations: readonly SyncOperation[],
   round: Round,
@@ -81,7 +81,8 @@ export async function carryOut(
 }
 
 /**
- * Renames whose new names have failed, if there are enough of them that deleting the old names would trigger the brake.
+ * Renames whose new names could not be synced, if there are so many that deleting the old names would fail the
+ * mass-deletion check.
  */
 function strandedRenames(
   renames: ReadonlyMap<string, string>,

@@ -20,8 +20,8 @@ export interface Round {
   readonly temporaries: Temporaries;
   readonly trash: Trash;
   /**
-   * Reports that a file is not as the plan expected. True the first time for a name in a sync: the user may have been
-   * faster, and another scan will show it. After that, the file system is to blame.
+   * Reports that a file is not as the plan expected. Returns true the first time for each name in a sync, because the
+   * user may have changed the file and another scan will show that. A second mismatch points to the file system.
    */
   readonly isFirstSurprise: (name: string) => boolean;
   readonly blockSize: number;
@@ -33,14 +33,14 @@ export interface Round {
 }
 
 /**
- * The outcome of an operation. `again`: something has changed in the meantime, and the next plan decides. With a
- * reason: it was left undone; `isBlocked` if another operation may remove the obstacle.
+ * The outcome of an operation. `again` means that something has changed in the meantime, so the next plan decides. A
+ * reason means that the operation was not done; `isBlocked` is set if another operation may remove the obstacle.
  */
 export type OperationEnd = 'done' | 'again' | { readonly reason: string; readonly isBlocked?: true };
 
-/** The number of files, and of blocks of one file, that are under way at a time. */
+/** The number of files, and of blocks of one file, that are in flight at a time. */
 export const TRANSFERS_AT_ONCE = 8;
 
-/** Files up to this size are sent in batches: each one is less work than a request of its own. */
+/** Files up to this size are sent in batches, because a request of their own would cost more than their content. */
 export const SMALL_FILE_BYTES = 64 * 1024;
 export const SMALL_FILES_AT_ONCE = 256;

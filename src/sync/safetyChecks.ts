@@ -19,24 +19,24 @@ export interface SafetyCheck {
   readonly reason: string;
 }
 
-/** The facts that the brakes check besides the trees. */
+/** The inputs of the safety checks besides the trees. */
 interface Circumstances {
   /** The base could not be read, and why. */
   readonly baseProblem?: string | undefined;
   /** The folder is not the one that was here last time. */
   readonly isOtherFolder?: boolean;
-  /** Files in the folder that are in no tree, as their names are refused or they are being changed. */
+  /** The folder has files that are in no tree, because their names are refused or they are being changed. */
   readonly hasOtherFiles?: boolean;
   /** The cluster of the last sync and this one's, when both are known. */
   readonly clusters?: { readonly last: string; readonly now: string } | undefined;
 }
 
-/** Up to this many deletions never trigger a brake. */
+/** Up to this many deletions always pass the mass-deletion check. */
 const DELETIONS_FREE = 10;
 
 /**
- * The brakes that apply before a plan is made: the folder, the store or the base is not what it was. Overriding any of
- * them makes the client forget its base; see {@link usableBase}.
+ * The safety checks that run before a plan is made. They detect that the folder, the store or the base has been
+ * replaced. Overriding any of them makes the client discard its base; see {@link usableBase}.
  */
 export function checksBeforePlan(trees: Trees, circumstances: Circumstances): SafetyCheck[] {
   const { baseProblem, isOtherFolder, hasOtherFiles, clusters } = circumstances;
@@ -95,7 +95,7 @@ export function renamesIn(operations: readonly SyncOperation[], trees: Trees): M
   return renames;
 }
 
-/** The brake on a plan that deletes more than half of the files on either side. Renamed files do not count. */
+/** The safety check against a plan that deletes more than half of the files on either side. Renames do not count. */
 export function checksOnPlan(
   operations: readonly SyncOperation[],
   trees: Trees,
@@ -117,8 +117,8 @@ export function checksOnPlan(
 }
 
 /**
- * The base that a plan may rely on once the brakes have been overridden: none at all when the folder, the store or the
- * base has been replaced, and none for files whose version went back. Without a base nothing is deleted.
+ * The base that a plan may rely on once safety checks have been overridden. No base is used if the folder, the store or
+ * the base has been replaced, and none for files whose version has decreased. Without a base nothing is deleted.
  */
 export function usableBase(trees: Trees, brakes: readonly SafetyCheck[]): ReadonlyMap<string, BaseFile> {
   const forgetting: readonly SafetyCheckKind[] = [
@@ -134,7 +134,7 @@ export function usableBase(trees: Trees, brakes: readonly SafetyCheck[]): Readon
 
 /** A file's version can never decrease, nor can the same version have different content later. */
 export function isBehind(base: BaseFile, remote: BaseFile | undefined): boolean {
-  // No store has such a version: the name was forgotten.
+  // No store has version 0: it marks a name whose tombstone was purged.
   if (base.version === 0) return false;
   if (remote === undefined) return true;
   if (remote.version !== base.version) return remote.version < base.version;

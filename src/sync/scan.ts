@@ -26,7 +26,7 @@ export interface Scan {
   readonly files: ReadonlyMap<string, ScannedFile>;
   /** The permissions of each subfolder, in a tree only. */
   readonly folders: ReadonlyMap<string, number>;
-  /** Left alone on both sides in this round: they cannot be read, are being changed, or are not files. */
+  /** Entries that are skipped on both sides in this round: they are unreadable, are being changed, or are not files. */
   readonly skipped: readonly LeftFile[];
   /** Ignored because a rule almost matches them. */
   readonly doubts: readonly (LeftFile & Doubt)[];
@@ -38,7 +38,7 @@ export interface Scan {
   readonly unmounted: readonly string[];
   /** Files that a killed client has left among the user's. */
   readonly temporaries: readonly string[];
-  /** Left alone on both sides: by the user's rules, or because their folder cannot be read. */
+  /** Whether a name is skipped on both sides, because of the user's rules or because its folder cannot be read. */
   readonly isIgnored: (name: string) => boolean;
 }
 
@@ -172,7 +172,7 @@ function stampOf(stat: FileStat, nowMs: number): Stamp | undefined {
   return nowMs > racyUntilMs(stat) ? { size, mtimeMs, inode, ctimeMs } : undefined;
 }
 
-/** Until when a change could get the timestamps that the file already has. On FAT, the ctime alone proves nothing. */
+/** The time until which another change could get the same timestamps. On FAT, the ctime alone proves nothing. */
 function racyUntilMs({ mtimeMs, ctimeMs = mtimeMs }: FileStat): number {
   const tickEndMs = (ms: number): number => ms + (ms % 1000 === 0 ? COARSE_TICK_MS : FINE_TICK_MS);
   return Math.max(tickEndMs(mtimeMs), tickEndMs(ctimeMs));
@@ -258,7 +258,7 @@ async function isOneFile(
   return stat.inode === (await unlessRefused(files.stat(listed)))?.inode;
 }
 
-/** The file, or why it is left alone; undefined when it is gone. */
+/** The file, or why it is skipped; undefined when it is gone. */
 async function scanFile(
   files: FileSystem,
   name: string,

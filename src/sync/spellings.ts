@@ -2,7 +2,7 @@ import { parentOf } from './fileSystem.js';
 import { isAttributesEntry } from './names.js';
 import type { RemoteFile } from './plan.js';
 
-/** Names of these characters have one Unicode form only. */
+/** Names that consist of these characters have only one Unicode form. */
 const PLAIN = /^[\x20-\x7e]*$/;
 
 /**

@@ -30,7 +30,7 @@ export interface BaseEntry extends BaseFile {
 /** The new record of each path; null for a path that no longer needs one. */
 export type NextRecords = readonly (readonly [path: string, next: KnownAttributes | null])[];
 
-/** An update that may have been sent: it is sent again, with the same request id, before anything else. */
+/** An update that may have been sent. The next sync first sends it again, with the same request id. */
 interface Intent {
   readonly version: number;
   readonly content: Content | null;
@@ -53,7 +53,7 @@ interface Header {
   readonly origin?: Origin | undefined;
   /** Subfolders that are mount points. */
   readonly mounts?: readonly string[] | undefined;
-  /** How many names which cluster had forgotten when the base was last compared with the store. */
+  /** The cluster's id and its tombstone purge counter when the base was last compared with the store. */
   readonly forgotten?: { readonly names: number; readonly cluster: string } | undefined;
 }
 
@@ -74,13 +74,13 @@ interface Line {
   readonly header?: Header;
   readonly name?: string;
   readonly entry?: BaseEntry;
-  /** Null: the update was abandoned. `told`: an update of attributes was applied. */
+  /** A pending update. Null means that it was abandoned, and `told` that an update of attributes was applied. */
   readonly intent?: Intent | null | 'told';
   /** The file's next entry, valid once the download is in place; null for a folder. */
   readonly placing?: BaseEntry | null;
-  /** With an entry or a placing, or alone for a folder. */
+  /** Accompanies `entry` or `placing` for a file, and stands alone for a folder. */
   readonly attributes?: KnownAttributes;
-  /** On a line of its own, which earlier versions skip. */
+  /** Written on a line of its own, which earlier releases skip. */
   readonly ignored?: true;
 }
 
@@ -152,7 +152,7 @@ export class SyncState {
   /** The origin that the folder has now; undefined before its first sync. */
   async origin(): Promise<Origin | undefined> {
     const stat = await this.files.stat(MARKER_FILE);
-    // Every version records whole milliseconds here.
+    // Every release records whole milliseconds here.
     return (
       stat && {
         inode: stat.inode,
@@ -265,8 +265,9 @@ export class SyncState {
   }
 
   /**
-   * Replaces or removes the entry of a name, as when the store has forgotten it. An open update of it is dropped: its version
-   * may belong to another file by now. The change is durable only after the next rewrite.
+   * Replaces or removes the entry of a name, for example after the store has purged its tombstone. A pending update of
+   * that name is dropped, because its version may belong to another file by now. The change is durable only after the
+   * next rewrite.
    */
   rebase(name: string, entry: BaseEntry | undefined): void {
     if (entry === undefined) this.base.delete(name);
@@ -360,7 +361,7 @@ export class SyncState {
       if (entry !== null) {
         if (entry.stamp === undefined) continue;
         if (!isSameStat(stat, { ...stat, kind: 'file', ...entry.stamp })) continue;
-        // Its time may be too recent to reveal a later edit, so it is read again.
+        // The file's time may be too recent to reveal a later edit, so the file is read again.
         this.base.set(name, { ...entry, stamp: undefined });
       }
       if (attributes?.seen.mode === stat.mode) this.attributes.set(name, attributes);

@@ -12,7 +12,7 @@ interface ForeignFile {
 export interface RemoteMap {
   readonly files: ReadonlyMap<string, RemoteFile>;
   readonly foreign: ReadonlyMap<string, ForeignFile>;
-  /** At the same moment; undefined for a store that cannot forget. */
+  /** The tombstone purge counter at the same moment; undefined for a store that never purges. */
   readonly forgotten?: ForgottenNames | undefined;
 }
 

@@ -49,7 +49,7 @@ export interface SyncOptions extends IgnoreRules {
   readonly blockSize: number;
   /** The name of this machine, for conflict copies. */
   readonly host: string;
-  /** The brakes that the user has overridden. */
+  /** The safety checks that the user has overridden. */
   readonly allowed: ReadonlySet<SafetyCheckKind>;
   /** Only the plan is made; nothing changes anywhere. */
   readonly isDryRun: boolean;
@@ -77,11 +77,11 @@ export interface SyncOptions extends IgnoreRules {
 export interface SyncResult {
   /** The operations that were carried out; in a dry run, those that were planned. */
   readonly operations: readonly AnyOperation[];
-  /** Files that were left alone, and why. */
+  /** The files that were skipped, with their reasons. */
   readonly left: readonly LeftFile[];
-  /** The brakes that stopped the sync before it changed anything. */
+  /** The safety checks that stopped the sync before it changed anything. */
   readonly brakes: readonly SafetyCheck[];
-  /** It was asked to stop before everything was done. */
+  /** The sync was asked to stop before everything was done. */
   readonly isStopped: boolean;
 }
 
@@ -112,18 +112,18 @@ interface JudgedView extends View {
   readonly trees: Trees;
 }
 
-/** The trees without the files that are left alone; `wanted` also has names that only wait for a twin's deletion. */
+/** The trees without the skipped files. `wanted` also has the names that wait for a colliding name to be deleted. */
 interface Selection {
   readonly trees: Trees;
   readonly left: LeftFile[];
   readonly wanted: Trees;
 }
 
-/** A sync that has passed the brakes. */
+/** A sync that has passed the safety checks. */
 interface Session {
   readonly state: SyncState;
   readonly trash: Trash;
-  /** Undefined when it is out of date. */
+  /** The latest view, or undefined if it is out of date. */
   readonly view: (View & { readonly selection?: Selection }) | undefined;
 }
 
@@ -195,7 +195,7 @@ class Sync {
     if (!this.options.isDryRun && this.state !== undefined) await unlessRefused(this.state.save());
   }
 
-  /** Loads the base and settles what an earlier sync left open. @returns the brakes, if any apply */
+  /** Loads the base and completes the pending updates of an earlier sync. @returns the failed safety checks, if any */
   private async begin(): Promise<Session | SafetyCheck[]> {
     const { files, store, profile, registry, allowed, isDryRun, servers, newId, nowMs } = this.options;
     const fresh = { id: newId(), profile, cluster: undefined, servers: [] };
@@ -268,7 +268,8 @@ class Sync {
   }
 
   /**
-   * Resends updates of unknown outcome with their old request ids: each has taken effect, does so now, or never can.
+   * Resends updates of unknown outcome with their original request ids. Afterwards each update has either taken effect
+   * or never can.
    */
   private async settleIntents(state: SyncState): Promise<void> {
     for (const [name, intent] of [...state.intents]) {

@@ -19,7 +19,7 @@ const TEMPORARY_FOLDER = `${OWN_FOLDER}/tmp`;
 const RESERVE_SHARE = 0.01;
 const RESERVE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The errors with which systems refuse a hard link, where a copy will do instead. */
+/** The errors with which systems refuse a hard link. The file is copied in these cases. */
 const NO_LINK = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EMLINK', 'EXDEV', 'EISDIR'];
 
 /**
@@ -41,9 +41,9 @@ export class Temporaries {
   ) {}
 
   /**
-   * Removes what an interrupted client has left, except for the partial downloads of the targets that are still wanted.
+   * Removes the temporary files of an interrupted client, except for partial downloads that are still wanted.
    *
-   * @param scattered those among the user's files
+   * @param scattered the temporary files that lie among the user's files
    */
   async clear(scattered: readonly string[], wanted: () => readonly string[]): Promise<void> {
     const own = (await unlessRefused(this.files.list(TEMPORARY_FOLDER))) ?? [];

@@ -14,7 +14,7 @@ const JUMPS_MAX = 400;
 interface Readings {
   /** A reading that a later one has confirmed. */
   readonly trustedMs: number;
-  /** The reading on probation. */
+  /** The latest reading, which is not confirmed yet. */
   readonly seenMs: number;
   /** Days from which the clock has jumped ahead, each with the day at which it arrived. */
   readonly jumps: readonly (readonly [from: string, to: string])[];

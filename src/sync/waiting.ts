@@ -6,10 +6,10 @@ import { addressOf } from '../wire/net/connections.js';
 export type ServerReport = Pick<ServerStatus, 'id' | 'crashed' | 'role' | 'leader' | 'hasQuorum'>;
 
 /**
- * Asks the servers why a call waits.
+ * Asks the servers why a call is waiting.
  *
- * @returns the beginning of a sentence that continues with `for 5 s`; undefined when a leader with a majority accepts
- *   calls
+ * @returns the beginning of a sentence that continues with `for 5 s`, or undefined when a leader with a majority
+ * accepts calls
  */
 export async function askWhyWaiting(
   client: SurfStoreClient,
@@ -73,7 +73,7 @@ async function reportOf(
   } catch (error) {
     if (error instanceof ClientError && error.code !== 'refused') return undefined;
   }
-  // A server of the course has no status.
+  // Other implementations of the assignment have no status call.
   try {
     const crashed = await client.isCrashed(id, { deadlineMs });
     const isLeader = !crashed && (await client.isLeader(id, { deadlineMs }));
@@ -84,9 +84,10 @@ async function reportOf(
 }
 
 /**
- * The reason that follows from what the servers say of themselves.
+ * Derives the reason for waiting from the servers' own reports.
  *
- * @param reports one for each server, by its id; undefined for those that do not answer
+ * @param reports one report for each server id; undefined for a server that does not answer
+ *
  * @returns undefined when a leader with a majority answers
  */
 export function reasonToWait(reports: readonly (ServerReport | undefined)[]): string | undefined {

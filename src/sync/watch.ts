@@ -58,7 +58,7 @@ export class SyncSchedule {
     this.arm();
   }
 
-  /** Resolves to true when it is time for a sync, to false once it was stopped. */
+  /** Resolves to true when it is time for a sync, and to false once the schedule has been stopped. */
   next(): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
     this.rescanMs = this.clock.nowMs() + this.times.rescanMs;
@@ -178,7 +178,7 @@ export function watchFolder(
   };
 }
 
-/** A server holds a long poll for 30 s; one that stays unanswered for longer moves to the next server. */
+/** A server holds a long poll for 30 s. If a poll stays unanswered for this long, the client tries the next server. */
 const QUESTION_MS = 40_000;
 /** The pause between two polls that are answered immediately. */
 const PAUSE_MS = 1_000;
