@@ -17,8 +17,8 @@ if (folder === undefined || more.length > 0) {
 }
 
 const root = join(import.meta.dirname, '..');
-const page = join(root, 'src', 'web', 'raft');
-const dashboard = join(root, 'src', 'web', 'dashboard');
+const page = join(root, 'lab', 'playground');
+const dashboard = join(root, 'src', 'dashboard');
 
 const options = {
   entryPoints: [join(page, 'main.tsx'), join(page, 'style.css')],
