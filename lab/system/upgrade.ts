@@ -113,7 +113,7 @@ export class Upgrade {
     await cluster.startServer(id);
     const warning = `server ${id} runs an older version, of level 0, and is shut out`;
     await until('the leader warns of it', () => cluster.stderr.includes(warning), PATIENCE_MS);
-    await this.statusSays(`server ${id}: runs an older version, and is shut out at level 1`);
+    await this.statusSays(`server ${id}: runs an older version, and is fenced at feature level 1`);
     await this.progress();
     expect((await cluster.status(id))['lastIndex'], 'the log of the older program').to.equal(0);
   }

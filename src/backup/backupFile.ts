@@ -84,7 +84,7 @@ class BackupReader {
   /** @throws BackupError */
   add(line: string): void {
     this.number += 1;
-    if (this.isSealed) throw this.damaged(this.number, 'it goes on after its last line');
+    if (this.isSealed) throw this.damaged(this.number, 'it continues after its last line');
     if (this.header === undefined) this.header = this.headerIn(line);
     else if (line.startsWith(LAST_LINE)) this.verify(line);
     else if (this.unknownLine === undefined) this.load(line);

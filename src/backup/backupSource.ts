@@ -57,7 +57,7 @@ export class BackupSource {
     const advice = outcome.some(({ reason }) => reason === TOO_OLD)
       ? '; to back up such a version, stop all servers and copy all their directories'
       : '';
-    throw new BackupError(kind, `no server gives a backup: ${reasonsOf(outcome)}${advice}`);
+    throw new BackupError(kind, `no server can provide a backup: ${reasonsOf(outcome)}${advice}`);
   }
 
   /**
@@ -100,7 +100,7 @@ export class BackupSource {
       return await readBackup(path, `the backup of server ${server.id}`);
     } catch (error) {
       if (!(error instanceof BackupError) || error.kind !== 'damaged') throw error;
-      return new Failure('its answer is not a whole backup');
+      return new Failure('its answer is not a complete backup');
     }
   }
 
@@ -145,7 +145,7 @@ export class BackupSource {
     if (!Array.isArray(outcome)) return outcome;
     if (isExcused(outcome)) return undefined;
     const advice = isOutOfReach(outcome) ? '; to save what can be reached, add --allow-missing-blocks' : '';
-    throw new BackupError('failed', `no server gives the blocks: ${reasonsOf(outcome)}${advice}`);
+    throw new BackupError('failed', `no server can provide the blocks: ${reasonsOf(outcome)}${advice}`);
   }
 
   /** Asks the servers in turn, round after round. Returns the first result, or the last failure of each server. */

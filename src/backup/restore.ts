@@ -62,7 +62,7 @@ export async function restoreBackup(
       throw new BackupError(
         'damaged',
         `${await blocksText(backup.state, count.lost)}: missing or damaged in ${saved.folder}; ` +
-          'use another backup, or add --allow-missing-blocks to restore all else',
+          'use another backup, or add --allow-missing-blocks to restore everything else',
       );
     const snapshot = snapshotOf(backup);
     const isWholeCluster = directories.size === cluster.servers.length;
@@ -83,7 +83,7 @@ async function requireEmpty(bucket: BlockStore): Promise<void> {
   if (first.done === true) return;
   throw new BackupError(
     'usage',
-    'the prefix in --blocks holds blocks already, and two clusters would collect the blocks of each other; ' +
+    "the prefix in --blocks holds blocks already, and two clusters would garbage-collect each other's blocks; " +
       'name a new prefix, or add --reuse-prefix if no other cluster will ever use this one again',
   );
 }

@@ -111,7 +111,7 @@ export class CertificateFolder {
   /** The last authority in ca.crt. */
   private signer(): Authority {
     const { caKeyPath, paths } = this;
-    const advice = 'name its file with --ca-key, or begin a new authority with --new-ca';
+    const advice = 'name its file with --ca-key, or create a new authority with --new-ca';
     if (!existsSync(caKeyPath))
       throw new ConfigError(`the key of the authority is not in ${caKeyPath}; ${advice}`);
     const newest = existsSync(paths.ca) ? this.certificatesAt(paths.ca).at(-1) : undefined;
@@ -124,7 +124,7 @@ export class CertificateFolder {
       throw new ConfigError(`${caKeyPath} was not made by this command; ${advice}`);
     if (endOf(signer.certificate) <= this.now)
       throw new ConfigError(
-        `the authority ended on ${signer.certificate.validTo}; begin a new one with --new-ca`,
+        `the authority expired on ${signer.certificate.validTo}; create a new one with --new-ca`,
       );
     return signer;
   }

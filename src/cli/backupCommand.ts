@@ -65,7 +65,7 @@ export function backupCommand(program: Command): void {
     );
   backup
     .command('check')
-    .description('read a backup and all its blocks; exit code 1 when it is not whole')
+    .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
     .argument('<backup>', 'its .jsonl file')
     .action((file: string) => explained(`cannot check ${file}`, () => check(file)));
   backup
@@ -190,7 +190,7 @@ function contentText({ header, state }: Backup, blocks: number): string {
 
 async function warnOfAbsent({ state, absent }: Backup): Promise<void> {
   if (absent.size > 0)
-    warn(`the cluster could not give ${await blocksText(state, absent)} when this backup was saved`);
+    warn(`the cluster could not provide ${await blocksText(state, absent)} when this backup was saved`);
 }
 
 function warn(line: string): void {
@@ -206,7 +206,7 @@ async function explained(doing: string, action: () => Promise<void>): Promise<vo
       throw new CommandError(terminalText(error.message, process.stderr.isTTY), EXIT_CODES[error.kind]);
     if (error instanceof BlockStoreFullError)
       throw new CommandError(
-        `${doing}: there is too little room for the blocks; make room, and run it again`,
+        `${doing}: there is not enough space for the blocks; free some space, and run it again`,
       );
     if (error instanceof BlocksUnavailableError || isOfSystem(error))
       throw new CommandError(`${doing}: ${messageOf(error)}`);

@@ -64,7 +64,7 @@ export function blocksCommand(program: Command): void {
     .addOption(
       new Option(
         '--grace <duration>',
-        'keep blocks that were stored or asked for in this last time, such as 90m or 24h: clients that do not send the epoch may rely on them',
+        'keep blocks that were stored or requested within this period, such as 90m or 24h: clients that do not send the epoch may rely on them',
       )
         .argParser(parseDuration)
         .default(GRACE_MS, '24h'),
@@ -76,7 +76,7 @@ export function blocksCommand(program: Command): void {
     'verify',
     'read every copy of every block that a file needs; exit code 1 when one is lost',
   )
-    .option('--repair', 'store again what a server has lost')
+    .option('--repair', 'restore the copies that a server has lost')
     .option('--from <dir>', 'with --repair: take lost blocks from the files in this folder')
     .option(
       '--block-size <bytes>',

@@ -70,7 +70,7 @@ export function fileCommands(program: Command): void {
 }
 
 export function faultCommands(program: Command): void {
-  clientCommand(program, 'crash', 'crash a server by its hook; the process lives on')
+  clientCommand(program, 'crash', 'crash a server with its crash hook; the process keeps running')
     .argument('<server>', 'id of a server, or "leader"')
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
       withClient(config, timeout, async (session) => {
@@ -185,7 +185,7 @@ export function kvCommands(program: Command): void {
     .argument('[prefix]', 'only keys that begin with this', '')
     .option('--after <key>', 'only keys that come after this one')
     .option('--limit <count>', 'at most this many keys (default: all)', count)
-    .option('--json', 'write each key as a JSON string, so that a line break in it begins no line')
+    .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
     .action((config: string, prefix: string, flags: ListFlags) =>
       withKeyValueClient(config, flags.timeout, (client) => printKeys(client, prefix, flags)),
     );
@@ -217,7 +217,7 @@ async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlag
 }
 
 function count(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number from 1 on.');
+  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
   return Number(text);
 }
 

@@ -63,7 +63,7 @@ async function textOf(file: string, texts: readonly string[]): Promise<string> {
   // A command that failed before the pipe, or a file that was not saved, must not empty a key.
   if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
   if (!text.includes('\0')) return text;
-  throw new CommandError(`${nameOf(file)} is no plain text: save it as text in UTF-8`, EXIT.usage);
+  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
 }
 
 function nameOf(file: string): string {
@@ -80,7 +80,7 @@ function parsed(text: string, name: string): JsonValue {
   try {
     return JSON.parse(text, (_name, value: unknown) => {
       if (typeof value !== 'number' || Number.isFinite(value)) return value;
-      throw new RangeError('a number is larger than any that can be kept');
+      throw new RangeError('a number is too large to be stored');
     }) as JsonValue;
   } catch (error) {
     throw new CommandError(notJson(name, text, error).replaceAll(/\s*[\r\n]\s*/g, ' '), EXIT.usage);

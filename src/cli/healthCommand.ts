@@ -44,9 +44,9 @@ interface HealthFlags {
 export function healthCommand(program: Command): void {
   program
     .command('health')
-    .description('judge a cluster; exit code 0: healthy, so a server may be restarted, 1: degraded, 3: down')
+    .description('check the health of a cluster; exit code 0: healthy, so a server may be restarted, 1: degraded, 3: down')
     .argument('<config>', 'cluster file')
-    .option('--server <id>', 'judge only this server: whether it counts and has caught up')
+    .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)
     .addOption(
       new Option('-o, --output <format>', 'format of the output').choices(['text', 'json']).default('text'),

@@ -13,13 +13,13 @@ export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStat
   return [
     ...older.map(({ id, programLevel = 0 }) =>
       programLevel < level
-        ? `server ${id}: runs an older version, and is shut out at level ${level}: start the newer version there`
+        ? `server ${id}: runs an older version, and is fenced at feature level ${level}: start the newer version there`
         : `server ${id}: runs an older version, and holds the cluster at level ${level}`,
     ),
     ...silent.map(
       (id) => `server ${id}: does not answer the leader, and holds the cluster at level ${level}`,
     ),
-    ...(seconds < 0 ? [] : [`level ${newest} begins in ${timeText(seconds)}; until then you can go back`]),
+    ...(seconds < 0 ? [] : [`level ${newest} begins in ${timeText(seconds)}; until then a downgrade is possible`]),
   ];
 }
 

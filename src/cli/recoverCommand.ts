@@ -20,12 +20,12 @@ export function recoverCommand(program: Command): void {
   program
     .command('recover')
     .description(
-      'make a new cluster from the directory of this server, when a majority of the directories is lost for good',
+      'make a new cluster from the directory of this server, when a majority of the directories is permanently lost',
     )
     .argument('<config>', 'cluster file')
     .argument('<id>', 'number of the server whose directory is kept')
     .requiredOption('--data-dir <dir>', 'its data directory; the server must not run')
-    .option('--accept-loss', 'do it, and give up what only the lost directories held')
+    .option('--accept-loss', 'recover, and accept the loss of what only the lost directories held')
     .addOption(
       new Option('--cluster-name <name>', 'as for its server, if the servers have moved').env(
         'SURFSTORE_CLUSTER_NAME',

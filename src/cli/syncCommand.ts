@@ -56,11 +56,11 @@ export function syncCommand(program: Command): void {
     .command('sync')
     .description('make a folder and the store equal; see docs/sync.md')
     .argument('<server>', 'host:port of any server, or a cluster file')
-    .argument('<folder>', 'the folder; its subfolders are left alone without --tree')
+    .argument('<folder>', 'the folder; its subfolders are skipped without --tree')
     .argument('[blocksize]', 'bytes of a block', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
-      new Option('--allow <what...>', 'sync although this brake stops it')
+      new Option('--allow <what...>', 'sync even if this safety check fails')
         .choices(brakeKinds)
         .default([], 'none'),
     )
@@ -69,7 +69,7 @@ export function syncCommand(program: Command): void {
       'give up after this time, such as 500ms, 5s or 2m (default: wait)',
       parseDuration,
     )
-    .option('--limit <rate>', 'send and receive no faster, such as 2MB/s', parseRate)
+    .option('--limit <rate>', 'limit the transfer rate, such as 2MB/s', parseRate)
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
     .option('--tree', 'sync subfolders, too: their files get names with / in the store')
     .option('--json', 'print the report as lines of JSON')
@@ -128,7 +128,7 @@ async function syncOrReportError(folder: string, args: SyncArguments, stopper: S
     const isOfFile =
       error instanceof FolderError || error instanceof ConfigError || error instanceof CommandError;
     if (stopper.signal.aborted || !(isOfFile || isExpected(error))) throw error;
-    stopper.report.note(`this sync has failed, and the watch goes on: ${error.message}`);
+    stopper.report.note(`this sync has failed, and the watch continues: ${error.message}`);
     return EXIT.failure;
   }
 }
@@ -338,7 +338,7 @@ class Stopper {
     if (this.isStopping || this.reason !== undefined) this.leave();
     this.isStopping = true;
     if (this.stopIdling !== undefined) this.stopIdling();
-    else this.report.note('finishing the files in hand; press Ctrl-C again to stop at once');
+    else this.report.note('finishing the files in progress; press Ctrl-C again to stop at once');
   };
 
   private leave(): never {

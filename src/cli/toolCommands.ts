@@ -12,7 +12,7 @@ import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {
-  const what = 'crash, cut off and kill servers while clients work, and judge what they saw (chaos --help)';
+  const what = 'crash, cut off and kill servers while clients work, and check the client history (chaos --help)';
   passOn(
     program.command('chaos').description(what),
     'cluster file and flags of the chaos monkey',
@@ -45,7 +45,7 @@ function passOn(command: Command, args: string, main: string): void {
 export function learnCommand(program: Command): void {
   program
     .command('learn')
-    .description('print where to find the page that runs Raft in a browser, with stories and bugs to try')
+    .description('print where to find the page that runs Raft in a browser, with lessons and bug demos')
     .action(() => {
       if (!existsSync(raftPage)) throw new CommandError('the page is not built: run npm run build');
       process.stdout.write(`${raftPage.href}\n`);

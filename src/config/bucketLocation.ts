@@ -35,7 +35,7 @@ export function blockLocationOf(text: string, env: NodeJS.ProcessEnv): BucketLoc
     );
   if (variable('AWS_SESSION_TOKEN') !== '')
     throw new ConfigError(
-      '--blocks needs credentials that last: those in the environment are temporary (AWS_SESSION_TOKEN is set)',
+      '--blocks needs long-term credentials: those in the environment are temporary (AWS_SESSION_TOKEN is set)',
     );
   const region = (url.searchParams.get('region')?.trim() ?? variable('AWS_REGION')) || 'us-east-1';
   const place = { endpoint, bucket: url.hostname, prefix: prefixIn(url), region };

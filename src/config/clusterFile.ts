@@ -126,7 +126,7 @@ function parseLines(text: string, name: string): ClusterConfig {
       .slice(0, NAMED_LINES_MAX)
       .map(
         ({ where, label }) =>
-          `${where}: the label ${shown(label)} is not understood, so the line is passed over: ` +
+          `${where}: the label ${shown(label)} is not understood, so the line is skipped: ` +
           'write "metadataI: host:port" for a server, or begin the line with #',
       ),
     ...used

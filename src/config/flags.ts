@@ -72,7 +72,7 @@ export const serverFlags = {
     placeholder: 'format',
     choices: ['json', 'pretty'],
     default: 'json',
-    text: 'form of the log: JSON, or lines for people',
+    text: 'log format: JSON, or human-readable lines',
   },
   names: {
     kind: 'choice',
@@ -106,7 +106,7 @@ export const serverFlags = {
     kind: 'text',
     placeholder: 'origins',
     complaint: (value) => value.split(',').map(originComplaint).find(Boolean),
-    text: 'web pages that may use this server beside its own: http://localhost:3000,https://example.org',
+    text: 'origins of other web pages that may call this server (CORS): http://localhost:3000,https://example.org',
   },
   allowedHosts: {
     kind: 'text',
@@ -177,7 +177,7 @@ export const serverFlags = {
     kind: 'text',
     placeholder: 'name',
     env: 'SURFSTORE_CLUSTER_NAME',
-    text: 'set it alike on all servers when their cluster files differ: peers compare it instead of the addresses',
+    text: 'set the same name on all servers when their cluster files differ: peers compare it instead of the addresses',
   },
   dataDir: {
     kind: 'text',
@@ -188,13 +188,13 @@ export const serverFlags = {
   join: {
     kind: 'switch',
     default: false,
-    text: 'with an empty data directory, wait for the cluster instead of founding a new one',
+    text: 'with an empty data directory, wait for the cluster instead of bootstrapping a new one',
   },
   levelAfter: {
     kind: 'number',
     default: 3600,
     min: 0,
-    text: 'seconds for which all servers must have run this version before its features are used; then none can go back',
+    text: 'seconds for which all servers must have run this version before its features are used; after that, a downgrade is impossible',
   },
   snapshotEntries: {
     kind: 'number',

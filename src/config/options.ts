@@ -46,7 +46,7 @@ export function validateOptions(options: ServerOptions): ServerOptions {
   if (options.heartbeatMs * 2 >= options.electionMinMs) {
     throw new ConfigError(
       `${spellingOf('heartbeatMs')} must be below half of ${spellingOf('electionMinMs')} (${options.electionMinMs}), ` +
-        `got ${options.heartbeatMs}: lower the one or raise the other`,
+        `got ${options.heartbeatMs}: lower the heartbeat interval or raise the election timeout`,
     );
   }
   if (options.electionMinMs > options.electionMaxMs) {

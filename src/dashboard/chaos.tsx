@@ -47,8 +47,7 @@ export function Chaos(): JSX.Element {
     >
       <summary>Let the chaos monkey loose</summary>
       <p class="muted">
-        Clients write files of their own while a scenario crashes and cuts off servers. At its end everything
-        is mended, and what the clients saw is judged.
+        Clients write files of their own while a scenario crashes and cuts off servers. At its end all faults are healed, and the client history is checked.
       </p>
       <div class="buttons">
         <label>
@@ -136,7 +135,7 @@ function statusOf({ scenario, state, outcome, line }: ChaosSample): string {
     case 'running':
       return `${scenario}: ${line === '' ? 'begins' : line}`;
     case 'stopping':
-      return `${scenario}: is called back, mends what it broke, and judges`;
+      return `${scenario}: is stopping, healing its faults, and checking the history`;
     case 'ended':
       return `${scenario}: ${outcome === 'not run' ? `did not run. ${line}` : `${outcome ?? ''}.`}`;
   }

@@ -48,7 +48,7 @@ export function Charts(): JSX.Element {
         />
         <Chart
           key={ids.join(' ')}
-          title="Event loop late by"
+          title="Event loop delay"
           lines={ids.map((id) => ({
             name: `server ${id}`,
             colour: serverColours[id % serverColours.length] ?? '--line-0',

@@ -66,10 +66,10 @@ export function Faults(): JSX.Element | null {
   const doomed = majorityToCrash(views, lead?.id ?? null);
   return (
     <section class="card faults" aria-labelledby="faults-title">
-      <h2 id="faults-title">Break it, mend it</h2>
+      <h2 id="faults-title">Fault injection</h2>
       <p class="muted">
         The crash hooks of this cluster are on. A crashed server keeps its state and its place; restore brings
-        it back. To isolate is to make a server and all others deaf to each other.
+        it back. Isolating a server cuts it off from all its peers.
       </p>
       <div class="buttons">
         <button

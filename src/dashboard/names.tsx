@@ -265,7 +265,7 @@ function ChosenFile(): JSX.Element | null {
 function BlockTable({ file }: { file: FileBlocks }): JSX.Element {
   const columns = file.isShared ? [] : servers.value.map(({ id }) => id);
   return (
-    <div class="block-table" tabIndex={0} role="region" aria-label="Where each block lies">
+    <div class="block-table" tabIndex={0} role="region" aria-label="Where each block is stored">
       <table>
         <thead>
           <tr>

@@ -200,7 +200,7 @@ async function simulatorLink(): Promise<string> {
   const reply = await request('logs');
   if (!reply.ok) throw new Error((await reply.text()).trim());
   const start = startFrom((await reply.json()) as ClusterLogs);
-  if (start === undefined) throw new Error('no server told its log');
+  if (start === undefined) throw new Error('no server returned its log');
   return `raft.html${await linkToStart(start, SEED)}`;
 }
 

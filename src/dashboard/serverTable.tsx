@@ -24,7 +24,7 @@ export function ServerTable(): JSX.Element {
   return (
     <section class="card wide" aria-labelledby="table-title">
       <h2 id="table-title">
-        <Prose text="How each server is" />
+        <Prose text="State of each server" />
       </h2>
       <div class="table" role="table" aria-labelledby="table-title">
         <div role="row" class="head">

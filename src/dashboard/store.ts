@@ -25,7 +25,7 @@ export const verdict = computed<HealthStatus>(() => {
       level: 'down',
       headline: `no word from ${server}`,
       next: 'look from another server; this page keeps trying',
-      notes: [`${server} ${state.reason}; what is shown below is the last that it told`],
+      notes: [`${server} ${state.reason}; what is shown below is its last report`],
       warnings: [],
     };
   if (told === null)

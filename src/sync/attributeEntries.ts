@@ -197,7 +197,7 @@ export class AttributeEntries {
     const text = Buffer.concat(blocks).toString();
     const { lines, ignored } = parseLines(text, directory);
     const [first = ''] = ignored;
-    const problem = `${ignored.length} of its lines mean nothing here, such as ${JSON.stringify(first.slice(0, 100))}`;
+    const problem = `${ignored.length} of its lines are not understood, such as ${JSON.stringify(first.slice(0, 100))}`;
     return { lines, text, problem: ignored.length === 0 ? undefined : problem };
   }
 }
@@ -286,14 +286,14 @@ export class Arrivals {
     this.folders ??= new Map([OWN_FOLDER, ...scan.folders.keys()].map((name) => [foldedName(name), name]));
     const stat = await files.stat(folder);
     if (stat === undefined) await this.make(folder);
-    else if (stat.kind !== 'directory') return { reason: `${folder} is no folder here` };
+    else if (stat.kind !== 'directory') return { reason: `${folder} is not a folder here` };
     else if (!made.has(folder) && !scan.folders.has(folder)) {
       const twin = this.folders.get(foldedName(folder));
       if (twin === undefined || (await files.stat(twin))?.inode !== stat.inode) return undefined;
       // Files in this folder would be listed under the other spelling, and would appear to have been renamed.
       if (!mayRespell || !this.isWithoutFiles(twin)) {
         const names = `${JSON.stringify(folder)} and ${JSON.stringify(twin)}`;
-        return { reason: `this disk takes the folders ${names} for one: rename one of them`, twin };
+        return { reason: `this disk takes the folders ${names} to be the same: rename one of them`, twin };
       }
       await files.rename(twin, folder);
       await this.make(folder);

@@ -123,7 +123,7 @@ async function readRuleFile(folder: string, name: string): Promise<RuleFile | un
     throw unreadable('it is a symbolic link to a missing file; restore that file, or remove the link');
   }
   const file = ruleFileOf(name, bytes);
-  if (file === undefined) throw unreadable('it is no text, or mixes two encodings; save it as UTF-8');
+  if (file === undefined) throw unreadable('it is not text, or mixes two encodings; save it as UTF-8');
   return file;
 }
 

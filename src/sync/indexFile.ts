@@ -11,7 +11,7 @@ const INDEX_BYTES_MAX = 500_000_000;
 const HASH = /^(?:[0-9a-f]{56,64}|[a-z0-9+/]{43}=)$/i;
 
 const FOREIGN =
-  'sync clients keep their list of files under this name, and this is none: it is kept and not synced; rename it';
+  'sync clients keep their list of files under this name, and this file is not such a list: it is kept and not synced; rename it';
 
 /** One line of the index. */
 interface IndexLine {

@@ -62,10 +62,10 @@ export function isAttributesEntry(name: string): boolean {
  */
 export function problemOfName(name: string, profile: Profile): string | undefined {
   if (name === '') return 'the name is empty';
-  if (!name.isWellFormed()) return 'the name is no valid Unicode text';
+  if (!name.isWellFormed()) return 'the name is not valid Unicode text';
   if (/\p{Cc}/u.test(name)) return 'the name has control characters';
   if (name.startsWith('/')) return 'the name is an absolute path';
-  if (/^[a-z]:/i.test(name)) return 'the name begins like one with a drive on Windows';
+  if (/^[a-z]:/i.test(name)) return 'the name begins like a Windows drive letter';
   if (name.includes('\\')) return 'the name has a backslash, which separates folders on Windows';
   if (profile === 'classic' && name.includes('/')) return 'the name is a path: use --tree';
   if (isLonger(name, PATH_BYTES_MAX)) return `the path has more than ${PATH_BYTES_MAX} bytes`;

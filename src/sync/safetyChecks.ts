@@ -60,7 +60,7 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
   else if (behind.length > 0)
     add(
       'rollback',
-      `the store has gone back in time: ${count(behind.length, 'file')} older than at the last sync, such as ${JSON.stringify(behind[0]?.[0])}`,
+      `the store has been rolled back: ${count(behind.length, 'file')} older than at the last sync, such as ${JSON.stringify(behind[0]?.[0])}`,
     );
   return brakes;
 }

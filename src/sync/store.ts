@@ -86,7 +86,7 @@ export function contentIn(hashList: unknown): Content | null | { readonly reason
   const keys = items.map((item) => (typeof item === 'string' ? keyFrom(item) : undefined));
   return keys.every((key) => key !== undefined)
     ? keys
-    : { reason: 'its hash list has other things than SHA-256' };
+    : { reason: 'its hash list contains items that are not SHA-256 hashes' };
 }
 
 /** The service's listing, with each hash list interpreted. */

@@ -49,7 +49,7 @@ export class Uploads {
       if (result !== 'epochMoved') return result;
       blocks = await this.ask(new Set(hashListOf(content)));
     }
-    return { reason: 'the store collects its garbage over and over' };
+    return { reason: 'garbage collection in the store keeps interrupting the upload' };
   }
 
   /** Tells the store that the file is gone. */

@@ -147,7 +147,7 @@ export function watchFolder(
   const poll = (why: string): void => {
     if (polling !== undefined || watcher.closed) return;
     polling = setInterval(onChanged, host.pollMs);
-    onPolling({ message: `the folder is looked at every ${host.pollMs / 1_000} s: ${why}` });
+    onPolling({ message: `the folder is scanned every ${host.pollMs / 1_000} s: ${why}` });
   };
   const inspect = async (paths: readonly string[]): Promise<void> => {
     for (const path of paths) {

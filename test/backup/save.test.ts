@@ -149,8 +149,8 @@ describe('saving a backup', () => {
     expect(await rejection(saveBackup(sourceOf(ports), folder))).to.include({
       kind: 'noLeader',
       message:
-        'no server gives a backup: server 0: its answer is not a whole backup; ' +
-        'server 1: its answer is not a whole backup; server 2: its version has no backups; ' +
+        'no server can provide a backup: server 0: its answer is not a complete backup; ' +
+        'server 1: its answer is not a complete backup; server 2: its version has no backups; ' +
         'to back up such a version, stop all servers and copy all their directories',
     });
     const { state } = await saveBackup(sourceOf([...ports, server.port]), folder);

@@ -48,7 +48,7 @@ describe('command line: the value of a key', () => {
       ['', /^"" is empty$/],
       ['{\u201ca\u201d: 1}', /is not JSON: .*; JSON wants straight double quotes$/],
       ['[1,\u00a02]', /^"\[1,\\u00a02\]" is not JSON: /],
-      ['1e999', /a number is larger than any that can be kept$/],
+      ['1e999', /a number is too large to be stored$/],
     ] as const)
       for (const read of [() => givenItem(text, json), () => givenValue([text], json)])
         expect(await refusal(read)).to.match(reason);
@@ -90,7 +90,7 @@ describe('command line: values from a file', () => {
       /^cannot read .*ENOENT/,
     );
     expect(await refusal(() => givenValue([], saved('')))).to.match(/is empty; nothing was written$/);
-    expect(await refusal(() => givenValue([], saved('PK\x03\x04\x14\0\0')))).to.match(/is no plain text/);
+    expect(await refusal(() => givenValue([], saved('PK\x03\x04\x14\0\0')))).to.match(/is not plain text/);
     expect(await refusal(() => givenValue(['a'], saved('b')))).to.match(/not both$/);
     expect(await refusal(() => givenHashes([], saved('\r\n')))).to.match(/is empty/);
   });

@@ -136,7 +136,7 @@ describe('cluster file', () => {
       ] as const) {
         expect(addresses(withLabel(label, 2))).to.deep.equal(['localhost:9001', 'example.org:80']);
         expect(warningsOf(withLabel(label, 2))).to.deep.equal([
-          `cluster.txt:3: the label ${shown} is not understood, so the line is passed over: ` +
+          `cluster.txt:3: the label ${shown} is not understood, so the line is skipped: ` +
             'write "metadataI: host:port" for a server, or begin the line with #',
         ]);
       }

@@ -100,6 +100,6 @@ describe('surfstore backup', function () {
     await old.crash(0);
     const { status, stderr } = await backup('save', old.configFile, folder, '--timeout', '0s');
     expect(status).to.equal(3);
-    expect(stderr).to.match(/^surfstore: no server gives a backup: server 0: isCrashed: .*\n$/);
+    expect(stderr).to.match(/^surfstore: no server can provide a backup: server 0: isCrashed: .*\n$/);
   });
 });

@@ -75,7 +75,7 @@ describe('surfstore cluster', function () {
     const [first, second] = readFileSync(children, 'utf8').trim().split(' ').map(Number);
     for (const [pid, rest] of [
       [first, '2 of 3 still run here;'],
-      [second, '1 of 3 still run here, which is no majority;'],
+      [second, '1 of 3 still run here, which is not a majority;'],
     ] as const) {
       process.kill(pid ?? expect.fail('a server is missing'), 'SIGKILL');
       await until(rest, () => program.stderr.includes(`has ended (SIGKILL) and is not restarted; ${rest}`));

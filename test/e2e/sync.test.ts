@@ -169,7 +169,7 @@ describe('surfstore sync', function () {
     program.signal('SIGINT');
     expect(await within(program.closed, 10_000, 'the end of the watch')).to.equal(130);
     // It may be in the middle of a sync, which then ends first.
-    expect(program.stderr).to.match(/^(?:surfstore: finishing the files in hand; .*\n)?$/);
+    expect(program.stderr).to.match(/^(?:surfstore: finishing the files in progress; .*\n)?$/);
     expect((await sync('watched')).stdout).to.equal('in sync\n');
   });
 

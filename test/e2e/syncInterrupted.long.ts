@@ -121,7 +121,7 @@ describe('surfstore sync, slowed down and interrupted', function () {
     const folder = newFolder();
     const stopped = await inTerminal(folder, ['uploaded: '], '--limit', SLOW, '--verbose');
     expect(stopped.status, stopped.stdout).to.equal(130);
-    expect(stopped.stdout).to.include('finishing the files in hand; press Ctrl-C again to stop at once');
+    expect(stopped.stdout).to.include('finishing the files in progress; press Ctrl-C again to stop at once');
     const uploads = uploadsIn(stopped);
     expect(uploads).to.be.within(1, FILES - 1);
     const next = await sync(folder, '--verbose');

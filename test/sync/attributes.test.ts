@@ -339,7 +339,7 @@ describe('attributes in a tree', () => {
       'link',
       'link/evil',
     ]);
-    expect(left.find(({ name }) => name === TOP)?.reason).to.match(/^7 of its lines mean nothing here/);
+    expect(left.find(({ name }) => name === TOP)?.reason).to.match(/^7 of its lines are not understood/);
     expect(await readdir(join(root, 'outside'))).to.deep.equal([]);
     expect((await readdir(root)).sort()).to.deep.equal(['a', 'b', 'outside']);
     expect(await attributesIn(b)).to.include({ closed: '700 folder' });
@@ -395,7 +395,7 @@ describe('attributes in a tree', () => {
     await b.write(TOP, 'mine');
     const { left } = await sync(b);
     expect(left).to.deep.equal([
-      { name: TOP, reason: 'the name is reserved: permissions and times travel under it' },
+      { name: TOP, reason: 'the name is reserved: the store keeps permissions and times under it' },
     ]);
     const classic = new SyncedFolder(join(root, 'classic'), store, 'hostC');
     await mkdir(classic.path);

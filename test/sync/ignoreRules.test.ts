@@ -212,7 +212,7 @@ describe('the ignore file of a folder', () => {
       const error = await rulesOf(Buffer.concat(parts)).catch((thrown: unknown) => thrown);
       expect(error).to.include({
         name: 'FolderError',
-        message: '.surfignore cannot be read: it is no text, or mixes two encodings; save it as UTF-8',
+        message: '.surfignore cannot be read: it is not text, or mixes two encodings; save it as UTF-8',
       });
     }
   });

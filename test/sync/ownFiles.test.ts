@@ -50,7 +50,7 @@ describe('what belongs to the user of a synced folder', () => {
       return left.map(({ name, reason }) => `${name}: ${reason}`);
     };
     const kept = [
-      'index.txt: sync clients keep their list of files under this name, and this is none: it is kept and not synced; rename it',
+      'index.txt: sync clients keep their list of files under this name, and this file is not such a list: it is kept and not synced; rename it',
     ];
 
     for (const text of ['my own list of the harvest\n', 'Chapter 1\nChapter 2\n', 'Leeds 3 0\n'])

@@ -42,7 +42,7 @@ describe('a sync of which one part cannot be done', () => {
     const { store, a, b } = await twoMachines('tree', {}, { refusesNames: true });
     a.write({ 'what?.txt': 'q', '10:30/call': 'r', ...manyFiles(20, 'z') });
     await a.sync();
-    const refused = 'this disk does not take the name (EINVAL)';
+    const refused = 'this disk does not accept the name (EINVAL)';
     const left = {
       'what?.txt': `it cannot be written: ${refused}`,
       '10:30/call': `it cannot be written: ${refused}`,
@@ -85,7 +85,7 @@ describe('a sync of which one part cannot be done', () => {
       await a.sync({ blockSize: 4_096 });
       b.files.drive.capacityBytes = 20_000;
       expect(await b.left()).to.deep.equal({
-        'a-large': 'it cannot be written: the disk has too little room (ENOSPC)',
+        'a-large': 'it cannot be written: the disk has too little space (ENOSPC)',
       });
       expect(b.files.visible()).to.deep.equal(manyFiles(10, 'doc'));
       expect(b.files.usedBytes).to.be.below(5_000);

@@ -78,7 +78,7 @@ describe('a sync of names that change', () => {
     const texts = { 'Docs/a': '1', 'docs/b': '2', '.SURFSTORE/x': '3' };
     const { store, b } = await twoMachines('tree', texts, { ignoresCase: true });
     expect(await b.left()).to.include({
-      'docs/b': 'this disk takes the folders "docs" and "Docs" for one: rename one of them',
+      'docs/b': 'this disk takes the folders "docs" and "Docs" to be the same: rename one of them',
     });
     expect(b.files.visible()).to.deep.equal({ 'Docs/a': '1' });
     expect(b.files.all().has('.surfstore/x')).to.equal(false);

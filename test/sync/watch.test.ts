@@ -183,7 +183,7 @@ describe('a watched folder on a network file system', () => {
       try {
         await until(() => looks >= 3);
         expect(notes).to.deep.equal([
-          `the folder is looked at every 0.01 s: ${path} is on ${name}, where changes by other machines cause no events`,
+          `the folder is scanned every 0.01 s: ${path} is on ${name}, where changes by other machines cause no events`,
         ]);
       } finally {
         await close();

@@ -190,7 +190,7 @@ export const partialConnectivity: readonly Scenario[] = [
   },
   {
     name: 'partial connectivity: a leader who hears one of many',
-    shows: 'all hear the leader and it hears one of them, which is no majority: another one leads',
+    shows: 'all hear the leader and it hears one of them, which is not a majority: another one leads',
     setup: { servers: [4, 5, 7] },
     condition: 'shapes',
     play: closing((others) => others.slice(1).map((from) => [from, 0])),

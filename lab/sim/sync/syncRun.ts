@@ -221,7 +221,7 @@ class SyncRun {
    */
   private followAdvice(left: readonly LeftFile[]): boolean {
     const advised = left.filter(({ reason }) =>
-      /only by case|for one: rename|is (?:also )?a file in the|no folder here/.test(reason),
+      /only by case|to be the same: rename|is (?:also )?a file in the|not a folder here/.test(reason),
     );
     const families = new Set(advised.flatMap(({ name }) => familyOf(name) ?? []));
     // A folder that has lost its records brings back what the others have renamed or deleted.
