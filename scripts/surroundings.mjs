@@ -2,10 +2,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
+import { freePorts } from '../dist/src/wire/net/freePorts.js';
 
 export const raftPage = new URL('../dist/web/raft.html', import.meta.url).href;
 const program = join(import.meta.dirname, '..', 'dist', 'src', 'cli', 'main.js');
@@ -66,13 +66,4 @@ export async function withCluster({ size, isDurable = false }, use) {
     await Promise.all(exits);
     rmSync(folder, { recursive: true });
   }
-}
-
-/** All are held until the last one is known, so that none is given out twice. */
-async function freePorts(count) {
-  const listeners = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(listeners.map((listener) => once(listener, 'listening')));
-  const ports = listeners.map((listener) => listener.address().port);
-  await Promise.all(listeners.map((listener) => once(listener.close(), 'close')));
-  return ports;
 }

@@ -1,8 +1,9 @@
+import { counted } from '../../src/util/format.js';
 import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { counted, duration } from './words.js';
+import { duration } from './words.js';
 
 /** How long a call may still wait after a majority is back. */
 const ANSWER_MS = 5_000;

@@ -1,7 +1,7 @@
 import { isAnswered, type RecordedValue } from '../../lab/linearizability/index.js';
 import type { CheckResult, RunOperation } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 import { LAST_READER, type Replica, type RunFacts } from './facts.js';
-import { counted } from './words.js';
 
 type Write = RunOperation & { readonly kind: 'kvPut' | 'kvAppend' };
 

@@ -1,8 +1,9 @@
 import type { CheckResult, RunMs, ServerId } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 import { type Conditions, conditionsOf } from '../watch/conditions.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 import type { RunFacts } from './facts.js';
-import { counted, duration, percentile } from './words.js';
+import { duration, percentile } from './words.js';
 
 /** Whether at most one server was ever seen to lead each term (election safety, paper 5.2). */
 export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {

@@ -1,7 +1,8 @@
 import { checkHistory, isFileOperation, type Operation } from '../../lab/linearizability/index.js';
 import type { CheckResult } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
-import { counted, sentence } from './words.js';
+import { sentence } from './words.js';
 
 /** Whether one server without faults, taking the calls one at a time, could have given the same answers. */
 export function linearizable({ operations }: RunFacts): CheckResult {

@@ -1,7 +1,7 @@
 import { isAnswered, type FileState, type Update } from '../../lab/linearizability/index.js';
 import type { CheckResult, RunOperation } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
-import { counted } from './words.js';
 
 /**
  * Whether every acknowledged update is in the file's order of versions, as far as it was ever seen: the last map has no version

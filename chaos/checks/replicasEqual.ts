@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckResult } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 import type { Replica, RunFacts } from './facts.js';
-import { counted, duration } from './words.js';
+import { duration } from './words.js';
 
 /** Whether all servers had applied the same, within 10 s of everything being healed. */
 export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResult {

@@ -1,7 +1,8 @@
+import { counted } from '../../src/util/format.js';
 import type { FrozenState, Standstill } from '../faults/standstill.js';
 import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
-import { counted, duration } from './words.js';
+import { duration } from './words.js';
 
 /** Whether nothing of a server moved from right after `crash` to right before `restore`. */
 export function standStill({ standstills }: RunFacts): CheckResult {

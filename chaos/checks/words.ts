@@ -1,13 +1,3 @@
-/** As in "1 call", "2 calls". */
-export function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`;
-}
-
-/** As in "0", "0 and 1", "0, 1 and 2". */
-export function listed(items: readonly (string | number)[]): string {
-  return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`;
-}
-
 /** A sentence may end with a quotation, such as the text of a fault, that has a full stop of its own. */
 export function withSingleStops(text: string): string {
   return text.replace(/(?<!\.)(\.\.\.|[.!])\.(?= |$)/g, '$1');

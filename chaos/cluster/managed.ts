@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseClusterFile, type ServerAddress } from '../../src/config/clusterFile.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import { ClusterError, type Cluster, type MessageCounts, type Processes } from './cluster.js';
-import { CountingProxy } from './countingProxy.js';
+import { TcpProxy } from './tcpProxy.js';
 import { drawPorts, type ClusterPorts } from './clusterPorts.js';
 import { ServerProcess } from './serverProcess.js';
 
@@ -32,7 +32,7 @@ export class ManagedCluster implements Cluster, Processes {
   readonly dialect = 'own';
   private readonly running = new Map<ServerId, ServerProcess>();
   private readonly started: { readonly server: ServerId; readonly process: ServerProcess }[] = [];
-  private readonly proxies: CountingProxy[] = [];
+  private readonly proxies: TcpProxy[] = [];
   private readonly folder = mkdtempSync(join(tmpdir(), 'surfstore-chaos-'));
   private readonly onExit = (): void => this.killNow();
 
@@ -142,7 +142,7 @@ export class ManagedCluster implements Cluster, Processes {
     mkdirSync(this.options.logDir, { recursive: true });
     for (const [server, port] of this.ports.own.entries()) {
       const proxyPort = this.ports.proxies[server] ?? port;
-      this.proxies.push(await CountingProxy.listen(proxyPort, port));
+      this.proxies.push(await TcpProxy.start(port, { port: proxyPort }));
     }
     const starts = await Promise.allSettled(this.servers.map(({ id }) => this.start(id)));
     for (const start of starts) if (start.status === 'rejected') throw start.reason;

@@ -7,6 +7,7 @@ import type {
   RunOperation,
   ServerId,
 } from '../../lab/runRecord.js';
+import { percentile } from '../checks/words.js';
 
 export type OverallVerdict = 'pass' | 'fail' | 'unknown';
 
@@ -189,7 +190,6 @@ export interface Quantiles {
 
 /** The smallest values that half, 95 of 100, and all do not exceed; undefined for no values. */
 export function quantiles(values: readonly number[]): Quantiles | undefined {
-  const sorted = Float64Array.from(values).sort();
-  const at = (share: number): number => sorted[Math.max(0, Math.ceil(sorted.length * share) - 1)] ?? 0;
-  return sorted.length === 0 ? undefined : { p50: at(0.5), p95: at(0.95), max: at(1) };
+  const at = (share: number): number => percentile(values, share);
+  return values.length === 0 ? undefined : { p50: at(0.5), p95: at(0.95), max: at(1) };
 }

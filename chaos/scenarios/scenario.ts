@@ -1,4 +1,5 @@
 import type { FaultKind, ServerId } from '../../lab/runRecord.js';
+import { counted } from '../../src/util/format.js';
 
 /**
  * The servers that a step applies to. Servers are drawn by the seed among those that are up.
@@ -65,7 +66,7 @@ export type Step =
 
 /** For example "3 servers or more", "exactly 5 servers". */
 export function serversText({ serversMin, serversMax }: Scenario): string {
-  const least = `${serversMin} server${serversMin === 1 ? '' : 's'}`;
+  const least = counted(serversMin, 'server');
   if (serversMax === undefined) return `${least} or more`;
   return serversMax === serversMin ? `exactly ${least}` : `${serversMin} to ${serversMax} servers`;
 }

@@ -1,3 +1,4 @@
+import { freePorts } from '../../src/wire/net/freePorts.js';
 import type { Roles } from './results.js';
 import type { System } from './results.js';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -6,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { SurfStoreClient } from '../../src/client/index.js';
 import type { LoopDelay } from './loopDelay.js';
-import { atEnd, freePorts, memoryMib, ServerProcess } from './processes.js';
+import { atEnd, memoryMib, ServerProcess } from './processes.js';
 import { rolesOf } from './rounds.js';
 import { makeSecrets, type Secrets } from './secrets.js';
 

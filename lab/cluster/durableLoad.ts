@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { Connections } from '../../src/client/connections.js';
-import { ClientError, SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
 import { asBoolean, asFileMap } from '../../src/client/values.js';
 import type { Prng } from '../sim/prng.js';
 import type { ParsedValue, XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { ClientHistory, type FileMap, type Figures } from './clientHistory.js';
 import { atEnd, type Cluster } from './cluster.js';
-import { until, within } from './waiting.js';
+import { LoadRunner } from './loadRunner.js';
+import { until } from './waiting.js';
 
 /** A call that waits in a server that is stopped is not given up. */
 const LONG_MS = 60_000;
@@ -33,13 +33,9 @@ export class DurableLoad {
   private readonly history = new ClientHistory();
   private readonly files: readonly string[];
   private readonly padding: string;
-  private readonly pauseMsMax: number;
-  private readonly patienceMs: number;
-  private servers: readonly { id: number; host: string; port: number }[];
-  private readonly connections: Connections;
-  private readonly work: Promise<void>[];
-  private isEnding = false;
-  private failure: Error | undefined;
+  private readonly runner: LoadRunner;
+  private readonly connections = new Connections();
+  private ports: readonly number[];
 
   private constructor(
     private readonly cluster: Cluster,
@@ -48,20 +44,16 @@ export class DurableLoad {
   ) {
     this.files = Array.from({ length: files }, (_, file) => `file ${file}`);
     this.padding = 'x'.repeat(contentBytes);
-    this.pauseMsMax = pauseMsMax;
-    this.patienceMs = patienceMs;
-    this.servers = serversOf(cluster);
-    this.connections = new Connections();
-    this.work = Array.from({ length: clients }, (_, client) =>
-      this.run(`client ${client}`, prng.fork(client)),
-    );
+    this.ports = cluster.ports;
+    const acknowledged = (): number => this.figures.acknowledged;
+    this.runner = new LoadRunner(cluster, { clients, pauseMsMax, deadlineMs: patienceMs, acknowledged });
+    this.runner.start(prng, (number, own) => this.operationOf(`client ${number}`, own));
+    atEnd(() => this.connections.close());
   }
 
   /** Begins, and waits until the clients are served. */
   static async start(cluster: Cluster, prng: Prng, options: LoadOptions = {}): Promise<DurableLoad> {
     const load = new DurableLoad(cluster, prng, options);
-    // A test that fails ends its clients, too: else the tests would never end.
-    atEnd(() => load.abandon());
     await load.progress(10);
     return load;
   }
@@ -70,17 +62,8 @@ export class DurableLoad {
     return this.history.figures;
   }
 
-  /** Waits until this many more updates are acknowledged. @throws the error of a client that failed */
-  async progress(updates: number, deadlineMs = 15_000): Promise<void> {
-    const goal = this.figures.acknowledged + updates;
-    await until(
-      `${updates} more updates are acknowledged`,
-      () => {
-        if (this.failure !== undefined) throw this.failure;
-        return this.figures.acknowledged >= goal;
-      },
-      deadlineMs,
-    );
+  progress(updates: number, deadlineMs = 15_000): Promise<void> {
+    return this.runner.progress(updates, deadlineMs);
   }
 
   /** The longest time in which no client was told anything, within this stretch of time. */
@@ -90,7 +73,7 @@ export class DurableLoad {
 
   /** Each client takes the cluster's present ports before its next operation. */
   renewClients(): void {
-    this.servers = serversOf(this.cluster);
+    this.ports = this.cluster.ports;
   }
 
   /** Writes a file that names this block, and that no client changes; part of the history. */
@@ -128,15 +111,8 @@ export class DurableLoad {
 
   /** Ends the clients; what they wait for is answered or given up. @throws the error of a client that failed */
   async end(): Promise<void> {
-    this.isEnding = true;
-    await within(Promise.all(this.work), this.patienceMs + 5_000, 'the end of the clients');
-    this.connections.close();
-    if (this.failure !== undefined) throw this.failure;
-  }
-
-  /** The clients start no more operations. */
-  private abandon(): void {
-    this.isEnding = true;
+    await this.runner.end();
+    this.runner.close();
     this.connections.close();
   }
 
@@ -170,34 +146,22 @@ export class DurableLoad {
     expect((await this.cluster.status(id))['files'], `files on server ${id}`).to.equal(map.size);
   }
 
-  private async run(name: string, prng: Prng): Promise<void> {
-    const { servers } = this;
-    const client = this.newClient(() => prng.next());
-    try {
-      while (!this.isEnding && this.failure === undefined) {
-        if (this.servers !== servers) {
-          client.close();
-          await this.run(name, prng);
-          return;
-        }
-        if (prng.chance(0.7)) await this.update(name, client, prng.pick(this.files));
-        else await this.read(name, client);
-        await sleep(prng.between(0, this.pauseMsMax));
+  private operationOf(name: string, prng: Prng): () => Promise<void> {
+    let { ports } = this;
+    let client = this.newClient(() => prng.next());
+    return async () => {
+      if (ports !== this.ports) {
+        ports = this.ports;
+        client.close();
+        client = this.newClient(() => prng.next());
       }
-    } catch (error) {
-      this.failure ??= error instanceof Error ? error : new Error(String(error));
-    } finally {
-      client.close();
-    }
+      if (prng.chance(0.7)) await this.update(name, client, prng.pick(this.files));
+      else await this.read(name, client);
+    };
   }
 
   private newClient(random: () => number): SurfStoreClient {
-    return new SurfStoreClient({
-      servers: this.servers,
-      deadlineMs: this.patienceMs,
-      attemptMs: 1_000,
-      backoff: { minMs: 20, maxMs: 200, random },
-    });
+    return this.runner.newClient({ attemptMs: 1_000, backoff: { minMs: 20, maxMs: 200, random } });
   }
 
   private update(name: string, client: SurfStoreClient, file: string): Promise<void> {
@@ -212,16 +176,11 @@ export class DurableLoad {
 
   /** One attempt at one server. @throws ClientError */
   private async ask(id: number, method: string, params: readonly XmlRpcValue[] = []): Promise<ParsedValue> {
-    const server = this.servers.find((one) => one.id === id);
-    if (server === undefined) throw new Error(`there is no server ${id}`);
+    const server = { id, host: '127.0.0.1', port: this.cluster.port(id) };
     const call = { methodName: `surfstore.${method}`, params };
     const attempt = await this.connections.attempt(server, call, { timeoutMs: LONG_MS, headMs: LONG_MS });
     if ('value' in attempt) return attempt.value;
     const { error, outcome } = attempt.failure;
     throw new ClientError('unreachable', error.message, outcome, error);
   }
-}
-
-function serversOf(cluster: Cluster): { id: number; host: string; port: number }[] {
-  return cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
 }

@@ -2,12 +2,10 @@ import { expect } from 'chai';
 import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Prng } from '../sim/prng.js';
-import { atEnd, PATIENCE_MS, type Cluster } from './cluster.js';
+import { PATIENCE_MS, type Cluster } from './cluster.js';
+import { LoadRunner } from './loadRunner.js';
 import { until } from './waiting.js';
-
-const PAUSE_MS_MAX = 20;
 
 /**
  * Clients that append to a key each, over plain HTTP at any server and without request ids, so that the servers number
@@ -16,8 +14,7 @@ const PAUSE_MS_MAX = 20;
 export class KeyLoad {
   /** By client. */
   private readonly acknowledged: string[][];
-  private readonly work: Promise<void>[];
-  private isEnding = false;
+  private readonly runner: LoadRunner;
 
   constructor(
     private readonly cluster: Cluster,
@@ -25,18 +22,20 @@ export class KeyLoad {
     clients: number,
   ) {
     this.acknowledged = Array.from({ length: clients }, () => []);
-    this.work = this.acknowledged.map((items, client) => this.run(client, items, prng.fork(client)));
-    atEnd(() => (this.isEnding = true));
+    const acknowledged = (): number => this.writes;
+    this.runner = new LoadRunner(cluster, { clients, pauseMsMax: 20, deadlineMs: PATIENCE_MS, acknowledged });
+    this.runner.start(
+      prng,
+      (client, own) => (item) => this.append(own.pick(cluster.ids), client, String(item)),
+    );
   }
 
   get writes(): number {
     return this.acknowledged.reduce((sum, items) => sum + items.length, 0);
   }
 
-  /** Waits until this many more writes are acknowledged. */
-  async progress(writes: number): Promise<void> {
-    const goal = this.writes + writes;
-    await until(`${writes} more appends are acknowledged`, () => this.writes >= goal, PATIENCE_MS);
+  progress(writes: number): Promise<void> {
+    return this.runner.progress(writes, PATIENCE_MS);
   }
 
   /** Requires that this server's own copy has, or soon gets, every item acknowledged so far, and no item twice. */
@@ -58,18 +57,14 @@ export class KeyLoad {
     }
   }
 
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await Promise.all(this.work);
+  end(): Promise<void> {
+    return this.runner.end();
   }
 
-  private async run(client: number, acknowledged: string[], prng: Prng): Promise<void> {
-    for (let item = 1; !this.isEnding; item += 1) {
-      const body = JSON.stringify({ type: 'APPEND', value: String(item) });
-      const answer = await this.ask(prng.pick(this.cluster.ids), String(client), body).catch(() => undefined);
-      if (answer?.status === 204) acknowledged.push(String(item));
-      await sleep(prng.between(0, PAUSE_MS_MAX));
-    }
+  private async append(server: number, client: number, item: string): Promise<void> {
+    const body = JSON.stringify({ type: 'APPEND', value: item });
+    const answer = await this.ask(server, String(client), body).catch(() => undefined);
+    if (answer?.status === 204) this.acknowledged[client]?.push(item);
   }
 
   /** Not by `fetch`, whose first call may never settle when its server stops meanwhile. */

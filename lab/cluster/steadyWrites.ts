@@ -1,8 +1,8 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
 import type { Prng } from '../sim/prng.js';
-import { atEnd, type Cluster } from './cluster.js';
-import { until, within } from './waiting.js';
+import type { Cluster } from './cluster.js';
+import { LoadRunner } from './loadRunner.js';
+import { until } from './waiting.js';
 
 const FILES_EACH = 5;
 const DEADLINE_MS = 20_000;
@@ -30,11 +30,7 @@ export class SteadyWrites {
   /** The last errors of writes without a certain outcome. */
   readonly whyUnknown: string[] = [];
   private readonly files = new Map<string, KnownFile>();
-  private readonly clients: SurfStoreClient[] = [];
-  private readonly work: Promise<void>[] = [];
-  private readonly pauseMsMax: number;
-  private isEnding = false;
-  private failure: Error | undefined;
+  private readonly runner: LoadRunner;
   private lastAt: number | null = null;
   private gapMs = 0;
   private awake: Promise<void> = Promise.resolve();
@@ -45,38 +41,30 @@ export class SteadyWrites {
     prng: Prng,
     { clients = 4, pauseMsMax = 30 }: SteadyWritesOptions,
   ) {
-    this.pauseMsMax = pauseMsMax;
-    const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
-    for (let number = 0; number < clients; number += 1) {
-      const draws = prng.fork(number);
-      const backoff = { minMs: 10, maxMs: 60, random: () => draws.next() };
-      const client = new SurfStoreClient({ servers, deadlineMs: DEADLINE_MS, backoff });
-      this.clients.push(client);
-      this.work.push(this.run(client, number, draws));
-    }
+    const acknowledged = (): number => this.acknowledged;
+    this.runner = new LoadRunner(cluster, { clients, pauseMsMax, deadlineMs: DEADLINE_MS, acknowledged });
+    this.runner.start(prng, (number, own) => {
+      const client = this.runner.newClient({ backoff: { minMs: 10, maxMs: 60, random: () => own.next() } });
+      return async (count) => {
+        await this.awake;
+        await this.write(client, `client ${number} file ${count % FILES_EACH}`, `write ${count}`);
+      };
+    });
   }
 
   /** Begins, and waits until the clients are served. */
   static async start(cluster: Cluster, prng: Prng, options: SteadyWritesOptions = {}): Promise<SteadyWrites> {
     const writes = new SteadyWrites(cluster, prng, options);
-    atEnd(() => writes.abandon());
     await writes.progress(10, 3 * DEADLINE_MS);
     return writes;
   }
 
-  /** Waits until this many more are acknowledged. @throws the error of a client that failed */
-  async progress(writes: number, deadlineMs = DEADLINE_MS): Promise<void> {
-    const goal = this.acknowledged + writes;
-    const isReached = (): boolean => {
-      this.check();
-      return this.acknowledged >= goal;
-    };
-    await until(`${writes} more writes are acknowledged`, isReached, deadlineMs);
+  progress(writes: number, deadlineMs = DEADLINE_MS): Promise<void> {
+    return this.runner.progress(writes, deadlineMs);
   }
 
-  /** @throws the error of a client that failed */
   check(): void {
-    if (this.failure !== undefined) throw this.failure;
+    this.runner.check();
   }
 
   /** The longest time between two acknowledged writes, of any clients, since the last call; rests do not count. */
@@ -100,12 +88,9 @@ export class SteadyWrites {
     this.wake = undefined;
   }
 
-  /** Ends the clients, each after the write under way. @throws the error of one that failed */
-  async end(): Promise<void> {
-    this.isEnding = true;
+  end(): Promise<void> {
     this.resume();
-    await within(Promise.all(this.work), DEADLINE_MS + 5_000, 'the end of the clients');
-    this.check();
+    return this.runner.end();
   }
 
   /**
@@ -115,8 +100,7 @@ export class SteadyWrites {
    */
   async judge(): Promise<void> {
     await this.end();
-    const [reader] = this.clients;
-    if (reader === undefined) throw new Error('there is no client');
+    const reader = this.runner.newClient({});
     for (const file of this.files.keys()) await this.settle(reader, file);
     const expected = [...this.files].map(([file, { version }]) => `${file} ${version}`).join();
     for (const id of this.cluster.ids) {
@@ -129,26 +113,7 @@ export class SteadyWrites {
   }
 
   close(): void {
-    for (const client of this.clients) client.close();
-  }
-
-  private abandon(): void {
-    this.isEnding = true;
-    this.resume();
-    this.close();
-  }
-
-  private async run(client: SurfStoreClient, number: number, draws: Prng): Promise<void> {
-    try {
-      for (let write = 1; !this.isEnding; write += 1) {
-        await this.awake;
-        await this.write(client, `client ${number} file ${write % FILES_EACH}`, `write ${write}`);
-        await sleep(draws.between(0, this.pauseMsMax));
-      }
-    } catch (error) {
-      if (!this.isEnding || !(error instanceof ClientError))
-        this.failure ??= error instanceof Error ? error : new Error(String(error));
-    }
+    this.runner.close();
   }
 
   private async write(client: SurfStoreClient, file: string, content: string): Promise<void> {

@@ -1,68 +1,32 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, type SurfStoreClient } from '../../src/client/index.js';
 import type { Prng } from '../sim/prng.js';
-import { atEnd, type Cluster } from './cluster.js';
-import { until, within } from './waiting.js';
+import type { Cluster } from './cluster.js';
+import { LoadRunner } from './loadRunner.js';
 
-const CLIENTS = 3;
-/** A client gives a write up after this long; what became of it is unknown. */
-const PATIENCE_MS = 3_000;
-const PAUSE_MS_MAX = 20;
-
-/** Clients that write one new file after another, each once and under a name of its own. */
+/** Clients that write one new file after another, each file once and under a unique name. */
 export class UniqueWrites {
   /** The names that were acknowledged, in this order. */
   readonly acknowledged: string[] = [];
-  /** All names that were sent, whatever became of them. */
+  /** All names that were sent, whatever their outcome. */
   readonly attempted: string[] = [];
-  private readonly clients: SurfStoreClient[] = [];
-  private readonly work: Promise<void>[] = [];
-  private isEnding = false;
-  private failure: Error | undefined;
+  private readonly runner: LoadRunner;
 
   constructor(cluster: Cluster, prng: Prng) {
-    const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
-    for (let number = 0; number < CLIENTS; number += 1) {
-      const draws = prng.fork(number);
-      const backoff = { minMs: 20, maxMs: 200, random: () => draws.next() };
-      const client = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, attemptMs: 500, backoff });
-      this.clients.push(client);
-      this.work.push(this.run(client, number, draws));
-    }
-    atEnd(() => this.abandon());
+    const acknowledged = (): number => this.acknowledged.length;
+    this.runner = new LoadRunner(cluster, { clients: 3, pauseMsMax: 20, deadlineMs: 3_000, acknowledged });
+    this.runner.start(prng, (number, own) => {
+      const backoff = { minMs: 20, maxMs: 200, random: () => own.next() };
+      const client = this.runner.newClient({ attemptMs: 500, backoff });
+      return (count) => this.write(client, `client ${number} file ${count}`);
+    });
   }
 
-  /** Waits until this many more are acknowledged. @throws the error of a client that failed */
-  async progress(writes: number, deadlineMs = 10_000): Promise<void> {
-    const goal = this.acknowledged.length + writes;
-    const isReached = (): boolean => {
-      if (this.failure !== undefined) throw this.failure;
-      return this.acknowledged.length >= goal;
-    };
-    await until(`${writes} more writes are acknowledged`, isReached, deadlineMs);
+  progress(writes: number, deadlineMs = 10_000): Promise<void> {
+    return this.runner.progress(writes, deadlineMs);
   }
 
-  /** Ends the clients, each after the write under way. @throws the error of one that failed */
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await within(Promise.all(this.work), PATIENCE_MS + 5_000, 'the end of the clients');
-    if (this.failure !== undefined) throw this.failure;
-  }
-
-  private abandon(): void {
-    this.isEnding = true;
-    for (const client of this.clients) client.close();
-  }
-
-  private async run(client: SurfStoreClient, number: number, draws: Prng): Promise<void> {
-    try {
-      for (let write = 1; !this.isEnding; write += 1) {
-        await this.write(client, `client ${number} file ${write}`);
-        await sleep(draws.between(0, PAUSE_MS_MAX));
-      }
-    } catch (error) {
-      this.failure ??= error instanceof Error ? error : new Error(String(error));
-    }
+  end(): Promise<void> {
+    return this.runner.end();
   }
 
   private async write(client: SurfStoreClient, name: string): Promise<void> {

@@ -8,7 +8,7 @@ import {
   stopEverything,
   type PeerRoute,
 } from '../cluster/cluster.js';
-import { PeerProxy, portOf } from '../cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
 import { pause, timed, until } from '../cluster/waiting.js';
@@ -164,9 +164,9 @@ async function lose(cluster: Cluster, leader: number, loss: Loss): Promise<void>
 
 /** Requests that each idle server receives from its peers in a second, counted at the socket. */
 async function idleRates(servers: number, main: string | undefined): Promise<number[]> {
-  let before: readonly PeerProxy[] = [];
+  let before: readonly TcpProxy[] = [];
   const routes = async (ports: readonly number[]): Promise<PeerRoute> => {
-    before = await PeerProxy.startAll(ports);
+    before = await TcpProxy.startAll(ports);
     atEnd(() => before.forEach((proxy) => proxy.close()));
     return (_from, to) => portOf(before[to]);
   };

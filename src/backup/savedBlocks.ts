@@ -5,6 +5,7 @@ import { forEachOf } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { codeOf } from '../util/errors.js';
+import { counted } from '../util/format.js';
 import type { Backup } from './backupFile.js';
 
 /** The number of blocks that are read or written at a time. */
@@ -99,8 +100,4 @@ export async function blocksText(state: ServiceState, hashes: ReadonlySet<string
   const shown = names.slice(0, NAMES_SHOWN_MAX).map((name) => JSON.stringify(name));
   const more = names.length > shown.length ? ` and ${counted(names.length - shown.length, 'more file')}` : '';
   return `${counted(hashes.size, 'block')} of ${shown.join(', ')}${more}`;
-}
-
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
 }

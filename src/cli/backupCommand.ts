@@ -6,7 +6,7 @@ import { BackupError } from '../protocol/backupFormat.js';
 import { pruneBackups } from '../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../backup/restore.js';
 import { saveBackup } from '../backup/save.js';
-import { blocksText, counted, SavedBlocks } from '../backup/savedBlocks.js';
+import { blocksText, SavedBlocks } from '../backup/savedBlocks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
@@ -16,6 +16,7 @@ import { S3BlockStore } from '../server/blocks/s3BlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
+import { counted } from '../util/format.js';
 import { CommandError, EXIT, parseAge, parseDuration, print, readCluster, terminalText } from './command.js';
 
 interface SaveFlags {

@@ -20,7 +20,9 @@ export function certsCommand(program: Command): void {
   const withoutCertificate = ['renew', 'host', 'days'];
   program
     .command('certs')
-    .description('create a certificate authority and the files for --tls, renew the certificate, or replace the authority')
+    .description(
+      'create a certificate authority and the files for --tls, renew the certificate, or replace the authority',
+    )
     .argument('<config>', 'cluster file')
     .argument('<folder>', 'for tls.crt, tls.key and ca.crt; all servers get the same')
     .option('--ca-key <file>', "the authority's key, which no server needs (default: FOLDER-ca.key)")

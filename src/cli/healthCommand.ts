@@ -44,7 +44,9 @@ interface HealthFlags {
 export function healthCommand(program: Command): void {
   program
     .command('health')
-    .description('check the health of a cluster; exit code 0: healthy, so a server may be restarted, 1: degraded, 3: down')
+    .description(
+      'check the health of a cluster; exit code 0: healthy, so a server may be restarted, 1: degraded, 3: down',
+    )
     .argument('<config>', 'cluster file')
     .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)

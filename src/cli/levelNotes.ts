@@ -19,7 +19,9 @@ export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStat
     ...silent.map(
       (id) => `server ${id}: does not answer the leader, and holds the cluster at level ${level}`,
     ),
-    ...(seconds < 0 ? [] : [`level ${newest} begins in ${timeText(seconds)}; until then a downgrade is possible`]),
+    ...(seconds < 0
+      ? []
+      : [`level ${newest} begins in ${timeText(seconds)}; until then a downgrade is possible`]),
   ];
 }
 

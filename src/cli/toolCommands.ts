@@ -12,7 +12,8 @@ import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { CommandError, EXIT } from './command.js';
 
 export function chaosCommand(program: Command): void {
-  const what = 'crash, cut off and kill servers while clients work, and check the client history (chaos --help)';
+  const what =
+    'crash, cut off and kill servers while clients work, and check the client history (chaos --help)';
   passOn(
     program.command('chaos').description(what),
     'cluster file and flags of the chaos monkey',

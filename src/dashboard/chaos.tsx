@@ -47,7 +47,8 @@ export function Chaos(): JSX.Element {
     >
       <summary>Let the chaos monkey loose</summary>
       <p class="muted">
-        Clients write files of their own while a scenario crashes and cuts off servers. At its end all faults are healed, and the client history is checked.
+        Clients write files of their own while a scenario crashes and cuts off servers. At its end all faults
+        are healed, and the client history is checked.
       </p>
       <div class="buttons">
         <label>

@@ -1,3 +1,4 @@
+import { counted } from '../util/format.js';
 import { isSame, type BaseFile, type SyncOperation, type Trees } from './plan.js';
 
 /** Reasons to stop a sync before it changes anything, unless `--allow` names them. */
@@ -53,14 +54,14 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
     add('other-cluster', 'this is another cluster than the one of the last sync, or it has lost everything');
   const known = liveFiles(trees.base);
   if (known.length > 0 && trees.local.size === 0 && hasOtherFiles !== true)
-    add('empty-folder', `the folder is empty, and had ${count(known.length, 'file')} at the last sync`);
+    add('empty-folder', `the folder is empty, and had ${counted(known.length, 'file')} at the last sync`);
   const behind = [...trees.base].filter(([name, base]) => isBehind(base, trees.remote.get(name)));
   if (trees.base.size > 0 && trees.remote.size === 0)
-    add('empty-store', `the store is empty, and had ${count(known.length, 'file')} at the last sync`);
+    add('empty-store', `the store is empty, and had ${counted(known.length, 'file')} at the last sync`);
   else if (behind.length > 0)
     add(
       'rollback',
-      `the store has been rolled back: ${count(behind.length, 'file')} older than at the last sync, such as ${JSON.stringify(behind[0]?.[0])}`,
+      `the store has been rolled back: ${counted(behind.length, 'file')} older than at the last sync, such as ${JSON.stringify(behind[0]?.[0])}`,
     );
   return brakes;
 }
@@ -143,8 +144,4 @@ export function isBehind(base: BaseFile, remote: BaseFile | undefined): boolean 
 
 function liveFiles(tree: ReadonlyMap<string, BaseFile>): string[] {
   return [...tree].filter(([, { content }]) => content !== null).map(([name]) => name);
-}
-
-function count(number: number, noun: string): string {
-  return `${number} ${noun}${number === 1 ? '' : 's'}`;
 }

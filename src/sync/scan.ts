@@ -206,7 +206,10 @@ async function findFiles(
     const known = options.spellings.otherFormOf(listed);
     const name = known !== undefined && (await isOneFile(files, listed, known, entries)) ? known : listed;
     if (profile === 'tree' && isAttributesEntry(name))
-      findings.skipped.push({ name, reason: 'the name is reserved: the store keeps permissions and times under it' });
+      findings.skipped.push({
+        name,
+        reason: 'the name is reserved: the store keeps permissions and times under it',
+      });
     if (kind === 'file' && isTemporary(name)) findings.temporaries.push(name);
     if (isOutside(name, profile)) continue;
     const path = kind === 'directory' ? `${name}/` : name;

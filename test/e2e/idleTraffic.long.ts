@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { atEnd, Cluster, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
-import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
 
 const WINDOW_MS = 3_500;
@@ -38,9 +38,9 @@ describe('requests that an idle server receives from its peers, counted at the s
   }
 
   async function measure(size: number): Promise<Rates> {
-    let before: readonly PeerProxy[] = [];
+    let before: readonly TcpProxy[] = [];
     const routes = async (ports: readonly number[]): Promise<PeerRoute> => {
-      before = await PeerProxy.startAll(ports);
+      before = await TcpProxy.startAll(ports);
       atEnd(() => before.forEach((proxy) => proxy.close()));
       return (_from, to) => portOf(before[to]);
     };
@@ -52,7 +52,7 @@ describe('requests that an idle server receives from its peers, counted at the s
     return { idle, withoutMajority: await ratesOf(before) };
   }
 
-  async function ratesOf(counted: readonly PeerProxy[]): Promise<number[]> {
+  async function ratesOf(counted: readonly TcpProxy[]): Promise<number[]> {
     const startedAt = performance.now();
     const before = counted.map(({ requests }) => requests);
     await sleep(WINDOW_MS);

@@ -7,14 +7,14 @@ import {
   writeClusterFile,
   type PeerRoute,
 } from '../../lab/cluster/cluster.js';
-import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 /** A proxy for each pair of servers, so that no two files name the same addresses. */
 async function proxies(ports: readonly number[]): Promise<PeerRoute> {
-  const before = await Promise.all(ports.map(() => PeerProxy.startAll(ports)));
+  const before = await Promise.all(ports.map(() => TcpProxy.startAll(ports)));
   atEnd(() => before.flat().forEach((proxy) => proxy.close()));
   return (from, to) => portOf(before[from]?.[to]);
 }

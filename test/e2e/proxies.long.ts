@@ -12,18 +12,18 @@ import {
   writeClusterFile,
   type PeerRoute,
 } from '../../lab/cluster/cluster.js';
-import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 describe('a cluster behind a TCP load balancer with round robin', function () {
   this.timeout(120_000);
   let cluster: Cluster;
-  let balancer: PeerProxy;
+  let balancer: TcpProxy;
 
   before(async () => {
     cluster = await Cluster.start(3, { flags: patientElections, startMs: PATIENCE_MS });
     await cluster.heal(PATIENCE_MS);
-    balancer = await PeerProxy.start(cluster.ports);
+    balancer = await TcpProxy.start(cluster.ports);
     atEnd(() => balancer.close());
   });
   after(stopEverything);
@@ -72,7 +72,7 @@ describe('servers with different cluster files, behind slow proxies', function (
 
   it('recognize each other and elect a leader', async () => {
     const routes = async (ports: readonly number[]): Promise<PeerRoute> => {
-      const proxies = await Promise.all(ports.map(() => PeerProxy.startAll(ports, 160)));
+      const proxies = await Promise.all(ports.map(() => TcpProxy.startAll(ports, 160)));
       atEnd(() => proxies.flat().forEach((proxy) => proxy.close()));
       return (from, to) => portOf(proxies[from]?.[to]);
     };

@@ -6,7 +6,7 @@ import {
   temporaryFolder,
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
-import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -23,11 +23,11 @@ describe('a server that is started elsewhere while its old process lives on', fu
   after(stopEverything);
 
   it('counts with its new directory, and the old process asks to be stopped', async () => {
-    let proxies: PeerProxy[] = [];
+    let proxies: TcpProxy[] = [];
     const { cluster, leader } = await Cluster.startWithLeader(3, {
       durable: true,
       routes: async (ports) => {
-        proxies = await PeerProxy.startAll(ports);
+        proxies = await TcpProxy.startAll(ports);
         atEnd(() => proxies.forEach((proxy) => proxy.close()));
         return (_from, to) => portOf(proxies[to]);
       },

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault, type XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { atEnd, Cluster, quickElections, stopEverything, type PeerRoute } from '../../lab/cluster/cluster.js';
-import { PeerProxy, portOf } from '../../lab/cluster/peerProxy.js';
+import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
@@ -135,7 +135,7 @@ describe('when updatefile has replied', function () {
 
   before(async () => {
     const routes = async (ports: readonly number[]): Promise<PeerRoute> => {
-      const proxies = await PeerProxy.startAll(ports, DELAY_MS);
+      const proxies = await TcpProxy.startAll(ports, DELAY_MS);
       atEnd(() => proxies.forEach((proxy) => proxy.close()));
       return (_from, to) => portOf(proxies[to]);
     };

@@ -1,7 +1,7 @@
 import stringWidth from 'string-width';
 import { table, wrapped } from '../../../src/cli/table.js';
 import { escaped } from '../../../src/config/savedText.js';
-import { counted } from '../../checks/words.js';
+import { counted } from '../../../src/util/format.js';
 import { doubtOf, pointsText, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 
 const NAME_WIDTH = 28;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listed } from '../../checks/words.js';
+import { listed } from '../../../src/util/format.js';
 import type { Consistency } from '../assertions/assertion.js';
 import { StepEnded } from '../steps/lab.js';
 import { until } from '../subject/subject.js';

@@ -1,4 +1,4 @@
-import { counted } from '../../checks/words.js';
+import { counted } from '../../../src/util/format.js';
 import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
 import {

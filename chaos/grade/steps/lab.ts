@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listed } from '../../checks/words.js';
+import { listed } from '../../../src/util/format.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';

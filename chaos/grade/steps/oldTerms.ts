@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listed } from '../../checks/words.js';
+import { listed } from '../../../src/util/format.js';
 import type { Subject } from '../subject/subject.js';
 import { StepEnded, type Lab } from './lab.js';
 import { seconds } from './starts.js';

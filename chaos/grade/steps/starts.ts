@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { listed } from '../../checks/words.js';
+import { listed } from '../../../src/util/format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { ELECTION_MS, NO_LEADER_MS, StepEnded, type Lab } from './lab.js';

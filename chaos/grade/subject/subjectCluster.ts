@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseClusterFile, type ServerAddress } from '../../../src/config/clusterFile.js';
-import { CountingProxy } from '../../cluster/countingProxy.js';
+import { TcpProxy } from '../../cluster/tcpProxy.js';
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 import { ClusterError, type Cluster, type MessageCounts, type Processes } from '../../cluster/cluster.js';
 import type { ServerId } from '../../../lab/runRecord.js';
@@ -37,7 +37,7 @@ export class SubjectCluster implements Cluster, Processes {
   readonly durable = false;
   private readonly running = new Map<ServerId, SubjectProcess>();
   private readonly fallen: string[] = [];
-  private readonly proxies: CountingProxy[] = [];
+  private readonly proxies: TcpProxy[] = [];
   private readonly folder = mkdtempSync(join(tmpdir(), 'surfstore-grade-'));
   private readonly onExit = (): void => this.killNow();
   private readonly memoryWatch: MemoryWatch | undefined;
@@ -69,7 +69,7 @@ export class SubjectCluster implements Cluster, Processes {
     for (const { id } of servers) rmSync(cluster.log(id).file, { force: true });
     letRead(cluster.folder, submission.confinement);
     for (const [id, port] of counts ? cluster.peerPorts.entries() : [])
-      cluster.proxies.push(await CountingProxy.listen(port, own[id] ?? port));
+      cluster.proxies.push(await TcpProxy.start(own[id] ?? port, { port }));
     return cluster;
   }
 

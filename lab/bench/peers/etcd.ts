@@ -1,9 +1,9 @@
+import { freePorts } from '../../../src/wire/net/freePorts.js';
 import type { Roles } from '../results.js';
 import type { System, SystemServer } from '../results.js';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Connection } from '../connection.js';
-import { freePorts } from '../processes.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { putOverGrpc } from '../protocols/grpc.js';
 import { rolesOf } from '../rounds.js';

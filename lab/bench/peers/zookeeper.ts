@@ -1,3 +1,4 @@
+import { freePorts } from '../../../src/wire/net/freePorts.js';
 import type { Roles } from '../results.js';
 import type { System, SystemServer } from '../results.js';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -5,7 +6,6 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Connection, type Endpoint } from '../connection.js';
-import { freePorts } from '../processes.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { createNodes } from '../protocols/zookeeper.js';
 import { rolesOf } from '../rounds.js';
