@@ -1,4 +1,4 @@
-/** The fault for a token that is missing, wrong, or of too low a level. */
+/** The fault code for a token that is missing, wrong, or lacks the permission. */
 export const NOT_ALLOWED = 25;
 
 /**

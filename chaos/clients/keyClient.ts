@@ -25,9 +25,8 @@ interface KeyClientOptions extends KeyCallLimits {
 type KeyKind = 'kvPut' | 'kvAppend' | 'kvGet';
 
 /**
- * A client of the key/value service. A write that was not answered, or answered with an error, is sent again under the
- * same request id to any server, until it is known to be done or the client gives up: however often it was sent, it is
- * one operation.
+ * A client of the key/value service. A write that got no answer, or an error, is retried with the same request id at
+ * any server, until it is known to have been applied or the client gives up. All attempts count as one operation.
  */
 export class KeyClient {
   private readonly servers: readonly KeyServer[];

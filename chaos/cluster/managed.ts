@@ -24,8 +24,8 @@ interface ManagedOptions {
 }
 
 /**
- * Servers on free ports of this machine that live as long as the run. The others reach each of them through a proxy that counts
- * what they send; clients do not.
+ * Servers on free local ports that the monkey starts and stops. Peers reach each server through a proxy that counts
+ * their requests; clients connect directly.
  */
 export class ManagedCluster implements Cluster, Processes {
   readonly processes: Processes = this;

@@ -51,7 +51,7 @@ interface Room extends Witness {
   close(): Promise<void>;
 }
 
-/** An examination under way: its scorecard, its clusters, and the time that is left. */
+/** One grading run in progress: its scorecard, its clusters, and the remaining time. */
 export class ExamRun {
   readonly card: Scorecard;
   concurrent: RunRecord | undefined;

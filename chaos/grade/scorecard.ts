@@ -61,7 +61,9 @@ const NOT_YET: Judgement = {
   remarks: [],
 };
 
-/** Collects the judgements. The first judgement of an assertion stands, but a failure replaces a pass. */
+/**
+ * Collects the results of assertions. The first result of an assertion is final, except that a failure replaces a pass.
+ */
 export class Scorecard {
   private readonly judgements = new Map<string, Judgement>();
   private firstFailure: string | undefined;

@@ -1,7 +1,7 @@
 /**
- * Behaviour of the page where scripts run: a line through all charts at the pointer, details of the mark under it, zoom,
- * and copying of the command. Everything is readable without it. Written for browsers as it stands; it takes what it
- * shows from the page and sets it as text only.
+ * The script of the report page: a cursor line through all charts, details of the mark under the pointer, zoom, and a
+ * button that copies the command. The report is readable without it. The script runs in the browser without a build
+ * step, reads its data from the page, and inserts that data only as text.
  */
 export const pageScript = `
 'use strict';

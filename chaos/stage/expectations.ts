@@ -13,7 +13,7 @@ const BLOCKED_MS = 2_000;
 const ANSWER_MS = 5_000;
 const LOOK_EVERY_MS = 50;
 
-/** Checks the story's expectations. */
+/** Checks the expectations of a scenario. */
 export class Expectations {
   readonly results: ExpectationResult[] = [];
   /** The leader when the story last referred to one: a new leader must differ from it. */

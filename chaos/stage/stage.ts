@@ -23,7 +23,7 @@ interface StageParts {
   readonly now: () => RunMs;
 }
 
-/** Runs a story: performs its steps in order, and records what it did. */
+/** Runs a scenario: performs its steps in order, and records what each step did. */
 export class Stage {
   readonly lines: StoryLine[] = [];
   private oldLeader: ServerId | undefined;

@@ -1,7 +1,7 @@
 /**
- * `npm run soak`: how a cluster behaves over a long life. Writes a given number of updates to a given number of files,
- * prints the memory of each server as it goes, then restarts all servers at once, and finally wipes a follower's disk
- * and watches it catch up under load.
+ * `npm run soak`: a soak test. Writes a given number of updates to a given number of files and prints the memory of
+ * each server along the way. Then it restarts all servers at once, and finally wipes a follower's disk and measures how
+ * the follower catches up under load.
  */
 import { Command } from 'commander';
 import { SurfStoreClient } from '../../src/client/index.js';

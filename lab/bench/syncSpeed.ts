@@ -1,10 +1,11 @@
-// Times `surfstore sync` beside rclone, which copies the same folder into the same object store, and rsync, which copies
-// it on this machine: the first copy of many small files and of a large one, a second one without a change, and one with
-// a changed byte in the large file. Needs rclone and rsync, and an object store as scripts/radosgw.sh makes it:
+// Compares `surfstore sync` with rclone, which copies the same folder into the same object store, and with rsync, which
+// copies it locally. The cases are the first copy of many small files and of one large file, a second run without
+// changes, and a run after one byte of the large file has changed. Needs rclone, rsync, and the object store that
+// scripts/radosgw.sh starts:
 //
-//   npm run sync-speed -- --files 10000 --large-mib 1024
+// npm run sync-speed -- --files 10000 --large-mib 1024
 //
-// Each tool runs as a process of its own, one after the other; what is printed is wall time, and the peak of its memory.
+// The tools run one after the other, each in its own process. The output is wall time and peak memory.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { randomFillSync } from 'node:crypto';

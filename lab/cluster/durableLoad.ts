@@ -26,8 +26,8 @@ interface LoadOptions {
 }
 
 /**
- * Clients that write files and read the map while something is done to their cluster, and the judge of what they saw. They
- * look for the leader and try again what is safe to try again, and go on with what they know when an outcome is unknown.
+ * Clients that write files and read the map while faults are injected, and the check of their history. The clients find
+ * the leader, retry only what is safe to retry, and continue after an unknown outcome.
  */
 export class DurableLoad {
   private readonly history = new ClientHistory();

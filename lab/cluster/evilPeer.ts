@@ -72,7 +72,7 @@ export const evilAnswers: Readonly<Record<string, Answer>> = {
   })),
 };
 
-/** Listens where a server of the cluster should, and gives every request the answer of the moment. */
+/** A fake peer: listens at the address of a cluster member, and sends a configurable response to every request. */
 export class EvilPeer {
   answer: Answer = () => undefined;
   requests = 0;

@@ -28,7 +28,7 @@ interface ServerEvents {
   readonly snapshotsInstalled: number;
 }
 
-/** Kills servers that are under load and starts them again on what they kept. The draws decide all but the moments. */
+/** Kills servers under load and restarts them on their data directories. The seed decides everything but the timing. */
 export class KillRounds {
   kills = 0;
 

@@ -24,7 +24,7 @@ export interface ProgramOptions {
 const running = new Set<Program>();
 let keeper: ChildProcess | undefined;
 
-/** A process in a process group of its own, with what it wrote. It does not outlive the test run. */
+/** A child process in its own process group, with its captured output. It does not outlive the test run. */
 export class Program {
   stdout = '';
   stderr = '';

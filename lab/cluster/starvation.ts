@@ -13,8 +13,8 @@ interface Sample {
 }
 
 /**
- * How long the servers, and this process, had to wait for a core. A server that gets none is as silent as one that is
- * lost, so an election proves a fault only where this was short. Servers are known on Linux only.
+ * Measures CPU starvation of the servers and of this process. A starved server is as silent as a failed one, so an
+ * election indicates a bug only if the starvation was short. Servers can be measured only on Linux.
  */
 export class Starvation {
   /** The longest time for which this process stood still. */

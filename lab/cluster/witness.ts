@@ -3,7 +3,7 @@ import type { XmlRpcValue } from '../../src/wire/xmlrpc/index.js';
 import { ELECTION_MS, type Cluster } from './cluster.js';
 import { until } from './waiting.js';
 
-/** Remembers every acknowledged update and proves, after whatever was done to the cluster, that nothing is lost. */
+/** Records every acknowledged update, and verifies after the faults that none was lost. */
 export class Witness {
   private readonly acknowledged = new Map<string, [number, XmlRpcValue]>();
   private readonly pids: readonly number[];

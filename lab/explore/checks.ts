@@ -33,7 +33,7 @@ export interface CheckedEvent {
 
 const NOWHERE: Place = -1;
 
-/** Runs the safety checks of the simulator, once for each past and event. */
+/** Runs the simulator's safety checks, once for each combination of history and event. */
 export class Checks {
   readonly pasts: Numbering<Past>;
   readonly beginning: Past;

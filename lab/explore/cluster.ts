@@ -25,7 +25,7 @@ export interface Witness {
   stepped?(step: HostStep): void;
 }
 
-/** One state of the whole cluster, which moves change in place. It only points to its parts, so a copy is cheap. */
+/** One state of the whole cluster, which moves modify in place. It only refers to its parts, so a copy is cheap. */
 export class ClusterState {
   witness: Witness | undefined = undefined;
   reachedGoal = false;

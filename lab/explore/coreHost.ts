@@ -17,8 +17,8 @@ const slots: Readonly<Record<RequestMessage['type'], number>> = {
 };
 
 /**
- * `RaftCore` with the least driver that keeps its contract: persist, send, apply. It has no closure over its own state,
- * so it can be copied.
+ * `RaftCore` with the minimal driver that honours its contract: persist, send, apply. The driver keeps no state in
+ * closures, so it can be copied.
  */
 export class CoreHost extends Host {
   private running: RaftCore | undefined;

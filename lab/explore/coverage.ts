@@ -24,9 +24,9 @@ const CORE_FILE = /\/src\/raft\/(?!status\.)\w+\.[jt]s$/;
 const TEXT_CHARS = 70;
 
 /**
- * Counts the branches of the core that a search runs, by V8's block coverage. That is read after each step of the
- * production code, which makes a step some thirty times slower. It must be made before the first core is: V8 counts blocks
- * only in functions that it compiles afterwards.
+ * Counts the branches of the core that a search executes, using V8's block coverage. The coverage is read after each
+ * step of the production code, which makes a step about thirty times slower. Create this object before the first core,
+ * because V8 counts blocks only in functions that it compiles afterwards.
  */
 export class BranchCoverage implements Surveyor {
   private readonly session = new Session();

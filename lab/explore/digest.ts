@@ -31,9 +31,9 @@ export function mixLow(hash: number, value: number): number {
 }
 
 /**
- * The hash of a set of facts, under every renaming of the servers. A fact is about two servers at most: the one under
- * which it is filed, as in `progress[1]`, and the one that it names, as in `votedFor`. Facts about the same servers are
- * summed, so that a value is read once, and a renaming only moves these few sums.
+ * The hash of a set of facts under every permutation of the server ids, for symmetry reduction. A fact concerns at most
+ * two servers: the one under which it is filed, as in `progress[1]`, and the one that it names, as in `votedFor`. Facts
+ * about the same servers are summed, so each value is read once and a permutation only reorders a few sums.
  */
 export class Digest {
   private readonly sums: Int32Array;

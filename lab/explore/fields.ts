@@ -1,5 +1,5 @@
-// The only file of the explorer that knows the fields of the core's state, and of the simulator's checks. Every
-// abstraction of a state is in its table. A test fails when a field is missing there.
+// The only file of the model checker that knows the fields of the core's state and of the simulator's checks. Its table
+// defines every state abstraction. A test fails if a field is missing from the table.
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';

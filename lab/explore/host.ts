@@ -48,8 +48,8 @@ const CHUNKS = [0, 1];
 export const COMMAND = 'x';
 
 /**
- * One process with its disk and its state machine, cut off from time and from the network: it is given one stimulus at a
- * time, and says how it reacts. A subclass drives the production code.
+ * One process with its disk and its state machine, isolated from time and from the network. It receives one stimulus at
+ * a time and returns its reaction. A subclass drives the production code.
  */
 export abstract class Host {
   /** The contents of the disk, and the writes under way, oldest first. */

@@ -1,4 +1,4 @@
-/** The actions that a run may take only a number of times. Their order is that of the counters in a {@link Budget}. */
+/** The actions that a run may take only a limited number of times, in the order of the counters in a {@link Budget}. */
 export const counted = [
   'timeouts',
   'heartbeats',

@@ -33,8 +33,8 @@ const firstSlots: Readonly<Record<RequestMessage['type'], number>> = {
 };
 
 /**
- * `RaftNode` with its persist queue, its lanes to the peers, its snapshots and its waiting calls, on a storage and a
- * transport whose every completion is an action. Its state is in closures, so it is rebuilt by replay.
+ * `RaftNode` with its persist queue, its peer channels, its snapshots and its pending calls. Every completion of the
+ * storage or the transport is an action of the model. The node keeps state in closures, so it is rebuilt by replay.
  */
 export class NodeHost extends Host {
   private node: RaftNode<null> | undefined;

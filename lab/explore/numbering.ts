@@ -1,6 +1,6 @@
 import type { Digest, Prints } from './digest.js';
 
-/** Keeps one of each set of equal things, and numbers them from 0. A state is then a short list of numbers. */
+/** Interns equal values and numbers them from 0, so that a state is a short list of numbers. */
 export class Numbering<Item> {
   private readonly items: Item[] = [];
   private readonly byKey = new Map<string, Item>();

@@ -58,7 +58,9 @@ export interface HostStep extends Pick<Reaction, 'closed' | 'isDisconnected'> {
   readonly measured: number;
 }
 
-/** Thrown when an action breaks a rule of safety or an invariant of the core, or when healing fails. */
+/**
+ * Thrown when an action violates a safety property or an invariant of the core, or when the cluster fails to recover.
+ */
 export class RuleBroken extends Error {
   override readonly name = 'RuleBroken';
   readonly rule: string;
@@ -82,8 +84,8 @@ const READ_KEYS = localKinds.length;
 const MESSAGE_KEYS = 256;
 
 /**
- * The states of single hosts and the steps between them. A host is a function of its stimuli, and a cluster has far
- * more states than its hosts, so the production code runs once for each step and is looked up from then on.
+ * The states of single hosts and the transitions between them. A host is a function of its stimuli, and a cluster has
+ * far more states than its hosts, so each transition runs the production code once and is memoized.
  */
 export class StateSpace {
   readonly renamings: readonly (readonly number[])[];

@@ -26,7 +26,7 @@ export interface PlayedStory {
   readonly broken: RuleBroken | undefined;
 }
 
-/** Thrown when a word of a story names no move that is possible then. */
+/** Thrown when a step of a trace names a move that is not possible in the current state. */
 export class ImpossibleMove extends Error {
   override readonly name = 'ImpossibleMove';
 }

@@ -1,5 +1,5 @@
-// A story as a link of raft.html. The link holds the pictures themselves, since a counterexample mostly comes from a
-// core that the page does not have.
+// Encodes a trace as a link to raft.html. The link contains the rendered states, because a counterexample usually comes
+// from a modified core that the page does not have.
 import type { Entry, Role } from '../../src/raft/types.js';
 import { either, isNull, listOf, objectWith, optional, whole } from '../sim/checks.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';

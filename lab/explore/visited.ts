@@ -8,9 +8,9 @@ const FIRST_SLOTS = 2 ** 14;
 const LOAD_MAX = 0.75;
 
 /**
- * The states that have been seen, as fingerprints of 64 bits in a table with open addressing. The budget is no part of a
- * fingerprint: a state is new unless it was seen with at least as much left of everything, since all runs from here are
- * runs from there, too.
+ * The visited states, as 64-bit fingerprints in a hash table with open addressing. The fault budget is not part of a
+ * fingerprint. A state counts as visited if it was seen with at least as much of every budget left, because every run
+ * from the new state is then also a run from the earlier one.
  */
 export class VisitedSet {
   private table: Int32Array;

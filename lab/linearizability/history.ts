@@ -160,7 +160,7 @@ interface CallRecord {
   outcome: Outcome;
 }
 
-/** One call under way. The first of `ok`, `fail` and `unknown` settles it; what comes after is an error. */
+/** One call in flight. The first of `ok`, `fail` and `unknown` completes it, and a second completion is an error. */
 export class RecordedCall<K extends Kind = Kind> {
   private isSettled = false;
 

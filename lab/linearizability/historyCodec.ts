@@ -4,7 +4,7 @@ import type { FileState, RecordedValue, Operation } from './history.js';
 const format = 'surfstore-history';
 const formatVersion = 1;
 
-/** A text that is no history; the message says which line is wrong, and how. */
+/** Thrown for a text that is not a valid history. The message names the line and the problem. */
 export class HistoryFormatError extends Error {
   override readonly name = 'HistoryFormatError';
 

@@ -1,4 +1,4 @@
-/** Histories of what clients asked and were told, and checkers of them. No I/O: runs anywhere. */
+/** Client histories and their linearizability checkers. This module does no I/O, so it also runs in a browser. */
 export { canonicalJson } from './canonicalJson.js';
 export * from './history.js';
 export { decodeHistory, encodeHistory, HistoryFormatError } from './historyCodec.js';

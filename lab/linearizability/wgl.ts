@@ -157,7 +157,7 @@ function stuckViolation<State, Op extends Interval>(
   );
 }
 
-/** A set of placed operations, numbered from 0, that can be told from every other by a short text. */
+/** A set of linearized operations, numbered from 0, with a short text key that identifies the set. */
 export class LinearizedSet {
   private readonly words: Uint32Array;
   /** All words before this one are full. */

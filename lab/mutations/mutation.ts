@@ -13,7 +13,7 @@ export interface Mutation {
   readonly edits: readonly Edit[];
 }
 
-/** The sources have moved on: a mutation must be written anew, or the run would prove nothing. */
+/** Thrown when a mutation no longer matches the source. It must be updated, or the run would prove nothing. */
 export class OutdatedMutation extends Error {
   override readonly name = 'OutdatedMutation';
 }

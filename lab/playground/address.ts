@@ -35,7 +35,9 @@ function markDone(id: string): void {
   }
 }
 
-/** Keeps the page and its address alike: each run is an entry in the browser's history, which follows the run. */
+/**
+ * Keeps the URL in step with the page. Each run is one entry in the browser's history, which is updated as it proceeds.
+ */
 export class Address {
   /** The run that the current entry belongs to, and its latest moment while that is not written yet. */
   private shown: unknown;

@@ -57,8 +57,8 @@ interface Write {
 }
 
 /**
- * The calls of clients and what they were told. The driver says so at the very event, before the promise settles: a world must
- * not depend on when promises do.
+ * The clients' calls and their results. The driver reports a result in the event that produces it, before the promise
+ * settles, because a simulation must not depend on the timing of promises.
  */
 export class CallBook {
   private readonly calls: ObservedCall[] = [];

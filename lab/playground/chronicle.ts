@@ -6,7 +6,7 @@ import { KEY } from './calls.js';
 import { TICK_MS } from './setup.js';
 import { messageWords, type Happening, type ServerPicture, type ServerState } from './view.js';
 
-/** The servers of a cluster as they are drawn, and the list of what happens to them, each line with what it has changed. */
+/** The displayed state of the servers, and the event log, in which each line records what the event changed. */
 export class Chronicle {
   /** How often something happened that can be seen: clocks tick without it. */
   changes = 0;

@@ -28,8 +28,8 @@ interface Future {
 const FUTURES_MAX = 24;
 
 /**
- * A run that can be gone through in both directions, and its other futures: an action in the past begins a new one, and the one
- * that was seen before stays.
+ * A run that can be stepped forward and backward, with its branches. An action at an earlier position starts a new
+ * branch, and the previous branch is kept.
  */
 export class History {
   private run: Playback;
@@ -183,7 +183,7 @@ export interface PlacedAction {
   readonly action: Action;
 }
 
-/** A world on its way through a list of actions. */
+/** A simulation that is replaying a list of actions. */
 export class Playback {
   readonly world: World;
   private readonly done: PlacedAction[] = [];
@@ -233,8 +233,9 @@ const WIDE = 8;
 const KEPT_MAX = 2 * (NEAR + WIDE);
 
 /**
- * Worlds that stand still at earlier positions, so that going back is going on from the last of them before. A world cannot be
- * copied: its servers are the ones that ship. So a checkpoint that is used is gone, and is made anew while there is time.
+ * Simulations that are paused at earlier positions, so that stepping back only has to replay from the nearest one. A
+ * simulation runs the production servers and cannot be copied, so using a checkpoint consumes it. It is rebuilt in idle
+ * time.
  */
 export class Checkpoints {
   private parked: Playback[] = [];

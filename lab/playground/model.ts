@@ -45,8 +45,8 @@ interface Exhibit {
 }
 
 /**
- * The one state of the page. It shows the history of a world, to which things can be done, or a recorded run, which can only be
- * looked at. Histories and stories change in place; `version` counts their changes, and every getter reads it.
+ * The state of the page. It shows either an interactive simulation or a read-only recording. Histories and lessons
+ * change in place; `version` counts their changes, and every getter reads it.
  */
 export class PageModel {
   readonly isPlaying = signal(false);

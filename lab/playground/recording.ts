@@ -44,10 +44,7 @@ interface RecordedRun {
   readonly violation: BrokenRule | undefined;
 }
 
-/**
- * A run that is over, to be gone through in both directions: it has the moments of a history, and nothing can be done to it.
- * A position is the number of a frame.
- */
+/** A finished run that can be stepped forward and backward, but not modified. A position is the number of a frame. */
 export class Recording {
   readonly setup: WorldSetup;
   private position: number;

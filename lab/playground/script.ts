@@ -24,7 +24,7 @@ export interface Caption {
   readonly text: string;
 }
 
-/** Plays a run by a recipe. It ends by itself once a property is broken: whatever follows changes nothing. */
+/** Plays the script of a bug demo. The script ends as soon as a safety property is violated. */
 export class Script {
   readonly captions: Caption[] = [];
 

@@ -12,7 +12,7 @@ const DEMO_EVENTS = 150;
 /** The guess of a reader who began without one. */
 export const NO_GUESS = -1;
 
-/** How far a reader has come in a story. The steps follow time: going back makes them due again, until the story has ended. */
+/** The reader's progress in a lesson. Until the lesson has ended, going back in time makes its steps due again. */
 export class StoryRun {
   /** The number of steps that are done at this moment. */
   done = 0;

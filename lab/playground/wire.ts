@@ -29,7 +29,9 @@ interface WireEvents {
   lost(message: Message): void;
 }
 
-/** The simulator's network, whose messages can be seen under way, and each of them dropped, held, doubled or hurried. */
+/**
+ * The simulator's network, with messages that are visible in flight and can be dropped, held, duplicated or sped up.
+ */
 export class Wire extends SimNetwork {
   private readonly carried = new Map<number, Parcel>();
   private readonly lossy = new Set<string>();

@@ -31,8 +31,9 @@ import {
 import { Wire } from './wire.js';
 
 /**
- * A cluster of the servers that ship, on the simulator's network and disks. Time passes from event to event, and the position in it is
- * the number of events so far: the same setup and the same actions at the same positions give the same world.
+ * A cluster of production servers on the simulator's network and disks. Time advances from event to event, and a
+ * position is the number of events so far. The same setup with the same actions at the same positions gives the same
+ * run.
  */
 export class World implements Scene {
   /** How many events have happened. */

@@ -35,8 +35,8 @@ const TOMBSTONES = ['["0"]', '[0]', '"0"', '0'];
 const NOTHING_DONE: Effect = { result: 'none', isEffective: false };
 
 /**
- * A second, simplest implementation of the log's meaning: no snapshots, no shared lists, sessions in one array with the
- * least recently used first. The product is compared with it after every entry.
+ * A reference implementation of the state machine, as simple as possible: no snapshots, no shared lists, and sessions
+ * in one array with the least recently used first. The product is compared with it after every entry.
  */
 export class Reference {
   readonly files = new Map<string, { readonly version: number; readonly hashList: unknown }>();

@@ -71,11 +71,11 @@ interface LivenessScene {
 }
 
 /**
- * Watches, while faults last, that a majority which could work does work. Let S be a majority of the cluster. All of S
- * have been up (not crashed, killed or paused) and have reached each other in both directions within the bounds of a
- * grade for as long as the grade says, without a break. Then within that time a server led that is up and reaches a
- * majority in both directions: one of S, or one that leads another connected majority; and within the longer time of
- * the grade a command was committed. Nothing is said about servers elsewhere that believe that they lead.
+ * Checks liveness while faults are active. Suppose that a majority of servers has been up (not crashed, killed or
+ * paused) and connected in both directions, within the delay bounds of a grade and without interruption for that
+ * grade's duration. Then within that time some server must have been a leader that is up and connected to a majority,
+ * whether this majority or another one. Within the grade's longer duration, a command must have been committed. Stale
+ * leaders elsewhere are not checked.
  */
 export class Liveness {
   /**

@@ -1,4 +1,4 @@
-// The programs of a cluster that is being upgraded: this version, and a model of version a12e4b1.
+// The programs in a rolling upgrade: this version, and a model of release 0.2.
 import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import { RaftNode } from '../../src/node/raftNode.js';

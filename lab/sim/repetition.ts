@@ -13,8 +13,8 @@ interface Spell {
 }
 
 /**
- * Notices a leader that sends a follower the same append again and again, each as soon as the last is answered. Nothing
- * is lost by it and clients notice nothing, but the two servers are busy for as long as it lasts.
+ * Detects a livelock in which a leader resends the same append to a follower as soon as the previous one is answered.
+ * No data is lost and clients notice nothing, but both servers stay busy.
  */
 export class Repetition {
   private readonly spells = new Map<number, Spell>();

@@ -12,7 +12,7 @@ export type Property =
   | 'stateMachineSafety'
   | 'linearizability';
 
-/** Thrown when the servers together break one of the properties of the paper's figure 3, or one that follows from them. */
+/** Thrown when the cluster violates a property of the Raft paper's figure 3, or a property that follows from them. */
 export class SafetyViolation extends Error {
   override readonly name = 'SafetyViolation';
 
@@ -50,8 +50,8 @@ interface WrittenEntry {
 }
 
 /**
- * Watches all servers at once, after every event, and remembers everything, also across crashes and restarts.
- * Each check costs only what the event has changed.
+ * Checks the safety properties across all servers after every event, with a history that survives crashes and restarts.
+ * The checks are incremental: their cost depends only on what the event has changed.
  */
 export class Safety {
   /** Called with each entry that turns out to be committed, and the server that says so first. */

@@ -35,9 +35,9 @@ const KEYS_FORK = 1;
 const PADDING = '.';
 
 /**
- * A realistic client: it looks for the leader or leaves that to a server, tries again elsewhere when it is certain that
- * nothing was done, or when its requests are numbered; loses patience, loses connections, and believes in versions that
- * it has seen.
+ * A realistic client. It finds the leader or lets a server forward its calls, and retries elsewhere when a call
+ * certainly had no effect or has a request id. It also times out, loses connections, and relies on versions that it has
+ * seen.
  */
 export class SimClient {
   private readonly versions = new Map<string, number>();

@@ -48,7 +48,7 @@ interface ClusterWatch {
   healed(): void;
 }
 
-/** The servers, the network between them, and the watch over their safety. */
+/** The servers, the network between them, and the safety checker. */
 export class SimCluster implements FaultScene {
   readonly servers: SimServer[];
   /** By place: the servers, and after them the old processes of those that were started elsewhere. */

@@ -6,10 +6,7 @@ import type { Prng } from './prng.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
 
-/**
- * A log as a disk keeps it, which also remembers what the compacted entries were, so that the watch over safety can
- * keep asking for them.
- */
+/** The log on a simulated disk. It also keeps the compacted entries, which the safety checker still needs. */
 export class DiskLog {
   /** Changes whenever anything in the log changes. */
   version = 0;
@@ -114,9 +111,9 @@ type Write = { readonly host: SimHost; readonly done: (error: Error | null) => v
 );
 
 /**
- * A disk that outlives the process which writes to it. Writes take time and become durable in order, each
- * wholly or not at all. When the process is killed, some of those under way may have reached the disk although
- * their completion was never reported: a drawn number of them, from the oldest on.
+ * A disk that outlives the process that writes to it. Writes take time and become durable in order, each one
+ * atomically. When the process is killed, a random number of the oldest writes in flight reach the disk, although their
+ * completion was never reported.
  */
 export class SimDisk {
   /** Added to every write while positive. */

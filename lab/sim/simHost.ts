@@ -9,8 +9,8 @@ interface Event {
 }
 
 /**
- * Time that passes only from event to event. Events at the same moment happen in the order in which they were
- * scheduled, so a run depends on nothing but its inputs.
+ * Virtual time, which advances from event to event. Simultaneous events run in the order in which they were scheduled,
+ * so the simulation is deterministic.
  */
 export class VirtualTime {
   private readonly events = new TinyQueue<Event>([], (a, b) => a.atMs - b.atMs || a.order - b.order);
@@ -48,9 +48,8 @@ export class VirtualTime {
 }
 
 /**
- * The process that a server runs in, as far as time is concerned: it can be paused, in which case everything
- * that would happen to it waits, and killed, in which case nothing happens to it any more. Its clock may run a
- * little fast or slow.
+ * The timers and events of one simulated process. While the process is paused its events wait, and once it is killed
+ * they are dropped. Its clock may run slightly fast or slow.
  */
 export class SimHost {
   private backlog: (() => void)[] = [];

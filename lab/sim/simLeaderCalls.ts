@@ -12,8 +12,8 @@ import type { SimHost } from './simHost.js';
 const SILENCE_MS_MAX = 3000;
 
 /**
- * The calls of one server on the leader, over the network that messages take: late, lost, or, as a proxy between the
- * two might do it, carried twice.
+ * The calls that one server forwards to the leader over the simulated network. They may be delayed, lost, or delivered
+ * twice, as a proxy between the two servers might do.
  */
 export class SimLeaderCalls implements LeaderCalls<CommandResult> {
   constructor(

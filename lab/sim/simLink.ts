@@ -106,8 +106,8 @@ export class SimLink {
 const LATE_MS = 10_000;
 
 /**
- * One request from its sender's side: ends exactly once, in an answer, a failure, or by being given up; an answer may
- * come late.
+ * One request as its sender sees it. The request ends exactly once, with a response, a failure or a timeout. A response
+ * may still arrive after the timeout.
  */
 export class Exchange {
   private state: 'open' | 'late' | 'ended' = 'open';

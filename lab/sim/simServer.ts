@@ -90,7 +90,7 @@ export interface SimProcess {
   readonly router: LeaderRouter<CommandResult>;
 }
 
-/** A server: a disk that stays, and a process that comes and goes. */
+/** A simulated server: a persistent disk, and a process that can be killed and restarted. */
 export class SimServer implements WatchedServer, AtPlace {
   /** Where others find its process. */
   place: number;

@@ -17,8 +17,9 @@ interface TraceEvent {
   readonly detail: () => string;
 }
 
-/** The events of a run: a hash over all of them, so that two runs can be compared, and the last events for a
- * report. Texts are made only when somebody reads them.
+/**
+ * The events of a run: a hash of all events, so that two runs can be compared, and the latest events for a report.
+ * Event texts are formatted lazily.
  */
 export class Trace {
   private readonly ring: TraceEvent[] = [];

@@ -21,9 +21,9 @@ export interface LostDisksRun {
 }
 
 /**
- * Servers that come back with an empty disk, or with an older copy of it, together with others that were away for a
- * while, while the servers that know what was acknowledged in between are down. Never more than a minority of the disks
- * is lost at a time: so nothing that was acknowledged may be lost, whichever server comes back first.
+ * Restarts servers with an empty or a rolled-back disk, together with lagging servers, while the servers that have the
+ * latest acknowledged writes are down. At most a minority of the disks is lost at a time, so no acknowledged write may
+ * be lost, whichever server comes back first.
  */
 export class LostDisks {
   private readonly story: string[] = [];

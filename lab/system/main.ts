@@ -1,7 +1,6 @@
 /**
- * `npm run field -- NAME`: real servers in the conditions that clusters meet outside a laboratory.
- * Each command prints its seed, a table, and its figures as one line of JSON, and exits with 1 when
- * something happened that must not.
+ * `npm run field -- NAME`: system tests of real servers under production faults. Each command prints its seed, a table,
+ * and its figures as one line of JSON. It exits with 1 if a guarantee was violated.
  */
 import { Command } from 'commander';
 import { Prng } from '../sim/prng.js';

@@ -58,7 +58,7 @@ interface NoiseResult {
   readonly violation: string | null;
 }
 
-/** Noise around a leader that lives all the time, and what it led to. */
+/** Injects network faults around a leader that stays alive, and records their effects. */
 export class NoiseRun {
   private readonly roles: RoleLog;
   private readonly starvation: Starvation;

@@ -47,7 +47,7 @@ interface NoiseRecord {
   readonly text: string;
 }
 
-/** Makes noise of each kind, for one leader. */
+/** Injects each kind of network fault for one leader. */
 export class NoiseMaker {
   readonly records: NoiseRecord[] = [];
   /** Noise that had nothing to hurt, such as a link without a connection. */

@@ -1,9 +1,6 @@
 import type { Cluster } from '../cluster/cluster.js';
 
-/**
- * Some servers of a cluster, cut off together from all others in both directions. It outlasts their
- * restarts.
- */
+/** A network partition between some servers and all others, in both directions. It persists across restarts. */
 export class Partition {
   private readonly away = new Set<number>();
 

@@ -32,8 +32,8 @@ export interface RotationStep {
 }
 
 /**
- * Under load, a plain cluster goes over to tokens and TLS as the manual says; then it gets a new authority, key,
- * certificate and tokens without a restart.
+ * Migrates a plain cluster to tokens and TLS under load, as the manual describes. Then rotates the certificate
+ * authority, key, certificate and tokens without a restart.
  */
 export class Rotation {
   private readonly history = new ClientHistory();

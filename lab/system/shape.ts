@@ -1,6 +1,6 @@
 /**
- * Which servers of a cluster hear each other, and which are crashed. Servers are named by their
- * part: 0 is the one that leads when the links break.
+ * A network topology: which servers can reach each other, and which are crashed. Servers are numbered by role: 0 is the
+ * leader at the time when the links are cut.
  */
 export interface Shape {
   readonly name: string;

@@ -36,7 +36,7 @@ export function rollingReleases(): string[] {
     .filter((program) => existsSync(program));
 }
 
-/** Servers change their program one at a time while clients work: up, back, and up again until the level rises. */
+/** A rolling upgrade under load: upgrade, downgrade, and upgrade again until the feature level rises. */
 export class Upgrade {
   private constructor(
     private readonly options: UpgradeOptions,

@@ -1,4 +1,4 @@
-/** Something that a server must do, and that is worth points. */
+/** A required behaviour of a server, and the points that it is worth. */
 export interface Assertion {
   readonly id: string;
   /** The part of the assignment's rubric that it belongs to. */

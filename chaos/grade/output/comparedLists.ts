@@ -1,4 +1,4 @@
-/** Items that are shown from the first difference on. */
+/** The number of list items that are shown, starting at the first difference. */
 const ITEMS_SHOWN = 2;
 
 /**

@@ -18,7 +18,7 @@ const colours = { pass: 'green', fail: 'red', notReached: 'yellow', notMeasured:
 const WIDTH = 96;
 const CALLS_MAX = 6;
 
-/** Says on stdout how it goes, each assertion as it is judged. */
+/** Prints the result of each assertion on stdout as soon as it is known. */
 export class Terminal implements ExamListener {
   private reason: string | undefined;
 

@@ -38,7 +38,7 @@ export interface Circumstances {
 /** A judgement without its remarks. */
 export type Finding = Omit<Judgement, 'remarks'>;
 
-/** The judgements of one attempt at a step. */
+/** The assertion results of one attempt at a step. */
 export class Verdicts {
   /** Failures that count only if they recur, and the judgements that were made together with them. */
   readonly doubted = new Map<string, Judgement>();

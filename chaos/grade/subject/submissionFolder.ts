@@ -42,7 +42,7 @@ interface Entry {
   readonly stats: Stats;
 }
 
-/** The folders, files and links of a submission. Pipes, sockets, devices and litter are skipped. */
+/** The folders, files and links of a submission. Pipes, sockets, devices and clutter files are skipped. */
 export class SubmissionFolder {
   /** Each folder comes before its contents. */
   private readonly entries: Entry[] = [];

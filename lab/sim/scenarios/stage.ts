@@ -37,8 +37,8 @@ interface SendOptions {
 }
 
 /**
- * The vocabulary of scenarios: a running cluster of production nodes, faults at will, calls on single servers, and
- * expectations. Every call is part of the history that is judged in the end. Times are simulated milliseconds.
+ * The API for scenarios: a running cluster of production nodes, fault injection, calls to single servers, and
+ * expectations. Every call is part of the history that is checked at the end. Times are simulated milliseconds.
  */
 export class ScenarioWorld {
   readonly random: Prng;

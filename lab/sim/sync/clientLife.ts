@@ -24,8 +24,8 @@ interface LifeOptions {
 }
 
 /**
- * One process of a client: every step on files and every call takes time, and none comes to its end once the process has
- * been killed. Of the bytes that were being written then a part may be there.
+ * One process of a sync client. Every file operation and every call takes time, and none completes after the process
+ * has been killed. A write that was in flight at that moment may be partly applied.
  */
 export class ClientLife {
   readonly host: SimHost;

@@ -18,7 +18,7 @@ const SWEEP_MS = 20_000;
 const STEP_MS = 5_000;
 const LIFE_MAX_MS = 1_000;
 
-/** Runs `surfstore blocks gc` again and again. No block is too young for it: the epoch alone protects clients. */
+/** Runs `surfstore blocks gc` repeatedly without a grace period, so that only the epoch protects clients. */
 export class Collector {
   readonly counts = { collections: 0, failed: 0, killed: 0 };
   private isStopped = false;

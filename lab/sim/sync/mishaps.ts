@@ -8,7 +8,7 @@ const WRONG_CLOCK_MS = 40 * 86_400_000;
 /** Longer than a tick of any file system: no clock comes back to a moment that it has shown for a file just now. */
 const JUMPS_APART_MS = 2_100;
 
-/** Things that happen to one machine while its user and its client work, and that end with all other faults. */
+/** Faults of a client's machine, injected while its user and its client work. They end when all other faults end. */
 export class Mishaps {
   /** How far the clock is off now. */
   skewMs = 0;

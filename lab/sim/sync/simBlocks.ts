@@ -43,7 +43,9 @@ const AGE_MS = 60_000;
 const BACKFILL_MS = 10_000;
 const HOURS_MS = 2 * 60 * 60 * 1000;
 
-/** The blocks of all servers: disks that stay, and what serves them in each life of a server. */
+/**
+ * The block stores of all servers: persistent disks, and the services that each incarnation of a server runs on them.
+ */
 export class SimBlocks {
   /** The disk of each server, or the one that all share; they survive the server's process. */
   readonly disks: readonly MemoryBlockStore[];

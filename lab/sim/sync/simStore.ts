@@ -34,8 +34,8 @@ const PAUSE_MAX_MS = 1_000;
 const CLUSTER_KEY = 'surfstore/cluster';
 
 /**
- * The cluster as a client's process sees it, by the rules of the shipped one: it follows the servers' hints to the
- * leader, and repeats a call until it has an answer, an update under the request that it came with.
+ * The cluster as a client process sees it. Like the production client, it follows leader hints and retries a call until
+ * it gets an answer. An update keeps its request id across retries.
  */
 export class SimStore implements Store {
   private leader: number;

@@ -30,7 +30,7 @@ export function familyOf(path: string): string | undefined {
   return /^(?:case|swap|café)\d?/.exec(foldedName(path))?.[0];
 }
 
-/** People at work on their files, whatever the client does meanwhile. */
+/** Simulated users who edit their files concurrently with the sync client. */
 export class SimUser {
   private texts = 0;
   /** Texts whose files the user has renamed to a different letter case. */

@@ -58,7 +58,7 @@ interface ChaosResult {
   readonly checks: readonly { readonly name: string; readonly verdict: string; readonly summary: string }[];
 }
 
-/** Two folders of two users on one cluster with data directories, and all that can happen to their clients. */
+/** Two users' folders on one cluster with data directories, and the faults that are injected into their clients. */
 export class FoldersRun {
   readonly figures: FoldersFigures = {
     rounds: 0,

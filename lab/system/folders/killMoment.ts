@@ -36,7 +36,7 @@ export function whyNoSteps(): string | undefined {
   return status === 0 ? undefined : (error?.message ?? stderr).trim();
 }
 
-/** Draws moments over the whole length of a sync, which it learns from syncs. */
+/** Picks random moments within the duration of a sync, which it estimates from earlier syncs. */
 export class KillMoments {
   private readonly lengths = new Map<StepKind, number>();
   private lengthMs = 1_500;

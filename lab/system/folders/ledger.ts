@@ -3,7 +3,7 @@ import { createReadStream, existsSync, lstatSync, readdirSync, readFileSync } fr
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
-/** A rule of the client is broken. */
+/** Thrown when the sync client violates one of its guarantees. */
 export class BrokenRule extends Error {
   override readonly name = 'BrokenRule';
 }
