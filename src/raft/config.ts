@@ -6,22 +6,22 @@ export interface RaftConfig {
   /** All servers of the cluster, this one included. */
   readonly servers: readonly NodeId[];
   /**
-   * A digest of the list of servers: servers that were started with a different list are refused, unless they have the id
-   * of this cluster. Empty: not compared.
+   * The peer-list hash. Peers that were started with a different list are rejected, unless they have this cluster's id.
+   * If empty, lists are not compared.
    */
   readonly roster: string;
   /**
-   * Whether the roster stands for a name that the user gave the cluster. Then it must be equal, whatever the ids.
+   * Whether `roster` is the hash of a user-assigned cluster name. If so, it must match regardless of cluster ids.
    *
    * @default false
    */
   readonly isNamed?: boolean;
-  /** The feature level of this program, which its messages carry. Raft itself does not read it. */
+  /** The feature level of this binary, which is sent with every message. Raft itself does not use it. */
   readonly level?: number;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
   readonly hasDirectory: boolean;
   /**
-   * With a new directory, wait for a cluster instead of founding one.
+   * With a new data directory, wait to join an existing cluster instead of bootstrapping one.
    *
    * @default false
    */
@@ -29,27 +29,29 @@ export interface RaftConfig {
   /** A leader contacts each follower at least this often. */
   readonly heartbeatTicks: number;
   /**
-   * After contact with a leader, a server refuses votes for this long (section 6); below the shortest election timeout.
+   * Leader stickiness: a server refuses votes for this long after hearing from a leader (section 6). Must be below the
+   * minimum election timeout.
    */
   readonly stickyTicks: number;
-  /** The shortest election timeout. A leader without answers from a majority for this long says so in its messages. */
+  /** The minimum election timeout. A leader that has not heard from a majority for this long clears `hasQuorum`. */
   readonly electionMinTicks: number;
-  /** The longest election timeout. A leader with check-quorum steps down when no majority answered for this long. */
+  /** The maximum election timeout. With check-quorum, a leader steps down after this long without a majority. */
   readonly electionMaxTicks: number;
-  /** When a leader is lost, its followers campaign one after another, this many ticks apart. */
+  /** The length of an election slot: when a leader is lost, its followers campaign this many ticks apart. */
   readonly turnTicks: number;
   /**
-   * The server neither votes nor campaigns in its first ticks: it may have forgotten a vote. 0 when its storage is
-   * durable.
+   * The server neither votes nor campaigns for this long after starting, because it may have forgotten a vote. 0 if its
+   * storage is durable.
    */
   readonly voteDelayTicks: number;
   /**
-   * Step down without a quorum. Off: the assignment requires a leader without a majority to keep its clients waiting.
+   * Whether a leader steps down when it loses its quorum. Off by default, because the assignment requires a leader
+   * without a majority to keep its clients waiting.
    */
   readonly checkQuorum: boolean;
   /**
-   * Elections as in figure 2: no pre-vote, no voter that protects a leader, no shortened timeout when a leader is lost,
-   * and every leader is followed, with or without a majority. For lessons.
+   * Run elections exactly as in figure 2: no pre-vote, no leader stickiness, no shortened timeout when a leader is
+   * lost, and no distinction between leaders with and without a quorum. Used by the lessons.
    *
    * @default false
    */
@@ -91,8 +93,8 @@ export const defaultRaftConfig = {
 } as const satisfies Omit<RaftConfig, 'id' | 'servers'>;
 
 /**
- * A message more than this many terms ahead is nonsense and is ignored: at one election per 600 ms it would
- * take 80 years to get there. Without the bound one forged message near 2^53 would leave no term to campaign in.
+ * A message more than this many terms ahead is invalid and is ignored: at one election per 600 ms it would take 80
+ * years to get there. Without this bound, one forged message with a term near 2^53 would exhaust the terms.
  */
 export const TERM_JUMP_MAX = 2 ** 32;
 
@@ -129,7 +131,7 @@ export function validateRaftConfig(config: RaftConfig): void {
   }
 }
 
-/** How many of `serverCount` servers are a majority: the smallest number of which any two sets share a server. */
+/** The quorum size for `serverCount` servers: the smallest size at which any two subsets overlap. */
 export function majorityOf(serverCount: number): number {
   return Math.floor(serverCount / 2) + 1;
 }

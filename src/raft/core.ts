@@ -27,7 +27,7 @@ import {
 /** The state from which a core starts: the contents of its storage, and the progress of its state machine. */
 interface RecoveredState {
   readonly hardState: HardState;
-  /** Whose directory it is; null for a new directory. @default null */
+  /** The identity of the data directory; null for a new directory. @default null */
   readonly identity?: Identity | null;
   /** The entry before the first one kept; index 0, term 0 until the log is compacted. */
   readonly base?: EntryId;
@@ -37,8 +37,8 @@ interface RecoveredState {
   /** Index of the last applied entry, which is therefore committed; at least the last index of the snapshot. */
   readonly applied: number;
   /**
-   * Whether a leader may exist that this server has not heard from yet, as when it comes back. It then must not help to
-   * replace that leader at once.
+   * Whether there may be a leader that this server has not heard from yet, for example after a restart. If so, the
+   * server starts with leader stickiness in effect.
    *
    * @default false
    */
@@ -49,8 +49,9 @@ interface RecoveredState {
 const LAST_TICKS = 5;
 
 /**
- * Raft as a deterministic state machine: no I/O, no clock, no randomness of its own. The same recovered state, inputs and
- * draws give the same outputs. This class only dispatches. Comments that begin with "Figure 2" mark the rules of the paper:
+ * Raft as a deterministic state machine, with no I/O, clock or randomness of its own. The same recovered state, inputs
+ * and random values produce the same outputs. This class only dispatches. Comments that begin with "Figure 2" mark the
+ * rules of the paper:
  *
  *     State                 state.ts; of a leader: progress.ts
  *     RequestVote RPC       election.ts     handleRequestVote
@@ -60,8 +61,8 @@ const LAST_TICKS = 5;
  *     Candidates            roles.ts        becomeCandidate; election.ts: startElection, count
  *     Leaders               leader.ts       contactAll, propose, sendAppends, handleResponse, committedWith
  *
- * The larger additions to the paper only answer questions: membership.ts (which directory counts?) and pacing.ts (may
- * this append wait?). handOver.ts passes the leadership on.
+ * The larger additions to the paper are identity/ (bootstrap, incarnations and learner promotion: which data directory
+ * may vote), pacing.ts (which appends may be delayed) and leadershipTransfer.ts. The first two only answer queries.
  */
 export class RaftCore {
   private readonly state: RaftState;
@@ -70,13 +71,13 @@ export class RaftCore {
   private readonly roles: Roles;
   private readonly election: Elections;
   private readonly invariants: Invariants;
-  /** Outlasts the leadership, until the successor is known. */
+  /** The leadership transfer in progress. It outlives this server's leadership, until the new leader is known. */
   private handOver: LeadershipTransfer | null = null;
 
   /**
    * @param drawElectionTicks returns a new election timeout, in ticks, each time it is called
-   * @param drawId returns a new id each time, for a cluster or a directory; needed with a directory only
-   * @throws Error when the configuration cannot work
+   * @param drawId generates a cluster, directory or incarnation id; needed only with a data directory
+   * @throws Error when the configuration is invalid
    * @throws InvariantViolation when the recovered state contradicts itself
    */
   constructor(
@@ -97,7 +98,7 @@ export class RaftCore {
     this.invariants = new Invariants(this.state);
   }
 
-  /** A view for people and monitors; computed on demand. */
+  /** The status for operators and monitoring, computed on demand. */
   get status(): CoreStatus {
     return statusOf(this.state, this.identityGuard, this.follower, this.roles.leader);
   }
@@ -108,8 +109,8 @@ export class RaftCore {
   }
 
   /**
-   * The number of coming ticks in which no timer fires, unless another input comes first: the host may deliver them
-   * together.
+   * The number of upcoming ticks in which no timer fires unless another input arrives first. The driver may deliver
+   * these ticks together.
    */
   get quietTicks(): number {
     const { config, role, electionTimer } = this.state;
@@ -129,7 +130,7 @@ export class RaftCore {
     return this.state.log.entryAt(index);
   }
 
-  /** Whether the server runs with another directory now, so that this process is no longer part of the cluster. */
+  /** Whether a process with a different data directory has replaced this one in the cluster. */
   get isReplaced(): boolean {
     return this.identityGuard.isReplaced;
   }
@@ -145,7 +146,7 @@ export class RaftCore {
     switch (input.type) {
       case 'tick':
         this.handOver?.tick();
-        // The life of a directory is stored at once, so that it is durable before it is needed.
+        // A new incarnation is persisted immediately, so that it is durable before it is needed.
         if (!this.tick() && !identityGuard.isChanged && this.handOver === null) return NOTHING;
         break;
       case 'receive':
@@ -189,7 +190,7 @@ export class RaftCore {
         election.leaderLost(input.leader);
         break;
       case 'diskStuck':
-        // Its heartbeats would keep the others from electing a leader that can commit.
+        // This leader's heartbeats would keep the other servers from electing a leader that can commit.
         if (leader !== null && state.peers.length > 0) roles.stepDown();
         break;
       case 'diskShort':
@@ -216,7 +217,7 @@ export class RaftCore {
     return output;
   }
 
-  /** Adds the sender, as it is at the end of the step, and what the addressee may have forgotten with its disk. */
+  /** Attaches the sender metadata as of the end of the step, and the metadata that the recipient may have lost. */
   private sign(messages: Message[]): void {
     const { identityGuard } = this;
     const { sender } = identityGuard;
@@ -225,12 +226,13 @@ export class RaftCore {
     messages.forEach((message, position) => {
       const { to } = message;
       const hasEntries = message.type === 'appendEntries' && message.entries.length > 0;
-      // Appends with entries stay lean, unless the addressee does not answer them: it may need to hear of its other lives.
+      // Appends with entries omit the peer metadata, except probes: an unresponsive peer may need it to detect a
+      // rollback.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
       const reminders = isLean
         ? {}
         : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
-      // A spread that adds members takes twice as long here, encoding included.
+      // An object spread that adds properties takes twice as long here, including encoding.
       messages[position] = Object.assign({}, message, { sender }, reminders);
     });
   }
@@ -249,14 +251,14 @@ export class RaftCore {
     return true;
   }
 
-  /** Section 8: a server that does not lead rejects the request, and names the leader that it knows. */
+  /** Section 8: a server that is not the leader rejects the request, with a hint to the leader that it knows. */
   private redirect(requests: readonly { readonly request: RequestNumber }[]): void {
     const { draft, leaderId } = this.state;
     for (const { request } of requests)
       draft.dropped.push({ request, reason: 'notLeader', leader: leaderId });
   }
 
-  /** While one is under way, its end answers this request, too. */
+  /** If a leadership transfer is already in progress, its result also answers this request. */
   private beginLeadershipTransfer(to: NodeId | null, isLeaving: boolean): void {
     const { state, roles } = this;
     if (this.handOver !== null) return;
@@ -276,7 +278,7 @@ export class RaftCore {
     else if (wasReceived && leader === null) installSnapshot(state, snapshot);
   }
 
-  /** Sender and term are judged here, once, before a role sees the message. */
+  /** Validates sender and term once, before any role handles the message. */
   private receive(message: Message): void {
     const { state } = this;
     if (message.to !== state.id || !state.peers.includes(message.from)) return;
@@ -346,7 +348,7 @@ export class RaftCore {
       case 'appendEntries':
       case 'heartbeat':
       case 'installSnapshot':
-        // One term cannot have two leaders (Election Safety): to a leader this message is forged.
+        // A term cannot have two leaders (Election Safety), so a leader that receives this treats it as forged.
         if (leader === null) this.follow(message);
         break;
       case 'appendEntriesResponse':

@@ -14,9 +14,9 @@ export class Elections {
   ) {}
 
   /**
-   * Whether this server must not help to replace the leader: it leads, or it heard from a leader recently (section 6).
-   * Without this rule, a server that comes back could depose a leader that holds blocked calls. Messages of a leader
-   * that has lost its majority do not count: its followers may vote with the servers that it cannot reach.
+   * Leader stickiness (section 6): a server does not help to replace the leader if it is the leader or has heard from
+   * one recently. Without this rule, a rejoining server could depose a leader that has blocked calls. Messages from a
+   * leader that has lost its quorum do not count, so its followers may vote with the servers that it cannot reach.
    */
   private get isSticky(): boolean {
     const { state } = this;
@@ -24,7 +24,7 @@ export class Elections {
     return state.role === 'leader' || state.leaderContactTicks < state.config.stickyTicks;
   }
 
-  /** A leader needs no protection from the successor that it has chosen. */
+  /** Leader stickiness does not apply to the target of a leadership transfer. */
   isStickyAgainst({ isHandedOver }: PreVote | RequestVote): boolean {
     return this.isSticky && isHandedOver !== true;
   }
@@ -67,16 +67,16 @@ export class Elections {
   }
 
   /**
-   * A pre-vote is not binding: no vote is recorded and no term adopted. It only affects servers that take turns after
-   * the loss of a leader: one that waits for its turn gives the other server two turns in which to win, and of two
-   * whose turns overlap the one with the higher id yields, since they would split the votes.
+   * A pre-vote is not binding: no vote is recorded and no term adopted. It only affects the staggered campaigns after
+   * the loss of a leader. A server that is waiting for its election slot gives the requester two slots in which to win.
+   * If two servers' slots overlap, the one with the higher id yields, to avoid a split vote.
    */
   handlePreVote(request: PreVote): void {
     const { state, roles } = this;
     const refusal = this.whyNoPreVote(request);
     const granted = refusal === null;
     this.traceBallot(request, refusal);
-    // It asks again when its election timeout passes, as it would have without an answer.
+    // A server that yields campaigns again at its next election timeout, as if it had received no response.
     if (granted && roles.preCandidacy?.isInTurn === true && request.from < state.id) roles.stepDown();
     else if (granted) state.electionTimer.postpone(2 * state.config.turnTicks);
     state.send({
@@ -93,7 +93,7 @@ export class Elections {
     if (request.term <= state.term) return 'olderTerm';
     if (this.isStickyAgainst(request)) return 'leaderAlive';
     if (!this.identityGuard.isVoter) return 'learner';
-    // A higher term would waste the vote that a slow disk is writing, and then the next one, too.
+    // A higher term would waste the vote that a slow disk is still writing, and the same would happen to the next vote.
     if (state.isVoting) return 'voteBeingWritten';
     return this.whyNoBallot(request);
   }
@@ -140,23 +140,27 @@ export class Elections {
       this.campaign('requested');
   }
 
-  /** @param offered the last entry of a leader that hands over to this server, if it does */
+  /** @param offered the leader's last entry, if the leader is transferring leadership to this server */
   mayTakeOver(offered: EntryId | undefined): boolean {
     if (offered === undefined || !this.identityGuard.isVoter || this.mayHaveForgottenVote) return false;
     const { lastIndex, lastTerm, stableIndex } = this.state.log;
     return offered.term === lastTerm && offered.index === lastIndex && stableIndex === lastIndex;
   }
 
-  /** Like any pre-candidate it protects no leader: if this one ends now, another server may need its vote. */
+  /**
+   * Starts the election for a leadership transfer. Like any pre-candidate, this server drops leader stickiness: if the
+   * leader stops now, another server may need its vote.
+   */
   takeOver(): void {
     this.state.leaderContactTicks = Infinity;
     this.campaign('handOver');
   }
 
   /**
-   * The network suggests that the leader's process is gone. This server no longer protects it, and shortens its own
-   * election timeout. Servers campaign in turns, in cyclic order of ids from the leader on, so that usually the first
-   * has won before the second may campaign. False evidence costs no more than an election, as a false timeout does.
+   * Handles evidence from the network that the leader's process has died. This server drops leader stickiness and
+   * shortens its election timeout. Servers campaign in staggered slots, in cyclic id order starting after the leader,
+   * so the first has usually won before the second starts. A false alarm costs one election at most, like a spurious
+   * timeout.
    */
   leaderLost(leader: NodeId): void {
     const { state } = this;
@@ -241,9 +245,9 @@ export class Elections {
   }
 
   /**
-   * Repeats lost requests once per heartbeat interval (section 5.1). A vote waits for the voter's disk, so a connection
-   * that breaks meanwhile takes the answer with it; without this, every broken connection would cost a term on slow
-   * disks.
+   * Retries lost vote requests once per heartbeat interval (section 5.1). A vote waits for the voter's disk, and the
+   * response is lost if the connection breaks in the meantime. Without retries, every broken connection would cost a
+   * term on slow disks.
    *
    * @returns whether a request was sent
    */

@@ -13,21 +13,21 @@ export class ElectionTimer {
     return this.timeout - this.elapsed;
   }
 
-  /** Starts afresh, with a new draw so that servers do not time out together. */
+  /** Restarts the timer with a new random timeout, so that servers do not time out together. */
   reset(): void {
     this.elapsed = 0;
     this.timeout = this.drawTicks();
     this.isShortened = false;
   }
 
-  /** Expires after `ticks` and a little more, unless it would expire earlier anyway. */
+  /** Makes the timer expire after `ticks` plus jitter, unless it would expire earlier anyway. */
   shorten(ticks: number): void {
     const jitter = this.drawTicks() % 2;
     this.timeout = Math.min(this.timeout, this.elapsed + ticks + jitter);
     this.isShortened = true;
   }
 
-  /** Leaves a shortened timeout at least `ticks` to run. */
+  /** Extends a shortened timeout so that at least `ticks` remain. */
   postpone(ticks: number): void {
     if (this.isShortened) this.timeout = Math.max(this.timeout, this.elapsed + ticks);
   }

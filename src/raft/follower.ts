@@ -15,8 +15,8 @@ import type {
 } from './types.js';
 
 /**
- * The part of a leader's snapshot that has arrived. Only chunks of one leadership and one snapshot are combined: another
- * server may divide the same content differently.
+ * The part of a leader's snapshot received so far. Only chunks from the same leader, term and snapshot are combined,
+ * because another server may split the same content differently.
  */
 interface IncomingSnapshot {
   readonly from: NodeId;
@@ -27,13 +27,13 @@ interface IncomingSnapshot {
 }
 
 /**
- * Answers the requests of a leader: appends, heartbeats and chunks of a snapshot. Unlike a `Leader` it outlasts its role,
- * since a write or an installation that it has begun may end during a campaign.
+ * Handles a leader's requests: appends, heartbeats and snapshot chunks. Unlike `Leader`, this object outlives its role,
+ * because a write or a snapshot installation may complete during a campaign.
  */
 export class Follower {
-  /** The commit index of the newest leader when it was first heard: the point to catch up to. */
+  /** The latest leader's commit index at first contact, which is the target for catching up. */
   catchUpTo: EntryId = { term: -1, index: 0 };
-  /** By the leader's promise this entry is committed as soon as it is durable here; see `Pacing.sendableIndex`. */
+  /** The conditional commit: this entry is committed as soon as it is durable here. See `Pacing.sendableIndex`. */
   private promised: EntryId | null = null;
   /** A snapshot that is arriving, or has arrived and is being prepared by the driver. */
   private incoming: IncomingSnapshot | null = null;
@@ -51,7 +51,7 @@ export class Follower {
     else this.answerChunk(request, 0, 0);
   }
 
-  /** A request of the leader of the current term. @param takesOver whether this server accepts the offer in it */
+  /** Handles a request from the current leader. @param takesOver whether its leadership transfer is accepted */
   handle(request: LeaderRequest, takesOver: boolean): void {
     if (request.type === 'appendEntries') this.handleAppendEntries(request);
     else if (request.type === 'heartbeat') this.handleHeartbeat(request, takesOver);
@@ -134,7 +134,7 @@ export class Follower {
     });
   }
 
-  /** The leader's last committed entry commits all that precedes it here. */
+  /** If this log holds the leader's last committed entry, everything up to that entry is committed. */
   private handleHeartbeat(request: Heartbeat, takesOver: boolean): void {
     const { state } = this;
     this.noteLeaderCommit(request.commit.index);
@@ -145,7 +145,7 @@ export class Follower {
     else this.answerHeartbeat(request, takesOver);
   }
 
-  /** Is sent immediately, so it contains nothing that a crash of this server could make untrue. */
+  /** The response is sent immediately, so it reports nothing that a crash of this server could undo. */
   private answerHeartbeat(request: Heartbeat, takesOver = false): void {
     const { state } = this;
     const response = this.heartbeatResponse(request, Math.min(state.commitIndex, state.log.stableIndex));
@@ -166,8 +166,8 @@ export class Follower {
   }
 
   /**
-   * The leader says that `index` is on a majority once it is durable here. That holds only for a voter, and not for an
-   * older copy, which may have forgotten a vote for the next leader.
+   * Accepts the leader's conditional commit: `index` is on a majority once it is durable here. That is true only for a
+   * voter, and not for a rolled-back directory, which may have lost a vote for the next leader.
    */
   private acceptsConditionalCommit(index: number): boolean {
     if (this.identityGuard.mayBeRolledBack) return false;
@@ -177,13 +177,13 @@ export class Follower {
     return true;
   }
 
-  /** The commit index at the moment when everything in the log is durable, which an acknowledgement reports. */
+  /** The commit index that will hold once the whole log is durable; acknowledgements report this value. */
   private get commitIndexOnceStable(): number {
     const { promised, state } = this;
     return promised?.term === state.term ? Math.max(state.commitIndex, promised.index) : state.commitIndex;
   }
 
-  /** Commits the promised entry if it is durable by now. Another term means another leader, which voids the promise. */
+  /** Completes the conditional commit if its entry is now durable. A change of term cancels it. */
   commitConditional(): void {
     const { promised, state } = this;
     if (promised === null || promised.index > state.log.stableIndex) return;
@@ -202,7 +202,8 @@ export class Follower {
       this.answerChunk(request, last.index, chunkCount);
       return;
     }
-    // One installation at a time: the leader hears that all chunks arrived, and asks again at its next heartbeat.
+    // Only one installation runs at a time. The leader is told that all chunks have arrived, and polls at its next
+    // heartbeat.
     if (isComplete(this.incoming)) {
       this.answerChunk(request, 0, chunkCount);
       return;
@@ -245,7 +246,9 @@ export class Follower {
     return isIt;
   }
 
-  /** Discards chunks that will never be completed. A complete snapshot is with the driver, and comes back. */
+  /**
+   * Discards an incomplete snapshot. A complete one is kept, because the driver is preparing it and will report back.
+   */
   forgetPartialSnapshot(): void {
     if (!isComplete(this.incoming)) this.incoming = null;
   }

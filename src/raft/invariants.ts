@@ -12,7 +12,7 @@ interface Before {
   readonly lastIndex: number;
 }
 
-/** Facts that no step may undo, checked after every step at a cost that does not depend on the log's length. */
+/** Invariants that are checked after every step, at a cost that does not depend on the length of the log. */
 export class Invariants {
   private before: Before;
 

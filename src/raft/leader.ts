@@ -22,26 +22,26 @@ import type {
 /** Until a follower's log is known to agree, an append carries this many entries: probes should be cheap. */
 const PROBE_ENTRIES_MAX = 1;
 
-/** One leadership (figure 2, "Leaders"): created at the election, and dropped with the role. */
+/** The leader's state for one term (figure 2, "Leaders"): created on election and dropped on stepping down. */
 export class Leader {
   /** Figure 2, "Volatile state on leaders": nextIndex and matchIndex of each follower. */
   readonly followers = new Map<NodeId, Progress>();
   /** Reads that wait for this leadership to be confirmed. */
   readonly reads = new ReadIndex();
-  /** The highest index whose commit a majority knows. */
+  /** The quorum commit index: the highest index that a majority knows to be committed. */
   acknowledged = 0;
   uncommittedBytes = 0;
-  /** The follower to which every heartbeat offers the leadership; meanwhile the log does not grow. */
+  /** The target of a leadership transfer. Every heartbeat to it requests the transfer, and the log does not grow. */
   successor: NodeId | null = null;
-  /** The highest commit index that a follower may know from this leader: it is committed, or promised to be. */
+  /** The highest commit index that a follower may have learned from this leader, including conditional commits. */
   private conditionalCommitIndex: number;
-  /** The entries that propose to take learners back, by server. */
+  /** The learner promotions that this leader has proposed, by server. */
   private readonly admissions = new Map<NodeId, Promotion>();
   private readonly pacing: Pacing;
   /** Whether an append waits for the next tick. */
   private isAppendPutOff = false;
   private heartbeatElapsed = 0;
-  /** The last index of the log, and whether a majority was in touch, at the last heartbeat. */
+  /** The last log index, and whether this leader had a quorum, at the last heartbeat. */
   private heartbeatLastIndex = 0;
   private hadQuorum = true;
 
@@ -115,15 +115,16 @@ export class Leader {
   }
 
   /**
-   * Section 8: a read waits for a round with a majority, and for the entry that opened this term. It also waits for
-   * entries that a follower may have committed early and shown to a reader: the leader may not know of that yet.
+   * Section 8: a read waits for a round of heartbeats with a majority, and for the first entry of this term to commit.
+   * It also waits for conditionally committed entries, which a follower may already have served to a reader before the
+   * leader learns of their commit.
    */
   read({ request, follower }: ReadRequest): void {
     this.reads.add(request, Math.max(this.termStartIndex, this.conditionalCommitIndex));
     if (follower !== undefined) this.followers.get(follower)?.awaited();
   }
 
-  /** Notes the directory from which a response came, and whether it is a voter's. */
+  /** Records the data directory that a response came from, and whether it belongs to a voter. */
   noteSender(from: NodeId, sender: Sender): void {
     const progress = this.followers.get(from);
     if (progress === undefined || sender.directory === '') return;
@@ -131,8 +132,8 @@ export class Leader {
       progress.startOver(sender.directory);
     progress.directory = sender.directory;
     const isVoter = sender.standing !== 'learner';
-    // Under load a learner never holds everything that is committed at any moment: what was committed when it joined is
-    // enough.
+    // Under load a learner never holds every committed entry at any instant, so it only has to reach the commit index
+    // at the time it joined.
     if (!isVoter && progress.isVoter) progress.catchUpIndex = this.state.commitIndex;
     progress.isVoter = isVoter;
   }
@@ -169,9 +170,9 @@ export class Leader {
       return;
     }
     progress.matched(matchIndex);
-    // The follower may know that this answer itself commits its entries.
+    // The follower may already know that this very response commits its entries.
     this.advanceCommit();
-    // It may know of a commit that was promised to it before its leader does.
+    // With a conditional commit, the follower may know of the commit before the leader does.
     progress.knowsCommit(Math.min(commitIndex, this.conditionalCommitIndex, matchIndex));
   }
 
@@ -210,8 +211,9 @@ export class Leader {
   }
 
   /**
-   * A batch is durable. With a slow disk its entries were sent before that. Each follower that is storing them now
-   * learns that they are committed once it has: its answer then arrives one write after the proposal, and not two.
+   * Called when a batch is durable. With a slow disk its entries were sent earlier, so each follower that is still
+   * writing them now receives the conditional commit index. Its response then arrives one disk write after the proposal
+   * instead of two.
    */
   persisted(): void {
     if (!this.state.isDiskSlow) return;
@@ -238,9 +240,10 @@ export class Leader {
   }
 
   /**
-   * Figure 2: "send empty AppendEntries RPCs; repeat during idle periods to prevent election timeouts". A follower with an
-   * append in flight receives a heartbeat beside it. So does one with a complete log while new entries wait for their
-   * commit: an empty append in flight would delay the commit notice. Followers that could not be reached are tried again.
+   * Figure 2: "send empty AppendEntries RPCs; repeat during idle periods to prevent election timeouts". A follower with
+   * an append in flight gets a `heartbeat` message instead. So does an up-to-date follower while new entries are
+   * waiting to commit, because an empty append in flight would delay the commit notice. Unreachable followers are
+   * retried.
    */
   contactAll(): void {
     const { state, hasQuorum } = this;
@@ -258,7 +261,7 @@ export class Leader {
     }
   }
 
-  /** Offers the leadership to this follower at once; null withdraws the offer. */
+  /** Sends the leadership transfer request (TimeoutNow) to this follower immediately; null withdraws the request. */
   offerTo(successor: NodeId | null): void {
     this.successor = successor;
     for (const [peer, progress] of this.followers) if (peer === successor) this.sendHeartbeat(peer, progress);
@@ -300,7 +303,9 @@ export class Leader {
     return index > state.commitIndex && state.log.termAt(index) === state.term ? index : state.commitIndex;
   }
 
-  /** Proposes a learner that has caught up; again if it has committed the entry and is still a learner. */
+  /**
+   * Proposes to promote each learner that has caught up; again if it has committed the entry but is still a learner.
+   */
   private promoteLearners(): void {
     if (this.identityGuard.identity === null || this.state.commitIndex < this.termStartIndex) return;
     for (const [peer, progress] of this.followers) {
@@ -315,9 +320,10 @@ export class Leader {
   }
 
   /**
-   * An admission takes the vote from the server's earlier directory at once, and gives it to the new one only when it is
-   * committed. So it waits while the voters that can be reached could not commit it: the earlier one may be needed.
-   * A follower whose append has failed is probed until it answers again.
+   * A promotion revokes the vote of the server's previous directory immediately, but grants the new directory a vote
+   * only on commit. It is therefore postponed while the reachable voters could not commit it, since the previous
+   * directory may still be needed. A follower whose append has failed is being probed, and is not reachable until it
+   * responds.
    */
   private get canCommitPromotion(): boolean {
     const { electionMinTicks } = this.state.config;
@@ -363,7 +369,7 @@ export class Leader {
     }
   }
 
-  /** A snapshot, entries, or a read that needs its confirmation. */
+  /** Whether the follower needs a snapshot or entries, or has to confirm a read. */
   private hasWork(progress: Progress): boolean {
     return (
       progress.transfer !== null ||
@@ -409,8 +415,9 @@ export class Leader {
   }
 
   /**
-   * Facts about all servers that the next leader may need: the acknowledgements, in appends without entries, and at once
-   * the lives that the follower has not heard of. A founder that no append has reached counts only by these.
+   * Metadata about all servers that the next leader may need: the acknowledged indexes, sent in empty appends, and any
+   * incarnations that the follower has not received yet, sent immediately. Without this metadata, a bootstrap member
+   * that no append has reached would not count as a voter.
    */
   private forSuccessor(
     progress: Progress,
@@ -451,9 +458,9 @@ export class Leader {
   }
 
   /**
-   * Section 7: a follower whose next entry is compacted away gets the snapshot instead, one chunk at a time. A transfer
-   * keeps the snapshot that it began with as long as the log continues from it; after that the follower would need another
-   * one at once.
+   * Section 7: a follower whose next entry has been compacted away gets the snapshot instead, one chunk at a time. A
+   * transfer keeps its original snapshot as long as the log still continues from that snapshot; beyond that point the
+   * follower would immediately need another.
    */
   private sendChunk(to: NodeId, progress: Progress): void {
     const { state } = this;

@@ -6,35 +6,39 @@ import type { RaftState } from './state.js';
 import type { HeartbeatResponse, NodeId } from './types.js';
 
 /**
- * A leader passes its leadership to a voter (dissertation, section 3.10). Safety never depends on it: the successor wins
- * an ordinary election, which only begins early, and from which the voters do not protect the leader.
+ * Leadership transfer to another voter (dissertation, section 3.10). Safety never depends on it: the target wins an
+ * ordinary election, except that the election starts early and voters do not apply leader stickiness.
  *
- *     leader      holds new proposals back, and asks who is there
- *     leader      every write in its log has its answer, and a voter holds all entries: heartbeat with `handOver`
- *     successor   asks for pre-votes, then for votes, with `isHandedOver`
- *     leader      votes and follows; refuses the held proposals, and names the successor
+ *     leader      holds back new proposals and checks which followers are reachable
+ *     leader      once all writes are answered and a voter has caught up, sends TimeoutNow (a `handOver` heartbeat)
+ *     target      requests pre-votes, then votes, with `isHandedOver`
+ *     leader      votes and steps down; rejects the held proposals with a hint to the new leader
  *
- * So no write is left with an unknown outcome. The dissertation's successor skips the pre-vote. Here it does not: an
- * offer that comes late, or that the voters do not understand, would depose the leader without electing another.
+ * No write is therefore left with an unknown outcome. In the dissertation the target skips the pre-vote. Here it does
+ * not, because a transfer request that arrives late, or that the voters do not understand, would depose the leader
+ * without electing another.
  *
- * After the shortest election timeout, or as soon as nobody can take over, the held proposals enter the log and the
- * leader leads on.
+ * After the minimum election timeout, or as soon as no server can take over, the transfer is aborted: the held
+ * proposals are appended to the log and this server remains leader.
  */
 export class LeadershipTransfer {
   isOver = false;
   private readonly held: Proposal[] = [];
-  /** Refusals that wait for the successor's election, so that they can name it. */
+  /** Rejections that are delayed until the target is elected, so that they can name the new leader. */
   private readonly refused: OutputDraft['dropped'] = [];
-  /** The servers that answered an offer without standing: older versions, and those that may not campaign. */
+  /** Servers that answered the transfer request but started no election: older versions, or unable to campaign. */
   private readonly declined = new Set<NodeId>();
-  /** The read rounds in which it began and made its last offer: a response that echoes one is newer than that. */
+  /**
+   * The read rounds at the start of the transfer and at the last transfer request. A response that echoes such a round
+   * was sent after that point.
+   */
   private readonly firstRound: number;
   private offerRound: number | null = null;
   private elapsed = 0;
 
   /**
-   * @param to the server that was asked for; null: the first that is ready
-   * @param isLeaving whether this server stops afterwards
+   * @param to the requested target, or null for the first voter that is ready
+   * @param isLeaving whether this server is shutting down after the transfer
    */
   constructor(
     private readonly state: RaftState,
@@ -51,7 +55,7 @@ export class LeadershipTransfer {
     for (const proposal of proposals) this.held.push(proposal);
   }
 
-  /** The offer may have been lost: it is repeated once per heartbeat interval. */
+  /** Resends the transfer request once per heartbeat interval, in case it was lost. */
   tick(): void {
     this.elapsed += 1;
     const isDue = this.elapsed % this.state.config.heartbeatTicks === 0;
@@ -95,7 +99,7 @@ export class LeadershipTransfer {
     return followers.length + 1 >= this.state.majority;
   }
 
-  /** Whether a successor would keep a majority. Otherwise it would only claim to lead, and hold its clients' calls. */
+  /** Whether the new leader would have a quorum. Without one it could not commit, and its clients would block. */
   private canGoOn(followers: readonly unknown[]): boolean {
     return this.isLeaving ? followers.length >= this.state.majority : this.isMajority(followers);
   }
@@ -108,7 +112,10 @@ export class LeadershipTransfer {
     return matchIndex === this.state.log.lastIndex;
   }
 
-  /** A failed append pauses a follower. One that is catching up may also be paused by its disk, or by a snapshot. */
+  /**
+   * Whether a follower is reachable. A failed append pauses a follower, but one that is catching up may also be paused
+   * by its disk or by a snapshot.
+   */
   private isPresent(follower: Progress): boolean {
     if (follower.silentTicks >= this.state.config.electionMinTicks) return false;
     return !follower.isPaused || (this.hasAnswered(follower) && !this.isLevel(follower));
@@ -132,7 +139,7 @@ export class LeadershipTransfer {
     const { leader } = this;
     this.end(failure);
     leader.offerTo(null);
-    // A server without this entry wins no pre-vote: an offer that is still on its way is void.
+    // A server without this entry cannot win a pre-vote, which invalidates any transfer request still in flight.
     if (this.offerRound !== null) leader.append('noop', '', 'commit');
     for (const proposal of this.held) leader.propose(proposal);
     leader.advance();

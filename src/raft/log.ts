@@ -5,7 +5,7 @@ export function entryBytes(entry: Entry): number {
   return entry.command.length + 32;
 }
 
-/** Entries at the end of its log that a server shows to people. */
+/** The number of entries at the end of the log that a server exposes for display. */
 const TAIL_ENTRIES = 48;
 
 /** The end of a log, and the identity of the entry before it. */
@@ -21,9 +21,9 @@ export interface LogTail {
  */
 export class RaftLog {
   private readonly entries: Entry[] = [];
-  /** The entries that say which directories belong to the cluster. */
+  /** The identity entries (`cluster` and `admit`), which say which data directories belong to the cluster. */
   identityEntries: readonly Entry[] = [];
-  /** Grows whenever `naming` has changed. */
+  /** Incremented whenever `identityEntries` changes. */
   identityEntriesVersion = 0;
   private stable: number;
   /**
@@ -95,7 +95,7 @@ export class RaftLog {
     };
   }
 
-  /** Entries `from` to `to` within the limits; the first one always, however large it is. */
+  /** Entries `from` to `to`, within the limits. The first entry is always included, however large it is. */
   batch(from: number, to: number, entriesMax: number, bytesMax: number): Entry[] {
     const batch: Entry[] = [];
     let bytes = 0;

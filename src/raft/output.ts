@@ -15,8 +15,8 @@ import {
 export type RequestNumber = number;
 
 /**
- * The moment to answer a write: its commit is known on a majority (the assignment's rule), or on the leader (the
- * paper's).
+ * When a write is answered: once a majority knows of its commit (the assignment's rule), or once the leader does (the
+ * paper's rule).
  */
 export type ReplyAfter = 'majority' | 'commit';
 
@@ -28,10 +28,10 @@ export interface Proposal {
   readonly replyAfter?: ReplyAfter;
 }
 
-/** A request for an index that is committed and confirmed. */
+/** A ReadIndex request: it asks for a commit index that is confirmed by a majority. */
 export interface ReadRequest {
   readonly request: RequestNumber;
-  /** The server that asks, to read its own state once it has applied that much; none for a read on the leader. */
+  /** The follower that will serve the read once it has applied that index; undefined for a read on the leader. */
   readonly follower?: NodeId | undefined;
 }
 
@@ -58,13 +58,13 @@ export type Input =
   | { readonly type: 'snapshotUnusable' }
   /** As though the election timeout had passed. */
   | { readonly type: 'campaign' }
-  /** The leader is to pass its leadership to this server, or to any voter; `leadershipTransferResult` tells the result. */
+  /** Transfer leadership to `to`, or to any voter. The outcome is reported in `leadershipTransferResult`. */
   | { readonly type: 'handOver'; readonly to?: NodeId | undefined; readonly isLeaving?: boolean }
   /** There is evidence that this server is down: its connections have closed, and it refuses new ones. */
   | { readonly type: 'leaderLost'; readonly leader: NodeId }
-  /** A write of this server has been under way for so long that it may never end. */
+  /** A disk write on this server has been in flight for so long that it may never complete. */
   | { readonly type: 'diskStuck' }
-  /** The disk has no room for another snapshot beside what is kept for followers that receive an older one. */
+  /** The disk has no space for another snapshot alongside the data kept for transfers of an older snapshot. */
   | { readonly type: 'diskShort' };
 
 /** Why a request ended without a result. */
@@ -80,7 +80,7 @@ export interface StorageBatch {
   readonly snapshot: EntryId | null;
   /** Drop this index and all after it, before appending; null: nothing to drop. */
   readonly truncateFrom: number | null;
-  /** After dropping, before appending: the log begins after this entry, which it may not have held; null: it stays. */
+  /** Applied between truncation and append: the log now starts after this entry, which it need not have held. */
   readonly compactTo: EntryId | null;
   readonly appended: readonly Entry[];
   /** The log's last entry after this batch. */
@@ -95,25 +95,25 @@ export interface RoleChange {
 }
 
 /**
- * The reason why a peer and this server ignore each other; null: they no longer do. `replaced`: a process of the peer
- * was heard whose directory no longer counts, beside the one that does.
+ * Why this server and a peer reject each other; null when the mismatch is resolved. `replaced` means that a duplicate
+ * (zombie) process of the peer is still running on a directory that has been replaced.
  */
 export interface PeerMismatch {
   readonly peer: NodeId;
   readonly reason: MismatchReason | 'replaced' | null;
 }
 
-/** Why no other server has taken over. */
+/** Why a leadership transfer failed. */
 export type LeadershipTransferFailure =
   'noMajority' | 'absent' | 'learner' | 'declined' | 'notCaughtUp' | 'notElected';
 
-/** The result of the input `handOver`. */
+/** The result of a leadership transfer (the `handOver` input). */
 export interface LeadershipTransferResult {
   /** The leader now, if it is known. */
   readonly leader: NodeId | null;
-  /** The server that was asked for, or had the offer. */
+  /** The requested target, or the server that was sent the transfer request. */
   readonly successor: NodeId | null;
-  /** Null: a leader was elected, or there was nothing to hand over. */
+  /** Null if a leader was elected, or if there was nothing to transfer. */
   readonly failure: LeadershipTransferFailure | null;
 }
 
@@ -133,7 +133,7 @@ export interface Output {
   readonly installed: Snapshot | null;
   /** Newly committed and locally durable entries, to be applied in order. */
   readonly committed: readonly Entry[];
-  /** The highest index whose commit is known on a majority; null when unchanged. */
+  /** The quorum commit index: the highest index that a majority knows to be committed; null if unchanged. */
   readonly acknowledged: number | null;
   /** Reads that may be answered once `index` is applied. */
   readonly readable: readonly { readonly request: RequestNumber; readonly index: number }[];
@@ -216,8 +216,8 @@ export type VoteRefusal =
 export type CampaignCause = 'electionTimeout' | 'leaderLost' | 'requested' | 'handOver';
 
 /**
- * The reason for a decision of the core, for people who ask, for example, why there was an election. Only unusual
- * events leave a record, not every message. No rule of Raft reads it.
+ * The reason for a decision of the core, so that an operator can find out, for example, why there was an election. Only
+ * unusual events are recorded, not every message. The Raft logic never reads these records.
  */
 export type TraceRecord =
   /** `silentTicks`: since the last message of a leader with a majority; null when there was none since the start. */
@@ -241,7 +241,7 @@ export type TraceRecord =
   | { readonly kind: 'role'; readonly term: number; readonly role: Role; readonly leader: NodeId | null }
   /** `votes`: the servers that voted for it, this one included. */
   | { readonly kind: 'elected'; readonly term: number; readonly votes: readonly NodeId[] }
-  /** A message of a higher term came. */
+  /** A message with a higher term arrived. */
   | {
       readonly kind: 'newerTerm';
       readonly term: number;
@@ -251,7 +251,7 @@ export type TraceRecord =
     }
   /** A candidate asks again, since the request or its answer was lost. */
   | { readonly kind: 'votesAskedAgain'; readonly term: number; readonly peers: readonly NodeId[] }
-  /** A leader has not heard from a majority for an election timeout, or has again. */
+  /** A leader has lost its quorum (no response from a majority for an election timeout), or has regained it. */
   | { readonly kind: 'quorum'; readonly term: number; readonly hasQuorum: boolean }
   /** This follower's log does not hold the entry that precedes the append. */
   | {

@@ -4,8 +4,8 @@ import type { RaftState } from './state.js';
 import type { NodeId } from './types.js';
 
 /**
- * Answers one question for a leader: may this append wait? Neither rule is in the paper, and safety depends on neither:
- * they only delay messages, by two ticks at most.
+ * Decides whether a leader may delay an append. Neither of the two rules here is in the paper, and safety depends on
+ * neither: they only delay messages, by two ticks at most.
  */
 export class Pacing {
   /** The newest entry whose client waits until a majority knows that it is committed. */
@@ -15,7 +15,7 @@ export class Pacing {
   /** The last index of the log at the last tick. */
   private tickLastIndex: number;
 
-  /** @param termStartIndex the entry that opens the term never waits: the others must hear of their leader at once */
+  /** @param termStartIndex the first entry of the term, which is never delayed: it announces the new leader */
   constructor(
     private readonly state: Readonly<
       Pick<RaftState, 'id' | 'majority' | 'log' | 'commitIndex' | 'isDiskSlow'>
@@ -27,7 +27,7 @@ export class Pacing {
     this.tickLastIndex = termStartIndex;
   }
 
-  /** A tick passes; whether entries that waited for the leader's disk must leave now. */
+  /** Advances one tick. Returns whether entries that were waiting for the leader's disk must be sent now. */
   tick(): boolean {
     const { log, majority } = this.state;
     this.overdueIndex = this.tickLastIndex;
@@ -36,9 +36,10 @@ export class Pacing {
   }
 
   /**
-   * The last entry that may be sent: the early commit. A client of the assignment waits until a majority *knows* of the
-   * commit. Where the leader and one follower are a majority, the leader stores the entry first and says so. A follower
-   * that has stored it, too, then knows by itself, which saves the second exchange:
+   * The last entry that may be sent. This implements the early (conditional) commit. Under the assignment's rule, a
+   * client waits until a majority *knows* of the commit. If the leader and one follower form a majority, the leader
+   * persists the entry first and says so in the append. Once the follower has persisted the entry too, it knows that
+   * the entry is committed, which saves the second round trip:
    *
    *                 the paper                         early commit
    *     leader      append 7, stores 7                stores 7, then: append 7, commitOnceStored 7
@@ -47,8 +48,8 @@ export class Pacing {
    *     follower    commits 7: commit 7
    *     leader      replies
    *
-   * With a slow disk two writes in a row cost more than an exchange. Then all servers store the entry at the same time,
-   * and the promise follows in a heartbeat (`Leader.persisted`).
+   * With a slow disk, two sequential writes cost more than a round trip. In that case all servers persist the entry in
+   * parallel, and the conditional commit index follows in a heartbeat (`Leader.persisted`).
    */
   get sendableIndex(): number {
     const { majority, isDiskSlow, log } = this.state;
@@ -58,20 +59,20 @@ export class Pacing {
   }
 
   /**
-   * Thrifty sending (EPaxos, Moraru et al. 2013): under load, a follower that the majority does not need gets one
-   * append a tick. Meanwhile the others have the network, the disks and the processors to themselves.
+   * Thrifty sending (EPaxos, Moraru et al. 2013): under load, a follower that is not needed for the quorum gets one
+   * append per tick, which leaves more network, disk and CPU capacity for the others.
    *
    *     tick        |                  |                  |
    *     needed      | 1   2-3   4   5  | 6   7-8   9      | 10
    *     spare       | 1                | 2-6              | 7-10
    *
-   * News of a commit that no client waits for may wait at any follower. The last update that a client waits for goes to
-   * all followers immediately, though, and so does its commit: testers of the assignment look at every server after
-   * each update.
+   * A commit notice that no client is waiting for may be delayed for any follower. However, the last update that a
+   * client is waiting for goes to all followers immediately, as does its commit, because the assignment's testers check
+   * every server after each update.
    *
    * @param isAwaited whether the append would carry entries, confirm a read, or announce a commit that a client waits
    *   for
-   * @param acknowledged the highest index whose commit a majority knows
+   * @param acknowledged the highest index that a majority knows to be committed
    */
   mayWait(peer: NodeId, progress: Progress, isAwaited: boolean, acknowledged: number): boolean {
     const { awaitedIndex } = this;
@@ -81,8 +82,9 @@ export class Pacing {
   }
 
   /**
-   * Whether there is a majority without this follower: enough others have answered within a tick or so, and hold as much
-   * of the log. Among equals the first in turn to succeed this leader is needed, so that it can win the next election.
+   * Whether there is a quorum without this follower: enough others have responded within about a tick and hold at least
+   * as much of the log. Ties go to the follower with the earliest election slot, which is kept up to date so that it
+   * can win the next election.
    */
   private isSpare(peer: NodeId, { matchIndex }: Progress): boolean {
     const { id, majority } = this.state;

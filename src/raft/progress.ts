@@ -2,9 +2,7 @@ import type { Identity, Snapshot } from './types.js';
 
 type Incarnations = Identity['met'];
 
-/**
- * A snapshot on its way to a follower, and the chunk to send next; equal to the number of chunks when all have arrived.
- */
+/** A snapshot being sent to a follower. `nextChunk` equals the number of chunks once all of them have arrived. */
 interface SnapshotTransfer {
   readonly snapshot: Snapshot;
   readonly nextChunk: number;
@@ -23,40 +21,40 @@ type Replication = { readonly isPaused: boolean } & (
 );
 
 /**
- * An append or a chunk of a snapshot without an answer yet. A follower that accepts the append has everything up to
+ * An append or snapshot chunk that awaits its response. A follower that accepts the append has everything up to
  * `lastIndex`.
  */
 interface InFlight {
   readonly sequence: number;
   /** 0 for a chunk. */
   readonly lastIndex: number;
-  /** The follower knows that it has committed up to here once it has stored the entries. */
+  /** The conditional commit index: the follower commits up to here once it has persisted the entries. */
   promised: number;
   ticks: number;
 }
 
 /**
- * A leader's view of one follower (figure 2, "Volatile state on leaders"), and the append in flight to it. There is at
- * most one, so batches grow by themselves meanwhile; heartbeats are sent alongside it.
+ * A leader's view of one follower (figure 2, "Volatile state on leaders"), and the append in flight to it. At most one
+ * append is in flight, so entries are batched naturally in the meantime; heartbeats are sent alongside it.
  */
 export class Progress {
   /** Highest index known to be replicated there; always below `nextIndex`. */
   matchIndex = 0;
   /** Highest commit index that the follower has reported. */
   private reportedCommit = 0;
-  /** Highest commit index that it has been sent. */
+  /** Highest commit index sent to the follower. */
   sentCommit = 0;
-  /** Highest read round it has echoed, and been sent. */
+  /** Highest read rounds that the follower has echoed and has been sent. */
   ackedRound = 0;
   sentRound = 0;
-  /** Whether it counts towards majorities, as it reports; the id of its directory, once reported. */
+  /** Whether the follower reports that it is a voter, and its directory id once known. */
   isVoter = true;
   directory: string | null = null;
-  /** A learner is proposed as a voter once it holds this much. */
+  /** A learner is proposed for promotion once its log reaches this index. */
   catchUpIndex = 0;
-  /** Ticks since its last answer, or since this leadership began. */
+  /** Ticks since the follower's last response, or since this leader was elected. */
   silentTicks = 0;
-  /** The lives in the append in flight, and those that the follower has acknowledged. */
+  /** The incarnations in the append in flight, and those that the follower has acknowledged. */
   private tellingLives: Incarnations | null = null;
   private toldLives: Incarnations | null = null;
 
@@ -67,7 +65,7 @@ export class Progress {
   /** Whether appends have been sent since the last tick, and in the tick before. */
   private isInUse = false;
   private wasInUse = false;
-  /** The number of ticks during which it gets everything immediately, because its clients wait for it. */
+  /** The number of ticks for which the follower is exempt from pacing, because it is serving reads. */
   private awaitedTicks = 0;
   /** Whether there was more to send than its last append could carry. */
   isBehind = false;
@@ -99,25 +97,25 @@ export class Progress {
   }
 
   /**
-   * Whether it can wait for the next tick: it gets an append in every tick, has already had this tick's, and lacks no
-   * more than fits in the next.
+   * Whether an append may be delayed until the next tick: the follower is getting an append in every tick, has already
+   * had one in this tick, and is at most one append behind.
    */
   get mayWait(): boolean {
     const hasEnough = this.isInUse && this.wasInUse && !this.isBehind;
     return hasEnough && this.awaitedTicks === 0 && !this.isProbing;
   }
 
-  /** Whether it receives nothing until the next heartbeat. */
+  /** Whether replication to the follower is paused until the next heartbeat. */
   get isPaused(): boolean {
     return this.replication.isPaused;
   }
 
-  /** The snapshot that it receives before anything else. */
+  /** The snapshot transfer that must finish before the follower is sent entries. */
   get transfer(): SnapshotTransfer | null {
     return this.replication.mode === 'snapshot' ? this.replication.transfer : null;
   }
 
-  /** Ticks since its last answer; undefined when it never answered this leader. */
+  /** Ticks since the follower's last response; undefined if it has never responded to this leader. */
   get contactTicks(): number | undefined {
     return this.hasAnswered ? this.silentTicks : undefined;
   }
@@ -133,7 +131,7 @@ export class Progress {
     return this.takeOff(lastIndex, readRound, promised);
   }
 
-  /** Whether the next append must carry these lives, because the follower has not received them yet. */
+  /** Whether the next append must carry these incarnations, because the follower has not received them yet. */
   tells(lives: Incarnations): boolean {
     if (this.toldLives === lives) return false;
     this.tellingLives = lives;
@@ -158,13 +156,13 @@ export class Progress {
     return this.sequence;
   }
 
-  /** Notes that a heartbeat makes this promise for the append in flight. */
+  /** Records that a heartbeat carries this conditional commit index for the append in flight. */
   promises(index: number): void {
     this.sentCommit = Math.max(this.sentCommit, index);
     if (this.inFlight !== null) this.inFlight.promised = index;
   }
 
-  /** Notes an answer; returns what was in flight when it is the answer to that, else null. */
+  /** Records a response. Returns the request in flight if the response belongs to it, otherwise null. */
   answered(sequence: number): Pick<InFlight, 'lastIndex'> | null {
     this.silentTicks = 0;
     this.hasAnswered = true;
@@ -176,7 +174,7 @@ export class Progress {
     return inFlight;
   }
 
-  /** The append in flight did not arrive, or its answer did not. Until one does, appends stay small. */
+  /** The append in flight or its response was lost. Appends stay small until one succeeds. */
   unreachable(): void {
     this.inFlight = null;
     this.tellingLives = null;
@@ -202,7 +200,7 @@ export class Progress {
     if (this.replication.isPaused) this.replication = { ...this.replication, isPaused: false };
   }
 
-  /** Clients wait there until it has applied what the leader has: in this tick and the next it waits for nothing. */
+  /** This follower is serving reads: exempt it from pacing for two ticks. */
   awaited(): void {
     this.awaitedTicks = 2;
   }

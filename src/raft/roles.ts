@@ -8,9 +8,9 @@ import { InvariantViolation, type LeaderRequest, type NodeId, type Role } from '
 interface PreCandidacy {
   /** The servers that granted a pre-vote. A set: a voter counts once. */
   readonly preVotes: Set<NodeId>;
-  /** Whether this server campaigns in its turn, after the leader was lost. */
+  /** Whether this server is campaigning in its election slot after the loss of the leader. */
   readonly isInTurn: boolean;
-  /** Whether the leader has asked it to take over. */
+  /** Whether this campaign is part of a leadership transfer. */
   readonly isHandedOver: boolean;
 }
 
@@ -66,18 +66,20 @@ export class Roles {
    * Figure 2, candidates: "If AppendEntries RPC received from new leader: convert to follower"; for followers it
    * restarts the election timer. Heartbeats and chunks of a snapshot count, too.
    *
-   * A leader that has lost its majority is followed, so that its clients may keep waiting, but it is not protected from
-   * an election: the timer keeps running, and a campaign that has begun continues. Otherwise a leader that reaches only
-   * a few servers would keep them from electing another one together with the servers that it cannot reach.
+   * A leader that has lost its quorum is still followed, so that its clients can keep waiting, but leader stickiness
+   * does not apply: the election timer keeps running, and a campaign in progress continues. Otherwise a leader that
+   * reaches only a few servers would keep them from electing a new leader together with the servers that it cannot
+   * reach.
    *
-   * @returns whether the leader is protected
+   * @returns whether leader stickiness applies
    */
   heardFromLeader(request: LeaderRequest): boolean {
     const { state } = this;
     // The paper makes no such distinction.
     const hasQuorum = request.hasQuorum || state.config.paperElections === true;
     if (!hasQuorum && state.role === 'preCandidate') return false;
-    // A leader that hands over still confirms reads. It has given up only when it sends entries again.
+    // A leader still confirms reads during a leadership transfer. Only new entries show that it has aborted the
+    // transfer.
     if (this.preCandidacy?.isHandedOver === true && !hasEntries(request)) return false;
     this.becomeFollower(request.term, request.from);
     if (!hasQuorum) return false;
@@ -120,7 +122,7 @@ export class Roles {
     // A vote may come so late that its candidate is already asking for pre-votes for the next term.
     this.require('leader', ['candidate', 'preCandidate']);
     this.enter('leader', state.id);
-    // It leads a term only once: late answers to its first leadership would confirm reads of the second.
+    // A server leads each term at most once; otherwise late responses from the first time could confirm later reads.
     this.candidacy = null;
     this.follower.forgetPartialSnapshot();
     identityGuard.recognise();

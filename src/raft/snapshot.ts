@@ -32,8 +32,8 @@ export function installSnapshot(state: RaftState, snapshot: Snapshot): void {
 }
 
 /**
- * Discards the entries that were kept for transfers of older snapshots, which begin again with the newest one. Otherwise
- * they stay until the next snapshot, and that one may have no room beside them.
+ * Discards the entries that were kept for transfers of older snapshots; those transfers restart with the latest one.
+ * Otherwise the entries would stay until the next snapshot, for which there may not be enough disk space.
  */
 export function diskShort(state: RaftState): void {
   if (state.snapshot !== null) compactLog(state, tailStart(state, state.snapshot.last.index));

@@ -21,7 +21,7 @@ import {
   type Snapshot,
 } from './types.js';
 
-/** The state of a server in every role (figure 2, "State"), its timers, and the output of the step under way. */
+/** A server's state in every role (figure 2, "State"), its timers, and the output of the current step. */
 export class RaftState {
   // Persistent state on all servers: currentTerm, votedFor, and the log.
   term: number;
@@ -60,7 +60,7 @@ export class RaftState {
     readonly config: RaftConfig,
     readonly log: RaftLog,
     hardState: HardState,
-    /** The newest one that is stored, or will be with the batches handed over. */
+    /** The latest snapshot that is durable, or will be once the pending batches are written. */
     public snapshot: Snapshot | null,
     applied: number,
     drawElectionTicks: () => number,
@@ -83,7 +83,7 @@ export class RaftState {
     return this.batchNumber + 1;
   }
 
-  /** Whether a vote of this server is on its way to the disk: until it arrives, its election cannot be decided. */
+  /** Whether this server's vote is still being written to disk. Its election cannot be decided until then. */
   get isVoting(): boolean {
     return this.voteBatch > this.persistedBatch;
   }

@@ -12,7 +12,7 @@ export interface PeerStatus {
   readonly contactTicks: number | undefined;
 }
 
-/** A core's state for people and monitors. `peers` is empty on a server that does not lead. */
+/** A core's state for operators and monitoring. `peers` is empty unless the server is the leader. */
 export interface CoreStatus {
   readonly id: NodeId;
   readonly role: Role;
@@ -32,17 +32,17 @@ export interface CoreStatus {
   readonly leaderCommit: number;
   readonly uncommittedBytes: number;
   readonly electionTimeoutTicks: number;
-  /** How much of it has passed; does not advance on a leader. */
+  /** How much of the election timeout has elapsed; does not advance on a leader. */
   readonly electionElapsedTicks: number;
-  /** The standing of this server's directory in its cluster; null without a directory. */
+  /** The member status of this server's data directory; null for an in-memory server. */
   readonly standing: MemberStatus | null;
-  /** Whether its directory is new, and it may only join a cluster, of which it has not heard yet. */
+  /** Whether this server has a new directory and is waiting to join a cluster that it has not heard from yet. */
   readonly isWaiting: boolean;
-  /** The id of the cluster; null while it is not founded, and without a directory. */
+  /** The cluster id; null before bootstrap, and for an in-memory server. */
   readonly cluster: string | null;
-  /** The servers that this one ignores, and why. */
+  /** The peers that this server rejects, and why. */
   readonly estranged: ReadonlyMap<NodeId, MismatchReason>;
-  /** The servers whose directory the leader has not taken back yet; known to the leader alone. */
+  /** The learners that have not been promoted yet; known only to the leader. */
   readonly learners: readonly NodeId[];
   readonly peers: readonly PeerStatus[];
 }

@@ -1,19 +1,20 @@
-/** A server's number in the cluster file, from 0. */
+/** A server's zero-based position in the cluster file. */
 export type NodeId = number;
 
-/** Names one log entry forever: no two entries share both (Log Matching, paper section 5.3). */
+/** Uniquely identifies a log entry: no two entries share both term and index (Log Matching, paper section 5.3). */
 export interface EntryId {
   readonly term: number;
   readonly index: number;
 }
 
 /**
- * One slot of the replicated log.
- * - `noop` is what a leader appends at its election (section 8), and when it withdraws the offer to take over.
- * - `cluster` founds the cluster: its command is the cluster's id and the directories of the servers that the first
- *   leader has met by then, `ID SERVER:DIRECTORY SERVER:DIRECTORY ...`. That leader appends it in place of a no-op.
- * - `admit` takes a server with a new directory back among the voters: its command is `SERVER DIRECTORY`.
- * - `command` holds text which only the state machine can read.
+ * One entry of the replicated log.
+ * - `noop` is appended by a leader when it is elected (section 8), and when it aborts a leadership transfer.
+ * - `cluster` bootstraps the cluster. Its command holds the cluster id and the data directory ids of the servers that
+ *   the first leader has seen so far: `ID SERVER:DIRECTORY SERVER:DIRECTORY ...`. That leader appends it instead of a
+ *   no-op.
+ * - `admit` promotes a learner (a server with a new data directory) to voter. Its command is `SERVER DIRECTORY`.
+ * - `command` holds text that only the state machine interprets.
  */
 export interface Entry extends EntryId {
   readonly kind: 'noop' | 'cluster' | 'admit' | 'command';
@@ -21,15 +22,15 @@ export interface Entry extends EntryId {
 }
 
 /**
- * The role of a data directory in the cluster. A `founder` belongs to no cluster yet, and founds one with other
- * founders. A `learner` is new to an existing cluster, and neither votes nor counts until the cluster admits it. A
- * `voter` is a full member.
+ * The status of a data directory in the cluster. A `founder` is a bootstrap member: it belongs to no cluster yet, and
+ * bootstraps one together with other bootstrap members. A `learner` is new to an existing cluster, and neither votes
+ * nor counts towards a quorum until it is promoted. A `voter` is a full member.
  */
 export type MemberStatus = 'founder' | 'learner' | 'voter';
 
 /**
- * One life of a server on a directory: how often it has been started on it, and an id of that start. An older copy of a
- * directory has different lives from those that its peers remember.
+ * An incarnation: a data directory's id, its start counter, and a random id for that start. A rolled-back directory is
+ * detected because its incarnation does not match the one that its peers remember.
  */
 export interface Incarnation {
   readonly directory: string;
@@ -37,58 +38,59 @@ export interface Incarnation {
   readonly run: string;
 }
 
-/** The directory with which a server counts since the `admit` entry at this index. */
+/** A learner promotion: the `admit` entry at `index` made `directory` the server's voting data directory. */
 export interface Promotion {
   readonly directory: string;
   readonly index: number;
 }
 
-/** The identity of a data directory. Stored with term and vote; servers without a directory have none. */
+/** The identity of a data directory, stored alongside term and vote. In-memory servers have none. */
 export interface Identity {
-  /** The id of the cluster; null while a founder has none. */
+  /** The cluster id; null until a bootstrap member has learned it. */
   readonly cluster: string | null;
-  /** The id of this particular directory: an emptied one gets a new id. */
+  /** The id of this data directory. A wiped directory gets a new id. */
   readonly directory: string;
   readonly standing: MemberStatus;
   readonly starts: number;
   readonly run: string;
-  /** The newest known life of each peer, met directly or reported by the leader, by the peer's id. */
+  /** The last known incarnation of each peer, by server id, either seen directly or reported by the leader. */
   readonly met: Readonly<Record<NodeId, Incarnation>>;
-  /** The directories that existed when the cluster was founded, by server, as far as this server knows. */
+  /** The data directory of each server at bootstrap, as far as this server knows. */
   readonly founders: Readonly<Record<NodeId, string>>;
-  /** The newest committed admission of each server; left out for those whose directory was never replaced. */
+  /** The latest committed promotion of each server; omitted for servers whose directory was never replaced. */
   readonly admitted?: Readonly<Record<NodeId, Promotion>>;
 }
 
-/** The sender of a message, as its receiver judges it. */
+/** The sender metadata of a message, which the receiver validates before it processes the message. */
 export interface Sender extends Incarnation {
-  /** A digest of the list of servers that it was started with. */
+  /** The peer-list hash: a digest of the server list that the sender was started with. */
   readonly roster: string;
-  /** Whether that digest is of a name that its user gave the cluster; left out when not, and without a directory. */
+  /** Whether `roster` is the hash of a user-assigned cluster name; omitted if not, and by in-memory servers. */
   readonly isNamed?: boolean;
-  /** The id of its cluster, or the one that it is about to found; null without either, or without a directory. */
+  /** The id of the sender's cluster, or of the cluster it is bootstrapping; otherwise, and in memory, null. */
   readonly cluster: string | null;
-  /** Without a directory its id is empty. */
+  /** The sender's member status. An in-memory server reports `voter`, with an empty directory id. */
   readonly standing: MemberStatus;
-  /** The feature level of its program; left out by those of level 0. */
+  /** The feature level of the sender's binary; omitted at level 0. */
   readonly level?: number;
-  /** Its cluster has had a program of a lower level, and may go back to that. */
+  /** The sender's cluster has run a binary of a lower feature level, and can still be downgraded to it. */
   readonly isUpgrading?: boolean;
 }
 
 /**
- * The chunks of a snapshot, which can be iterated repeatedly. A chunk may be encoded anew each time, to the same text.
+ * The chunks of a snapshot, which can be iterated repeatedly. A chunk may be re-encoded on each access, but always
+ * yields the same text.
  */
 export interface SnapshotChunks extends Iterable<string> {
   readonly length: number;
-  /** The length of all pieces together, where it is known without encoding them. */
+  /** The total length of all chunks, if it is known without encoding them. */
   readonly chars?: number;
   at(index: number): string | undefined;
 }
 
 /**
- * Everything the state machine held once it had applied `last`, in pieces which only the state machine can read
- * (section 7). At least one piece; never changed.
+ * The contents of the state machine after applying `last`, in chunks that only the state machine interprets (section
+ * 7). Immutable, and has at least one chunk.
  */
 export interface Snapshot {
   readonly last: EntryId;
@@ -108,17 +110,20 @@ interface Envelope {
   readonly from: NodeId;
   readonly to: NodeId;
   readonly term: number;
-  /** Left out by servers that were started without a roster and a directory, as tests do. */
+  /** Omitted by servers that have neither a peer-list hash nor a data directory, as in tests. */
   readonly sender?: Sender;
-  /** The last committed index that the sender knows the addressee to have acknowledged; left out when 0. */
+  /** The last committed index that the sender knows the recipient to have acknowledged; omitted when 0. */
   readonly acknowledged?: number;
-  /** The newest life of the addressee that the sender has met; left out without one, and with more than one entry. */
+  /**
+   * The recipient's last incarnation known to the sender. Omitted if none is known, and from appends that carry
+   * entries, unless they are probes.
+   */
   readonly met?: Incarnation;
-  /** The directory with which the addressee founded the cluster; left out once another one of it is known. */
+  /** The recipient's data directory at bootstrap; omitted once the sender has seen it with a different directory. */
   readonly founder?: string;
   /**
-   * The newest admission of the addressee in the sender's log: `acknowledged` is about this directory. Left out when
-   * there is none, and with more than one entry.
+   * The recipient's latest promotion in the sender's log; `acknowledged` refers to this directory. Omitted if there is
+   * none, and from appends that carry entries, unless they are probes.
    */
   readonly admitted?: Promotion & { readonly isCommitted: boolean };
 }
@@ -132,7 +137,7 @@ export interface PreVote extends Envelope {
   readonly isHandedOver?: true;
 }
 
-/** Granted: `term` is the term asked for. Refused: `term` is the voter's own. */
+/** If granted, `term` is the requested term; if refused, it is the voter's own term. */
 export interface PreVoteResponse extends Envelope {
   readonly type: 'preVoteResponse';
   readonly granted: boolean;
@@ -143,7 +148,7 @@ export interface RequestVote extends Envelope {
   readonly type: 'requestVote';
   readonly lastLogIndex: number;
   readonly lastLogTerm: number;
-  /** The leader has asked the sender to take over, so voters do not protect it. */
+  /** The election is part of a leadership transfer, so voters do not apply leader stickiness. */
   readonly isHandedOver?: true;
 }
 
@@ -155,9 +160,9 @@ export interface RequestVoteResponse extends Envelope {
 
 /**
  * Figure 2, AppendEntries RPC; without entries it is a heartbeat, a commit notice or a read confirmation.
- * `sequence` counts what the sender has sent to this peer in this term, `readRound` is its read counter; both
- * come back in the response. Without `hasQuorum` the leader has not heard from a majority for an election timeout: the
- * receiver need not protect it from an election.
+ * `sequence` numbers the sender's requests to this peer in this term, and `readRound` is its ReadIndex counter; the
+ * response echoes both. If `hasQuorum` is false, the leader has not heard from a majority for an election timeout, and
+ * the receiver does not apply leader stickiness.
  */
 export interface AppendEntries extends Envelope {
   readonly type: 'appendEntries';
@@ -166,47 +171,46 @@ export interface AppendEntries extends Envelope {
   readonly entries: readonly Entry[];
   readonly leaderCommit: number;
   /**
-   * Once the receiver has stored the entries, a majority holds everything up to here; left out when that is nothing
-   * new.
+   * The conditional commit index: once the receiver has persisted the entries, a majority holds everything up to this
+   * index. Omitted unless it exceeds `leaderCommit`.
    */
   readonly commitOnceStored?: number;
   readonly hasQuorum: boolean;
   /**
-   * The last committed index that each server has acknowledged, by its id; left out with entries, and without
-   * directories.
+   * The last committed index that each server has acknowledged, by server id. Omitted from appends that carry entries,
+   * and by in-memory servers.
    */
   readonly acknowledgements?: readonly number[];
-  /**
-   * The newest lives of all servers that the leader has met, by server; left out once the follower has received them.
-   */
+  /** The last incarnation of each server known to the leader; omitted once the follower has received them. */
   readonly lives?: Readonly<Record<NodeId, Incarnation>>;
   readonly sequence: number;
   readonly readRound: number;
 }
 
 /**
- * Is sent alongside an append in flight, so that a large entry or a slow disk never makes a leader look dead. It is
- * answered without the disk and vouches for no entry: `commit` names the leader's last committed entry, and a follower
- * that holds the same entry holds all before it, too (Log Matching).
+ * Sent while an append is in flight, so that a large entry or a slow disk never makes a leader look dead. The follower
+ * responds without waiting for its disk and acknowledges no entries. `commit` identifies the leader's last committed
+ * entry; a follower that holds that entry also holds all earlier ones (Log Matching).
  *
- * `commitOnceStored` is as in an append. It comes here when the entries were sent before the leader had stored them.
- * The answer then waits until the receiver has stored them, too, because it reports their commit.
+ * `commitOnceStored` has the same meaning as in an append. A heartbeat carries it when the entries were sent before the
+ * leader had persisted them. In that case the response reports their commit, so it waits until the receiver has
+ * persisted them too.
  */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat';
   readonly commit: EntryId;
   readonly commitOnceStored?: number;
-  /** The leader's last entry, when it asks the receiver to take over: see handOver.ts. */
+  /** The leader's last entry, set to request a leadership transfer (TimeoutNow); see leadershipTransfer.ts. */
   readonly handOver?: EntryId | undefined;
   readonly hasQuorum: boolean;
   readonly sequence: number;
   readonly readRound: number;
 }
 
-/** `commitIndex` is what the follower has committed and stored. A refusal of an outdated term has `readRound` 0. */
+/** `commitIndex` is what the follower has committed and persisted. Rejecting a stale term sets `readRound` to 0. */
 export interface HeartbeatResponse extends Envelope {
   readonly type: 'heartbeatResponse';
-  /** The heartbeat asked the sender to take over, and it stands for election. */
+  /** The heartbeat requested a leadership transfer, and the follower is starting an election. */
   readonly takesOver?: true;
   readonly commitIndex: number;
   readonly sequence: number;
@@ -214,8 +218,8 @@ export interface HeartbeatResponse extends Envelope {
 }
 
 /**
- * Where a follower's log departs from an append: the term in the way (0: the log is too short) and the first index to
- * try.
+ * Where a follower's log diverges from an append: the conflicting term (0 if the log is too short) and the first index
+ * to try.
  */
 export interface ConflictHint {
   readonly term: number;
@@ -223,9 +227,9 @@ export interface ConflictHint {
 }
 
 /**
- * Figure 2, AppendEntries RPC, results. `matchIndex` is what this append proved, not the follower's last
- * index. `commitIndex` is the follower's own. `conflict` is there on a rejection by the consistency check;
- * a refusal of an outdated term has neither success nor conflict, and `readRound` 0.
+ * Figure 2, AppendEntries RPC, results. `matchIndex` is the match that this append established, not the follower's last
+ * index. `commitIndex` is the follower's own. `conflict` is set when the consistency check fails. The rejection of a
+ * stale term has neither `success` nor `conflict`, and its `readRound` is 0.
  */
 export interface AppendEntriesResponse extends Envelope {
   readonly type: 'appendEntriesResponse';
@@ -238,9 +242,9 @@ export interface AppendEntriesResponse extends Envelope {
 }
 
 /**
- * Figure 13, InstallSnapshot RPC: one chunk of the snapshot whose last entry is `last`, counted from 0. With `chunk`
- * equal to `chunkCount` it carries nothing and asks how the installation is going. It counts as a heartbeat, and
- * confirms reads.
+ * Figure 13, InstallSnapshot RPC: one chunk (numbered from 0) of the snapshot whose last entry is `last`. If `chunk`
+ * equals `chunkCount`, the request carries no data and polls the progress of the installation. It also counts as a
+ * heartbeat and confirms reads.
  */
 export interface InstallSnapshot extends Envelope {
   readonly type: 'installSnapshot';
@@ -248,7 +252,7 @@ export interface InstallSnapshot extends Envelope {
   readonly chunk: number;
   readonly chunkCount: number;
   readonly data: string;
-  /** The admissions that the leader knows to be committed, since the receiver never sees their entries. */
+  /** The promotions that the leader knows to be committed; the receiver will never see their log entries. */
   readonly admissions?: Identity['admitted'];
   readonly hasQuorum: boolean;
   readonly sequence: number;
@@ -256,9 +260,9 @@ export interface InstallSnapshot extends Envelope {
 }
 
 /**
- * `matchIndex` is the snapshot's last index once the follower has all that the snapshot covers, 0 until then;
- * `nextChunk` is the chunk it wants next, the number of chunks while it installs. A refusal of an outdated term has
- * `readRound` 0.
+ * `matchIndex` is the snapshot's last index once the follower has everything that the snapshot covers, and 0 until
+ * then. `nextChunk` is the chunk that the follower needs next, or the number of chunks while it is installing. The
+ * rejection of a stale term has `readRound` 0.
  */
 export interface InstallSnapshotResponse extends Envelope {
   readonly type: 'installSnapshotResponse';
@@ -276,16 +280,17 @@ export type FollowerResponse = AppendEntriesResponse | HeartbeatResponse | Insta
 /** A request from one server to another; it is answered by at most one response. */
 export type RequestMessage = PreVote | RequestVote | LeaderRequest;
 
-/** Why a server ignores another one: it has a different list of servers, cluster, or history. */
+/** Why a server rejects a peer: a different peer list (`roster`), a different cluster id, or a divergent log. */
 export type RefusalReason = 'roster' | 'cluster' | 'history';
 
 /**
- * A refusal as the operator hears of it. The last two mean that a server which has a data directory runs without it:
- * this server or the peer. On the wire both are `cluster`, which all releases understand.
+ * The reason for a peer mismatch as it is reported to the operator. The last two mean that a server known to have a
+ * data directory (this server or the peer) was started without it. On the wire both are sent as `cluster`, which all
+ * releases understand.
  */
 export type MismatchReason = RefusalReason | 'selfDiskless' | 'peerDiskless';
 
-/** The response to a request of a server that does not belong to this cluster. It changes no term. */
+/** The response to a request from a server that does not belong to this cluster. It never changes a term. */
 interface Refusal extends Envelope {
   readonly type: 'refusal';
   readonly reason: RefusalReason;
@@ -306,8 +311,8 @@ export function isRequest(message: Message): message is RequestMessage {
 }
 
 /**
- * Thrown when the core's own state breaks a rule of Raft: a bug here, never a fault of the outside. The driver stops
- * the server.
+ * Thrown when the core's state violates a Raft invariant. This always indicates a bug in the core, never an external
+ * fault. The driver stops the server.
  */
 export class InvariantViolation extends Error {
   override readonly name = 'InvariantViolation';

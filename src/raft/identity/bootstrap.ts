@@ -1,23 +1,24 @@
 import type { Identity, NodeId, Sender } from '../types.js';
 
 /**
- * The identity of a directory with no history. With `cluster` it founds the cluster of that id, otherwise the one whose
- * id its leader draws.
+ * The identity of a new data directory, which starts as a bootstrap member. If `cluster` is given, it bootstraps a
+ * cluster with that id; otherwise the first leader generates the id.
  */
 export function bootstrapIdentityOf(directory: string, cluster: string | null = null): Identity {
   return { cluster, directory, standing: 'founder', starts: 0, run: '', met: {}, founders: {} };
 }
 
-/** The clusters of version 26f7e91 had no id. Each gets this, and its size: two of them may have the same id. */
+/** Version 0.1 had no cluster ids. A migrated cluster gets this prefix plus its size, so its id is not unique. */
 export const MIGRATED = '26f7e91-';
 
 /**
- * Whether the id of their cluster shows that two servers belong together, although their lists of servers differ, as they
- * do while one server moves. The lists have the same length, and give the servers the same numbers: a directory gets the
- * id only from a server that accepts its list, and never opens with a list that is more than a move away from its last.
+ * Whether the cluster id proves that two servers belong together even though their peer lists differ, as they do while
+ * a server is changing its address. The lists then have the same length and number the servers alike: a directory only
+ * learns the id from a server that accepts its peer list, and refuses to open with a list that differs from its
+ * previous one by more than one move.
  *
- * A name lets copies of all directories run at other addresses, with the id of the originals. So where a server has a
- * name, only the name decides.
+ * A cluster name allows copies of all directories to run at other addresses with the same cluster id as the originals.
+ * So if either server has a cluster name, only the name is compared.
  */
 export function areOneCluster(
   own: Pick<Sender, 'cluster' | 'isNamed'>,
@@ -27,17 +28,17 @@ export function areOneCluster(
   return own.cluster !== null && own.cluster === other.cluster && !own.cluster.startsWith(MIGRATED);
 }
 
-/** The content of the entry that founds a cluster: its id, and the directories that existed then, by server. */
+/** The contents of the bootstrap entry: the cluster id, and each server's data directory at that time. */
 interface BootstrapEntry {
   readonly cluster: string;
   readonly founders: Identity['founders'];
 }
 
 /**
- * The command of the entry, `ID SERVER:DIRECTORY ...`. A directory that was only sighted in a pre-vote is named, too: a
- * server whose vote comes late, or whose first append is lost, would be a learner until it is admitted, and a cluster
- * of three that loses its leader meanwhile has no majority of voters. If a server has two directories, the stored one
- * is named, since it may have voted.
+ * Encodes the command of the bootstrap entry, `ID SERVER:DIRECTORY ...`. Directories seen only in a pre-vote are
+ * included. Otherwise a server whose vote arrives late, or whose first append is lost, would be a learner until
+ * promoted, and a three-server cluster that lost its leader in that window would have no quorum of voters. If two
+ * directories are known for a server, the persisted one is listed, because it may have voted.
  */
 export function writeBootstrapEntry(
   self: NodeId,

@@ -18,56 +18,57 @@ import {
   type Sender,
 } from '../types.js';
 
-/** The part of the server's state that membership reads; it changes none of it. */
+/** The read-only part of the server's state that the identity guard needs. */
 type StateView = Readonly<
   Pick<RaftState, 'id' | 'peers' | 'config' | 'log' | 'commitIndex' | 'ticksSinceStart'>
 >;
 
-/** Facts about the addressee of a message that it may have forgotten with its disk. */
+/** What the sender knows about the recipient of a message, which the recipient may have lost with its disk. */
 type PeerMetadata = Pick<Message, 'acknowledged' | 'met' | 'founder' | 'admitted'>;
 
 /**
- * Which data directories count, and whose messages are refused. None of this is in the paper, which assumes that a disk
- * is never lost. Membership only answers: it sends no message, appends no entry and changes no role.
+ * Decides which data directories count towards a quorum and whose messages are rejected. None of this is in the paper,
+ * which assumes that a disk is never lost. The guard only answers queries: it sends no messages, appends no entries and
+ * changes no roles.
  *
- * A vote and an acknowledgement are promises of a disk. A server that comes back with an empty disk, or an older copy
- * of its own, has forgotten them, and must not count towards a majority until the cluster has restored them:
+ * Votes and acknowledgements are only as durable as the disk that records them. A server that restarts with an empty or
+ * rolled-back data directory has lost them, and must not count towards a quorum until it has caught up:
  *
- *     servers 0 and 1 hold entry 7, acknowledged to a client; 1 loses its disk; 0 is cut off; 2 never had entry 7.
- *     If 1 votes for 2 now, a majority leads without entry 7.
+ *     Servers 0 and 1 hold entry 7, acknowledged to a client. 1 loses its disk, 0 is partitioned, 2 never had entry 7.
+ *     If 1 votes for 2 now, 2 becomes leader without entry 7.
  *
- * So a directory has an id, and so has the cluster. A directory that is new to a cluster is a learner: it gets the log,
- * but neither votes nor counts. Once it has caught up, the leader appends an `admit` entry with the id of the new
- * directory. When that is committed, by the others alone, a majority without the learner holds all that was committed
- * before, and the learner does, too, since the entry comes after all that in its log: from then on it is a voter like
- * any other.
+ * Every data directory therefore has an id, as does the cluster. A directory that is new to a cluster is a learner: it
+ * receives the log, but neither votes nor counts towards a quorum. Once it has caught up, the leader promotes it by
+ * appending an `admit` entry with the new directory's id. The other servers commit that entry without the learner, so a
+ * majority of them holds everything committed earlier. So does the learner, because the entry follows all of that in
+ * its log. From then on it is an ordinary voter.
  *
- * A server that kept running when its directory was replaced elsewhere stays refused until it is stopped: were it taken
- * back, the two would replace each other forever. One that is started on such a directory is a learner.
+ * A process that keeps running after its directory was replaced elsewhere is rejected until it stops; if it were
+ * promoted again, the two processes would replace each other forever. A process that is started on a replaced directory
+ * becomes a learner.
  *
- * A process that was started without the directory of its server has forgotten the same promises, and cannot be
- * admitted. It and the servers that know of that directory refuse each other.
+ * A process that is started without its server's data directory has lost the same state, and cannot be promoted. It and
+ * the servers that know of that directory reject each other.
  *
- * The entry that founds the cluster names the directories that its leader has seen by then. A server that has one of
- * them and has never been restarted has lost nothing: it counts at once, even if it has missed everything that happened
- * since.
+ * The bootstrap entry lists the directories that the first leader has seen so far. A server that has one of them and
+ * has never restarted has lost nothing, so it is a voter immediately, even if it has missed everything since.
  */
 export class IdentityGuard {
-  /** The identity of this server's directory; null without one. */
+  /** The identity of this server's data directory; null for an in-memory server. */
   identity: Identity | null = null;
-  /** The server runs with another directory now; this process must stop. */
+  /** Another process with a different data directory has replaced this server; this process must stop. */
   isReplaced = false;
   readonly strangers = new RejectedPeers();
-  /** The storage batch that holds the identity; infinite until the step that changed it ends. */
+  /** The storage batch that persists the identity; Infinity until the step that changed the identity ends. */
   private identityBatch = 0;
-  /** The newest durable life of this server, which its messages carry. */
+  /** This server's latest durable incarnation, which is the one that its messages carry. */
   private life = { starts: 0, run: '' };
-  /** Whether a leader has counted this server's directory since the start. */
+  /** Whether a leader has accepted this server's directory since the process started. */
   private isRecognised = false;
-  /** Committed entries up to here have had their effect on the identity. */
+  /** Committed entries up to this index have been applied to the identity. */
   private identityIndex: number;
   private readonly admitted: Promotions;
-  /** Directories seen in pre-votes alone, which are not stored; the founding entry may name them. */
+  /** Directories seen only in pre-votes. They are not persisted, but the bootstrap entry may list them. */
   private readonly sighted = new Map<NodeId, string>();
   /** The last committed index that each server has acknowledged, as leaders report it. */
   private readonly acknowledgements = new Map<NodeId, number>();
@@ -75,7 +76,7 @@ export class IdentityGuard {
 
   /**
    * @param stored null for a new directory
-   * @param drawId returns a new id each time, for a cluster or a directory
+   * @param drawId generates a new id on each call, for a cluster, a directory or an incarnation
    */
   constructor(
     private readonly state: StateView,
@@ -96,49 +97,50 @@ export class IdentityGuard {
     return this.identity?.standing !== 'learner' && !this.isReplaced;
   }
 
-  /** Whether this server takes part in majorities: it is a member, and no entry names another directory in its place. */
+  /** Whether this server counts towards a quorum: it is a member, and no entry assigns it a different directory. */
   get isVoter(): boolean {
     const { identity } = this;
     return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');
   }
 
-  /** Whether this directory was in use before this start, and no leader has said since what it remembers of that. */
+  /** Whether this directory was used before this start, and no leader has yet confirmed that it is current. */
   get mayBeRolledBack(): boolean {
     return !this.isRecognised && (this.identity?.starts ?? 0) > 1;
   }
 
   /**
-   * Whether this server may only join a cluster, and has none yet. It does not campaign, not even after it has voted for
-   * a recovered server: until the founding entry is here, its log may lack some of what was recovered.
+   * Whether this server is configured to join an existing cluster and has not found one yet. It does not campaign, even
+   * after voting for a recovered server: until the bootstrap entry arrives, its log may lack some of the recovered
+   * data.
    */
   get isWaiting(): boolean {
     return this.state.config.joins === true && this.identity?.cluster === null && this.bootstrapId === null;
   }
 
   /**
-   * A waiting server elects no candidate that would draw the id of a new cluster. It does elect one that has an id
-   * already: a recovered directory has no other way to its first majority. (A candidate of a founded cluster has made
-   * this server a learner before it is asked.)
+   * A server that is waiting to join does not vote for a candidate that would bootstrap a cluster with a new id. It
+   * does vote for a candidate that already has a cluster id, because a recovered directory has no other way to reach
+   * its first quorum. (A candidate from a bootstrapped cluster has already made this server a learner at this point.)
    */
   mayElect({ sender }: Message): boolean {
     return !this.isWaiting || (sender?.cluster ?? null) !== null;
   }
 
   /**
-   * Whether this start of the directory, if there is one, is durable. A campaign before that would cost two writes of
-   * every voter, since it remembers the life with the vote, and once more when the life is announced: on slow disks the
-   * second write holds back the vote that the candidate asks for again.
+   * Whether the current incarnation is durable (always true in memory). Campaigning earlier would cost every voter two
+   * writes: one that records the previous incarnation with the vote, and another when the new incarnation is announced.
+   * On slow disks the second write delays the vote when the candidate retries.
    */
   get isAnnounced(): boolean {
     return this.identity === null || this.life.run === this.identity.run;
   }
 
-  /** Whether the identity has changed since it was last taken to be stored. */
+  /** Whether the identity has changed since it was last added to a storage batch. */
   get isChanged(): boolean {
     return this.identityBatch === Number.POSITIVE_INFINITY;
   }
 
-  /** This server as its messages describe it; undefined without a roster and a directory. */
+  /** The sender metadata for outgoing messages; undefined if there is neither a peer-list hash nor a directory. */
   get sender(): Sender | undefined {
     const { identity } = this;
     const { roster, isNamed, level } = this.state.config;
@@ -156,7 +158,7 @@ export class IdentityGuard {
     return sender;
   }
 
-  /** The id in the founding entry, the first one of a new log and a late one of a recovered log; null without one. */
+  /** The cluster id in the bootstrap entry (first in a new log, later in a recovered one); null if there is none. */
   private get bootstrapId(): string | null {
     const founding = this.state.log.identityEntries.findLast(({ kind }) => kind === 'cluster');
     return founding === undefined ? null : readBootstrapEntry(founding.command).cluster;
@@ -183,8 +185,9 @@ export class IdentityGuard {
   }
 
   /**
-   * The entry with which this server opens its term. A leader of founders whose log does not name their cluster yet gives
-   * it an id, or the one that its directory got when it was recovered; any other leader appends a no-op.
+   * The first entry of this server's term as leader. A bootstrap member whose log has no bootstrap entry yet appends
+   * one, with a newly generated cluster id or the id that its directory was given during recovery. Any other leader
+   * appends a no-op.
    */
   openingEntry(): [kind: 'noop' | 'cluster', command: string] {
     const { identity } = this;
@@ -206,7 +209,7 @@ export class IdentityGuard {
     return this.mismatches.splice(0);
   }
 
-  /** A life is announced only once it is durable: a server that forgot it would look like an older copy. */
+  /** An incarnation is announced only once it is durable: a server that lost it would appear to be rolled back. */
   persisted(batch: number): void {
     if (this.identity === null || batch < this.identityBatch) return;
     const { starts, run } = this.identity;
@@ -214,14 +217,14 @@ export class IdentityGuard {
   }
 
   /**
-   * Compares the sender of a message with this server, and learns from it. This comes before anything else of the message
-   * is looked at: a message of another cluster must not even raise the term.
+   * Validates the sender of a message against this server's identity, and records what the message reveals. This runs
+   * before any other processing: a message from another cluster must not even raise the term.
    *
    * @returns the reason to refuse the message, or null to accept it
    */
   judge(message: Message): RefusalReason | null {
     const { sender, from } = message;
-    // Also a learner needs a new id then: its peers would refuse the old one for ever.
+    // Even a learner needs a new directory id after a rollback: its peers would reject the old id forever.
     if (this.isRolledBack(message)) this.startOver();
     else if (this.hasLostEntries(message)) this.demote();
     const diskless = this.disklessSide(message);
@@ -230,7 +233,7 @@ export class IdentityGuard {
       return 'cluster';
     }
     if (message.type === 'refusal') {
-      // The server that refuses a founder may belong to the cluster to join, or to the one joined meanwhile.
+      // A refusal sent to a bootstrap member may come from the cluster that it should join, or has joined since.
       if (message.reason === 'cluster' && sender !== undefined) {
         this.join(sender, message);
         if (sender.cluster !== null && sender.cluster === this.identity?.cluster) return message.reason;
@@ -240,22 +243,23 @@ export class IdentityGuard {
     if (sender === undefined) return null;
     const reason = this.reasonToRefuse(sender);
     if (reason !== null) return reason === 'stranger' ? 'cluster' : this.reportMismatch(message, reason);
-    // A different history stays different until an append proves the contrary.
+    // A divergent history stays flagged until an append proves that the logs agree.
     if (!this.strangers.isKnown(from, 'history')) this.reconcile(from);
     this.join(sender, message);
     if (message.admitted?.isCommitted === true) this.applyPromotion(message.admitted);
     if (this.isSuperseded(from, sender)) {
       this.reportSuperseded(from, sender);
-      // Its requests do no harm: it lacks the entry that names the other directory, or knows that it does not count.
+      // Requests from a superseded process are harmless: either its log lacks the entry that promotes the other
+      // directory, or it knows that it is not a voter.
       return isRequest(message) ? null : 'cluster';
     }
-    // An older copy learns what it is from the life that the refusal reminds it of.
+    // The refusal carries the newest incarnation we know, so the peer can detect its rollback.
     return this.meets(message, sender) ? null : 'cluster';
   }
 
   /**
-   * Every leader's log holds all committed entries (Leader Completeness). A leader with a different entry in place of a
-   * committed one has a different history: a majority of its servers has lost its directories.
+   * Every leader's log holds all committed entries (Leader Completeness). A leader that has a different entry at a
+   * committed index therefore has a divergent history: a majority of the servers have lost their data directories.
    *
    * @returns the reason to refuse the append, or null to accept it
    */
@@ -273,18 +277,18 @@ export class IdentityGuard {
     return null;
   }
 
-  /** Ends the estrangement from `peer`. */
+  /** Clears the peer mismatch recorded for `peer`. */
   reconcile(peer: NodeId): void {
     if (this.strangers.accepted(peer, this.state.ticksSinceStart))
       this.mismatches.push({ peer, reason: null });
   }
 
-  /** A majority counts this server's directory. */
+  /** Records that a leader with a quorum has accepted this server's directory. */
   recognise(): void {
     this.isRecognised = true;
   }
 
-  /** Adopts what the leader knows of all directories: a follower may need it after the leader is gone. */
+  /** Adopts the leader's knowledge of all data directories, which a follower may need after the leader is gone. */
   learnFrom(request: LeaderRequest, hasQuorum: boolean): void {
     const directory = this.identity?.directory;
     // An append with entries does not say which directory it is for.
@@ -319,13 +323,13 @@ export class IdentityGuard {
     this.identityBatch = Number.POSITIVE_INFINITY;
   }
 
-  /** A `stranger` belongs to no cluster yet, while this server does: the refusal tells it which one to join. */
+  /** `stranger` means an unbootstrapped peer of a server that has a cluster: the refusal tells it which to join. */
   private reasonToRefuse(sender: Sender): RefusalReason | 'stranger' | null {
     const { identity } = this;
     if (this.isOtherList(sender) && !areOneCluster(this.sender ?? { cluster: null }, sender)) return 'roster';
     if (identity === null || sender.directory === '') return null;
     if (identity.cluster === null || identity.cluster === sender.cluster) return null;
-    // Founders follow a server that leads them into its cluster; they have nothing to lose.
+    // Bootstrap members have no state to lose, so they follow any server that leads them into its cluster.
     if (sender.standing === 'founder')
       return identity.standing === 'founder' && sender.cluster === null ? null : 'stranger';
     return 'cluster';
@@ -337,9 +341,9 @@ export class IdentityGuard {
   }
 
   /**
-   * Which end of a message, if any, runs without a directory although its server is known to have one. A server that
-   * has always run in memory is never named or met. A process in memory has no record of its own directory, but the
-   * messages of its peers mention it.
+   * Which end of a message, if any, is running in memory although that server is known to have a data directory. A
+   * server that has always run in memory appears in no identity entry and has no recorded incarnation. An in-memory
+   * process has no record of its own directory, but its peers' messages mention it.
    */
   private disklessSide({ from, sender, met, founder, admitted }: Message): MismatchReason | null {
     const { identity } = this;
@@ -351,9 +355,10 @@ export class IdentityGuard {
   }
 
   /**
-   * A founder that hears of a cluster belongs to it from now on: as a voter when its log begins with the same entry
-   * that founded it, or that entry names its directory and this is its first start: then it has lost nothing. Else it
-   * is a learner, until a server that knows the founders says otherwise.
+   * A bootstrap member joins the first cluster that it hears from. It joins as a voter if it cannot have lost anything:
+   * either its log holds that cluster's bootstrap entry, or that entry lists its directory and this is its first start.
+   * Otherwise it is a learner until it is promoted, or until a peer confirms that its directory was listed at
+   * bootstrap.
    */
   private join(sender: Sender, { founder }: Message): void {
     const { identity } = this;
@@ -369,10 +374,10 @@ export class IdentityGuard {
     this.setIdentity({ ...identity, cluster: sender.cluster, standing });
   }
 
-  /** Only the first founding entry counts. It makes all founders voters. */
+  /** Applies the bootstrap entry, which turns bootstrap members into voters. Only the first such entry counts. */
   private found(command: string): void {
     const { identity } = this;
-    // After a restart the log is read once more.
+    // The log is replayed after a restart, so the entry may already have been applied.
     if (identity === null || Object.keys(identity.founders).length > 0) return;
     const { cluster, founders } = readBootstrapEntry(command);
     if (identity.cluster === null ? identity.standing !== 'founder' : identity.cluster !== cluster) return;
@@ -392,7 +397,7 @@ export class IdentityGuard {
     if (own?.index === entry.index) this.applyPromotion(own);
   }
 
-  /** Remembers committed admissions whose entries this server will never see. */
+  /** Records committed promotions whose log entries this server will never see. */
   private adoptPromotions(admissions: Identity['admitted']): void {
     const { identity } = this;
     if (identity === null || admissions === undefined) return;
@@ -401,8 +406,9 @@ export class IdentityGuard {
   }
 
   /**
-   * Another directory of this server has been admitted. That is final once it is committed; before that the entry may be
-   * lost, and this server be needed. An admission from before its own is ignored.
+   * Handles the promotion of a different directory for this server. A promotion is final only once it is committed;
+   * until then the entry may be lost and this process may still be needed. A promotion older than this directory's own
+   * is ignored.
    */
   private applyPromotion({ directory, index }: Promotion): void {
     const { identity } = this;
@@ -413,18 +419,18 @@ export class IdentityGuard {
     else this.demote();
   }
 
-  /** Whether the log names another directory for the sender than the one with which it wants to count. */
+  /** Whether the sender claims to be a voter although the log assigns its server a different directory. */
   private isSuperseded(from: NodeId, { directory, standing }: Sender): boolean {
     return standing !== 'learner' && directory !== '' && !this.admitted.names(from, directory);
   }
 
-  /** Reports a server that runs twice, once the admission is committed: before that it may still be lost. */
+  /** Reports a duplicate (zombie) process, but only once the promotion is committed: until then it may be lost. */
   private reportSuperseded(peer: NodeId, { directory }: Sender): void {
     const { index = Infinity } = this.admitted.of(peer) ?? {};
     if (index <= this.state.commitIndex) this.report({ peer, reason: 'replaced' }, directory);
   }
 
-  /** Whether this directory holds less than its server has acknowledged. Acknowledgements of another directory say nothing. */
+  /** Whether this log is shorter than what this directory has acknowledged. Other directories' acks are ignored. */
   private hasLostEntries({ acknowledged = 0, admitted }: Message): boolean {
     const { identity } = this;
     if (identity === null) return false;
@@ -432,14 +438,14 @@ export class IdentityGuard {
     return isAboutThis && acknowledged > this.state.log.lastIndex;
   }
 
-  /** Whether this directory does not know of a life of its own that others have met. */
+  /** Whether a peer has seen an incarnation of which this directory has no record. */
   private isRolledBack({ met }: Message): boolean {
     const { identity } = this;
     if (identity === null || met?.directory !== identity.directory) return false;
     return met.starts > identity.starts || (met.starts === identity.starts && met.run !== identity.run);
   }
 
-  /** This directory is an older copy or a replaced one, and is treated as a new directory unless it is one. */
+  /** Turns a rolled-back or replaced directory into a learner with a new id, unless it is already a learner. */
   private demote(): void {
     if (this.identity?.standing !== 'learner') this.startOver();
   }
@@ -450,11 +456,10 @@ export class IdentityGuard {
   }
 
   /**
-   * Remembers the newest life of a peer; false when the peer comes from an older copy of its directory, or its message is
-   * old.
+   * Records a peer's latest incarnation. Returns false if the peer's directory was rolled back or the message is stale.
    *
-   * Nothing is stored of a pre-vote, which promises nothing: the write would come before that of the vote that follows,
-   * and on slow disks an election would take twice as long.
+   * Nothing is persisted for a pre-vote, which is not binding. That write would delay the write of the vote that
+   * follows, and on slow disks an election would take twice as long.
    */
   private meets({ from, type }: Message, { directory, starts, run }: Sender): boolean {
     const { identity } = this;
@@ -481,13 +486,13 @@ export class IdentityGuard {
       const isNewer = known?.directory !== life.directory || life.starts > known.starts;
       return isNewer ? [[peer, life] as const] : [];
     });
-    // Followers do not talk to each other, so only the leader can tell that a peer is back on its directory.
+    // Followers do not talk to each other, so only the leader can report that a peer has its directory again.
     for (const [peer] of newer) if (this.strangers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
     if (newer.length > 0)
       this.setIdentity({ ...identity, met: { ...identity.met, ...Object.fromEntries(newer) } });
   }
 
-  /** Records that this server and the sender ignore each other; returns the reason. */
+  /** Records a peer mismatch between this server and the sender, and returns the reason. */
   private reportMismatch<Reason extends MismatchReason>(
     { from: peer, sender }: Message,
     reason: Reason,

@@ -2,7 +2,7 @@ import { readBootstrapEntry } from './bootstrap.js';
 import type { RaftLog } from '../log.js';
 import type { Promotion, Identity, NodeId } from '../types.js';
 
-/** The command of the entry that takes a server back with this directory. */
+/** Encodes the command of the `admit` entry that promotes the learner with this directory to voter. */
 export function writePromotion(server: NodeId, directory: string): string {
   return `${server} ${directory}`;
 }
@@ -13,14 +13,14 @@ export function readPromotion(command: string): [server: NodeId, directory: stri
 }
 
 /**
- * Which directory of each server counts. A server may run twice: started elsewhere, on an empty directory, while its old
- * process lives on and is still reached by some. If both counted, two majorities need not share a server:
+ * Tracks learner promotions, which determine the one data directory of each server that may vote. A server can run
+ * twice: it is started elsewhere on an empty directory while its old process is still alive and reachable by some
+ * peers. If both processes counted, two majorities might not overlap. For example, servers 0 and 1 have promoted the
+ * new directory of server 2, and 0 commits entry 7 with that directory alone. Server 1 then reaches the old process,
+ * and the two elect 1, which lacks entry 7.
  *
- * servers 0 and 1 have admitted the new directory of 2; 0 commits entry 7 with it alone; 1 reaches the old process, and
- * the two elect 1, which lacks entry 7.
- *
- * So the newest entry of one's own log that names a directory decides, committed or not, as with every change of
- * membership (dissertation, section 4.1). Where no entry names one, any directory counts that calls itself a voter.
+ * So the latest entry in the local log that names a directory decides, whether or not it is committed, as with any
+ * membership change (dissertation, section 4.1). If no entry names one, any directory that claims to be a voter counts.
  */
 export class Promotions {
   private admissions: NonNullable<Identity['admitted']> = {};
@@ -30,7 +30,7 @@ export class Promotions {
 
   constructor(private readonly log: RaftLog) {}
 
-  /** The newest admission of a server; undefined when its directory was never replaced. */
+  /** The latest promotion of a server; undefined if its directory was never replaced. */
   of(server: NodeId): Promotion | undefined {
     if (this.version !== this.log.identityEntriesVersion) this.read();
     return this.admissions[server];
@@ -42,7 +42,7 @@ export class Promotions {
     return named === undefined || named === directory;
   }
 
-  /** Adopts the committed admissions, whose entries may have been compacted away. */
+  /** Adopts the committed promotions, whose entries may have been compacted away. */
   remember(stored: Identity['admitted']): void {
     if (this.stored === stored) return;
     this.stored = stored;
@@ -59,7 +59,7 @@ export class Promotions {
   }
 }
 
-/** These admissions plus the one in a further entry. */
+/** Returns `admitted` plus the promotion in the given entry. */
 export function withPromotion(
   admitted: Identity['admitted'],
   { command, index }: { readonly command: string; readonly index: number },
@@ -68,7 +68,7 @@ export function withPromotion(
   return newestOf(admitted, { [server]: { directory, index } });
 }
 
-/** The newest admission of each server; `admitted` itself when nothing is newer. */
+/** Merges promotions, keeping the latest for each server. Returns `admitted` itself if nothing is newer. */
 export function newestOf(
   admitted: Identity['admitted'] = {},
   others: NonNullable<Identity['admitted']>,

@@ -1,11 +1,11 @@
 import type { PeerMismatch } from '../output.js';
 import type { NodeId, MismatchReason } from '../types.js';
 
-/** A stranger that was heard within this time is still there: its number may be that of two servers. */
+/** A rejected peer stays listed for at least this long, because two processes may share one id. */
 const PRESENT_TICKS = 1_000;
-/** A stranger that is silent for this time is gone. */
+/** A rejected peer that has been silent for this long is no longer listed. */
 const GONE_TICKS = 6_000;
-/** The number of strangers that are reported: a message can claim any list. */
+/** Bounds the number of reported mismatches, because a message can claim any peer list. */
 const REPORTED_MAX = 1_000;
 
 interface RejectedPeer {
@@ -15,8 +15,9 @@ interface RejectedPeer {
 }
 
 /**
- * The servers that this one ignores, and why. A stranger is identified by what it claims to be, and not by its number
- * alone: with a mistake in a cluster file a foreign server has the number of a member, and both are heard in turn.
+ * The peers that this server rejects, and why. A rejected peer is identified by what it claims to be, not by its id
+ * alone: after a mistake in a cluster file, a foreign server can have the same id as a member, and messages from the
+ * two are interleaved.
  */
 export class RejectedPeers {
   private readonly known = new Map<NodeId, RejectedPeer>();
@@ -27,15 +28,15 @@ export class RejectedPeers {
   }
 
   /**
-   * Records that a server which calls itself `peer` is ignored.
+   * Records the rejection of a server that identifies itself as `peer`.
    *
-   * @param claim its list of servers, cluster or directory, whichever is the reason
+   * @param claim its peer-list hash, cluster id or directory id, depending on the reason
    */
   ignored(peer: NodeId, reason: MismatchReason, claim: string, tick: number): void {
     this.known.set(peer, { reason, claim, heardAt: tick });
   }
 
-  /** Whether this has not been reported yet. */
+  /** Marks this mismatch as reported, and returns whether it is new. */
   isNews({ peer, reason }: PeerMismatch, claim: string): boolean {
     const key = `${peer} ${reason} ${claim}`;
     if (this.reported.has(key) || this.reported.size >= REPORTED_MAX) return false;
@@ -43,7 +44,7 @@ export class RejectedPeers {
     return true;
   }
 
-  /** A valid message from `peer` has arrived; returns whether it counts as a member again. */
+  /** Records a valid message from `peer`. Returns whether this resolves a reported mismatch. */
   accepted(peer: NodeId, tick: number): boolean {
     const stranger = this.known.get(peer);
     if (stranger === undefined) return false;
@@ -54,7 +55,7 @@ export class RejectedPeers {
     return this.reported.delete(`${peer} ${reason} ${claim}`);
   }
 
-  /** The strangers that were heard recently. */
+  /** The rejected peers that were heard from recently. */
   present(tick: number): ReadonlyMap<NodeId, MismatchReason> {
     const present = [...this.known].filter(([, { heardAt }]) => tick - heardAt < GONE_TICKS);
     return new Map(present.map(([peer, { reason }]) => [peer, reason]));
