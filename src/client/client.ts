@@ -47,10 +47,11 @@ export interface NamedUpdate {
 }
 
 /**
- * A client of a SurfStore metadata cluster. It finds the leader, follows it when it changes, and tries again until the
- * deadline of the operation: an update carries a request id, so it takes effect once however often it was sent (with
- * servers that offer no sessions it is sent again only when it certainly was not done). Errors are {@link ClientError}s
- * that say whether the outcome is known; a `TypeError` means that a server's answer does not belong to this service.
+ * A client of a SurfStore metadata cluster. It finds the leader, follows leader changes, and retries until the
+ * operation's deadline. An update carries a request id, so it takes effect only once however often it is sent. (If the
+ * servers do not support sessions, an update is retried only when it certainly had no effect.) Errors are {@link
+ * ClientError}s that say whether the outcome is known; a `TypeError` means that a response did not come from this
+ * service.
  *
  * @example
  *   ```ts
@@ -142,8 +143,8 @@ export class SurfStoreClient {
   }
 
   /**
-   * Removes from the map the files that were deleted at least this long ago, and returns how many names were forgotten
-   * meanwhile. Each of them starts again at version 1. A dry run only counts them.
+   * Purges the tombstones of files that were deleted at least this long ago, and returns how many were purged during
+   * the call. A purged name starts again at version 1. A dry run only counts them.
    *
    * @throws ClientError; the call may be repeated whatever its outcome
    */
@@ -153,13 +154,13 @@ export class SurfStoreClient {
   ): Promise<number> {
     const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
     if (isDryRun) return asInt(await this.caller.read(forgetting, options));
-    // The answer counts only what the last attempt has done.
+    // The response counts only the last attempt, so compare the totals before and after.
     const before = await this.getForgotten(options);
     await this.caller.writeNamed(forgetting, options);
     return (await this.getForgotten(options)).names - before.names;
   }
 
-  /** A summary of the names that {@link forgetDeleted} has removed. Linearizable. @throws ClientError */
+  /** A summary of the tombstones that {@link forgetDeleted} has purged. Linearizable. @throws ClientError */
   async getForgotten(options: OperationOptions = {}): Promise<ForgottenNames> {
     return asForgotten(await this.caller.read(call('getforgotten'), options));
   }
@@ -232,7 +233,7 @@ export class SurfStoreClient {
   }
 
   /**
-   * Has the leader hand over to this server, or to the first that has caught up. Returns the server that leads then.
+   * Transfers leadership to this server, or to the first voter that has caught up. Returns the id of the new leader.
    *
    * @throws ClientError `refused` when no such server can take over
    */
@@ -243,7 +244,7 @@ export class SurfStoreClient {
   }
 
   /**
-   * The server that leads, according to the servers themselves.
+   * The current leader, according to the servers themselves.
    *
    * @throws ClientError `noLeader` when none was found within the deadline
    */
@@ -274,10 +275,10 @@ export type KeyValueClientOptions = ClusterClientOptions;
 type Storable = JsonValue | object;
 
 /**
- * A client of the key/value service of a cluster. Values are anything that JSON can carry. It finds the leader, follows
- * it when it changes, and tries again until the deadline of the operation; a write takes effect once, however often it
- * was sent. Errors are {@link ClientError}s that say whether the outcome is known; a `TypeError` means that a server's
- * answer does not belong to this service, or that a value cannot be written as JSON.
+ * A client of a cluster's key/value service. Values can be any JSON value. It finds the leader, follows leader changes,
+ * and retries until the operation's deadline; a write takes effect only once, however often it is sent. Errors are
+ * {@link ClientError}s that say whether the outcome is known; a `TypeError` means that a response did not come from
+ * this service, or that a value cannot be serialized as JSON.
  *
  * @example
  *   ```ts
@@ -396,7 +397,7 @@ function jsonOf(value: Storable): string {
   return json;
 }
 
-/** JSON.stringify leaves out what it cannot write, or writes null for it. */
+/** Rejects the values that JSON.stringify would silently omit or replace with null. */
 function requireJson(value: unknown, where: string): void {
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return;
   if (typeof value === 'number' && Number.isFinite(value)) return;

@@ -164,14 +164,15 @@ export class ClusterCaller<Call, Answer> {
   }
 
   /**
-   * Takes a sequence number only once it is this write's turn: by then a session may be free, which saves opening one.
+   * Takes a sequence number only after the write has acquired the semaphore: a session may be idle by then, which saves
+   * opening a new one.
    */
   private async numbered(
     callFor: (request: RequestId | undefined) => Call,
     operation: ClientOperation,
   ): Promise<Answer> {
     const write = new NumberedWrite(this.sessions);
-    // An unknown error leaves the outcome open.
+    // An unrecognized error leaves the outcome unknown.
     let outcome: ClientError['outcome'] = 'unknown';
     try {
       return await this.tryServers(operation, (server) =>
@@ -292,7 +293,7 @@ export class ClusterCaller<Call, Answer> {
     const timeoutMs = operation.remainingMs();
     const headMs = Math.min(attemptMs, timeoutMs);
     const attempt = this.carrier.attempt(server, call, { timeoutMs, headMs, signal: operation.signal });
-    // Without a limit it is the only attempt.
+    // An attempt without a time limit is the only attempt, so it must not be abandoned.
     return Number.isFinite(attemptMs) ? this.watch.over(server, attempt) : attempt;
   }
 
@@ -339,7 +340,9 @@ class NumberedWrite {
     return this.call.request;
   }
 
-  /** Abandons a session that the service no longer accepts. False when it was fresh: another one would be refused, too.
+  /**
+   * Abandons a session that the service no longer accepts. Returns false if the session was new, since another new one
+   * would be refused too.
    */
   leaveSession(): boolean {
     this.call?.end('expired');

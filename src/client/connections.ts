@@ -35,7 +35,7 @@ export interface RpcCall {
 
 /** The XML-RPC connections to all servers of a cluster. */
 export class Connections implements Carrier<RpcCall, ParsedValue> {
-  /** A server that has moved is another object, and gets a client of its own. */
+  /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
   private readonly clients = new Map<ServerInfo, XmlRpcClient>();
 
   constructor(private readonly http = new HttpClient()) {}
@@ -79,7 +79,10 @@ export class Connections implements Carrier<RpcCall, ParsedValue> {
 const USUAL_CHARS = 64 * 1024;
 const CHARS_PER_MS = 256;
 
-/** A long call that is resent while a busy leader still works on it doubles that work, and never gets through. */
+/**
+ * Extends the timeout of a large call. Resending it while a busy leader is still processing it would double the work,
+ * and the call would never succeed.
+ */
 function limitsFor(chars: number, limits: AttemptLimits): AttemptLimits {
   if (chars <= USUAL_CHARS) return limits;
   return { ...limits, headMs: Math.min(limits.timeoutMs, limits.headMs + chars / CHARS_PER_MS) };
@@ -176,7 +179,7 @@ function textOf(message: KeyValueMessage, timeoutMs: number): string {
   return `{"type":"${type}","payload":{"key":${JSON.stringify(key)}${value}},${request}${limits}}`;
 }
 
-/** Slightly less than the client waits: the server's own report says more than a timeout. */
+/** Slightly shorter than the client's timeout, because the server's error is more informative than a timeout. */
 function serverTimeoutMs(timeoutMs: number): number {
   return Math.min(SERVER_TIMEOUT_MS_MAX, Math.max(1, Math.floor(0.9 * timeoutMs)));
 }
@@ -191,7 +194,7 @@ interface HttpTarget {
   readonly path: string;
 }
 
-/** A whole response. */
+/** A complete response. */
 interface Page {
   readonly status: number;
   readonly text: string;
@@ -239,7 +242,8 @@ type MessageType = KeyValueMessage['type'];
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Interprets the response to a message.
+/**
+ * Interprets the response to a message.
  *
  * @throws TypeError when it is not a reply of this service
  */

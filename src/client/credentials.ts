@@ -5,17 +5,17 @@ import { messageOf } from '../util/errors.js';
 import { canBeToken, type Credentials } from '../wire/net/credentials.js';
 import { BEGIN, certificatesIn } from '../wire/net/pem.js';
 
-/** How a client gets into a cluster that was started with `--tokens` or `--tls`. An empty text stands for none. */
+/** The credentials for a cluster that was started with `--tokens` or `--tls`. An empty string means none. */
 export interface CredentialOptions {
   /**
-   * A token of the servers' file. A function is asked before each request, so the token can change.
+   * A token from the servers' token file. A function is called before each request, so the token can be rotated.
    *
    * @default the environment variable SURFSTORE_TOKEN
    */
   readonly token?: string | (() => string) | undefined;
   /**
-   * The cluster's `ca.crt`: its path, or its text. With it all calls use TLS. A file is read again for each new
-   * connection, so the authority can change.
+   * The cluster's `ca.crt`, as a path or as PEM text. If set, all calls use TLS. A file is reread for each new
+   * connection, so the CA can be rotated.
    *
    * @default the environment variable SURFSTORE_CA
    */
@@ -23,9 +23,9 @@ export interface CredentialOptions {
 }
 
 /**
- * The credentials of these options, or else of the environment.
+ * The credentials from these options, falling back to the environment.
  *
- * @throws ConfigError when the token or the authority is unusable
+ * @throws ConfigError if the token or the CA certificate is unusable
  */
 export function credentialsOf({ token, ca }: CredentialOptions = {}): Credentials {
   const { SURFSTORE_TOKEN = '', SURFSTORE_CA = '' } = process.env;

@@ -7,7 +7,7 @@ import { TOKEN_EXPOSED } from '../wire/net/credentials.js';
 import { ClientError, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 
-/** A denial's own text, or that text after the address of its server and its status. */
+/** Matches a `notAllowed` message, optionally prefixed with the server's address and the HTTP status. */
 const DENIAL = /^(?:\S+:\d+: )?(?:HTTP status 40[13]: )?notAllowed: /;
 
 /** Advice, by the code of an `HttpError` or the status of a response. */
@@ -24,15 +24,15 @@ const PROXY_NEEDS_TLS = /HTTP request (?:was sent )?to (?:an )?HTTPS/;
 const PROXY_ADVICE = `the proxy needs TLS: set SURFSTORE_CA (option ca); if a token was set, ${TOKEN_EXPOSED}`;
 
 /**
- * The failure for an error by which a server and this client do not accept each other; undefined for any other error.
- * Another server may accept the client, while tokens or certificates are being changed.
+ * The failure for an authentication, authorization or certificate error; undefined for any other error. It is retried,
+ * because another server may accept the client while tokens or certificates are being rotated.
  *
- * @param status of the response whose text the error holds, if there was one
+ * @param status the HTTP status of the response that caused the error, if there was one
  */
 export function denialOf(error: Error, status?: number): Failure | undefined {
   const usual = ADVICE[status ?? (error instanceof HttpError ? error.code : '')];
   const isPlainToProxy = status === 400 && PROXY_NEEDS_TLS.test(error.message);
-  // Without this word the status may come from a proxy, or from another implementation.
+  // Without the `notAllowed` keyword, the status may come from a proxy or from another implementation.
   const isDenied = status === undefined ? usual !== undefined : DENIAL.test(error.message);
   if (!isDenied && !isPlainToProxy) return undefined;
   // The text for an expired certificate has its own advice.
@@ -71,7 +71,7 @@ export class Denials {
     return denial !== undefined;
   }
 
-  /** @throws ClientError `denied` when most servers have denied: waiting for a leader among the rest is of no use */
+  /** @throws ClientError `denied` if a majority of the servers denied access, so that waiting for a leader is futile */
   check(outcome: FailureOutcome = 'notDone'): void {
     const [first] = this.errors;
     if (first === undefined || 2 * this.errors.length <= this.servers) return;

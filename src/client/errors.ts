@@ -14,8 +14,9 @@ import type { ServerInfo } from './leaderFinder.js';
 export type ClientErrorCode = 'noLeader' | 'deadline' | 'refused' | 'denied' | 'unreachable' | 'aborted';
 
 /**
- * An operation ended without a result. `outcome` covers all its attempts: `notDone`, it had no effect and never will;
- * `unknown`, it may have taken effect, or may still do so, once. `cause` is the last failure.
+ * An operation ended without a result. `outcome` covers all its attempts: `notDone` means that it had no effect and
+ * never will; `unknown` means that it may have taken effect or may still do so, at most once. `cause` is the last
+ * failure.
  */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
@@ -48,7 +49,7 @@ export interface Failure {
   readonly leader: number | undefined;
   /** The kind of the service's refusal; absent when something else ended the attempt. */
   readonly kind?: ErrorKind;
-  /** Whether the server and the client do not accept each other's credentials. */
+  /** Whether the server rejected the client's token, or the client rejected the server's TLS setup. */
   readonly isDenial?: boolean;
 }
 
@@ -63,8 +64,7 @@ export interface AttemptLimits {
   readonly signal?: AbortSignal | undefined;
 }
 
-/**
- * How calls reach the servers of a cluster: each attempt ends in an answer or in a classified failure. */
+/** The transport for calls to a cluster's servers. Each attempt ends in an answer or in a classified failure. */
 export interface Carrier<Call, Answer> {
   /** @throws TypeError when the server's answer does not belong to this service */
   attempt(server: ServerInfo, call: Call, limits: AttemptLimits): Promise<Attempt<Answer>>;

@@ -6,8 +6,8 @@ export interface ServerInfo {
 }
 
 /**
- * Chooses which server to ask next: the one that a refusal named, else the last known leader, else the others
- * in turn. A hint is followed once per round, so that servers that name each other do not keep a client busy.
+ * Chooses which server to try next: the one in a leader hint, else the last known leader, else the others round-robin.
+ * Each server is tried once per round, so hints that point at each other cannot keep a client looping.
  */
 export class LeaderFinder {
   private presumed: number | undefined;

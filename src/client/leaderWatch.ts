@@ -10,7 +10,7 @@ const SUSPECT_MS = 300;
 
 /** The interval between two checks of the open attempts. */
 const POLL_MS = 100;
-/** After this many polls that find no leader, poll slowly: there is no majority, and clients may wait for hours. */
+/** After this many polls find no leader, poll slowly: there is no majority, and clients may wait for hours. */
 const QUICK_POLLS = 15;
 const SLOW_POLL_MS = 1_000;
 
@@ -30,9 +30,9 @@ interface OpenAttempt {
 }
 
 /**
- * Abandons attempts at a server that is silent while another one is the leader: its machine may have lost power or its
- * network, and then nothing closes the connection. A leader that is merely slow keeps its calls, because there is no
- * other leader. All attempts of a client share the status requests.
+ * Abandons attempts at an unresponsive server once another server is the leader. The unresponsive machine may have lost
+ * power or its network, in which case nothing closes the connection. A leader that is merely slow keeps its calls,
+ * because there is no other leader. All attempts of a client share the status requests.
  */
 export class LeaderWatch {
   private readonly attempts = new Set<OpenAttempt>();
@@ -41,7 +41,7 @@ export class LeaderWatch {
   /** The number of consecutive polls that found no leader among the other servers. */
   private emptyPolls = 0;
 
-  /** @param http the connections of the calls: with TLS, further ones would add handshakes when servers are busiest */
+  /** @param http the calls' connection pool; with TLS, separate connections would add handshakes at peak load */
   constructor(
     private readonly servers: readonly ServerInfo[],
     http?: HttpClient,

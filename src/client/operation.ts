@@ -5,7 +5,7 @@ import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
 
 /**
- * The least time worth an attempt. With less, it would rarely get an answer, and would turn a known outcome into an
+ * The minimum time for an attempt. A shorter one would rarely get an answer, and would turn a known outcome into an
  * unknown one.
  */
 const ATTEMPT_MS_MIN = 20;
@@ -28,9 +28,7 @@ export interface OperationDefaults {
   readonly servers: readonly ServerInfo[];
 }
 
-/**
- * One operation from its first attempt to its end: its deadline, its pauses, and the error that sums up its failures.
- */
+/** One operation across all its attempts: its deadline, its backoff, and the error that summarizes its failures. */
 export class ClientOperation {
   private readonly controller = new AbortController();
   private readonly endsAt: number;
@@ -84,8 +82,8 @@ export class ClientOperation {
   }
 
   /**
-   * Records a failure. When a server that has answered before stays silent for the remaining time, its earlier answer
-   * still stands: it is merely late, and is not holding the call as a leader.
+   * Records a failure. If a server that answered earlier times out, its earlier answer remains the last failure: the
+   * server is merely slow, and is not blocking the call as a leader.
    *
    * @param server the id of the server that was asked
    * @throws ClientError when another attempt would not help, or would be too late
@@ -171,7 +169,7 @@ export class Semaphore {
 
   constructor(private readonly most: number) {}
 
-  /** @throws ClientError when the operation ends before its turn */
+  /** @throws ClientError if the operation ends before it gets a slot */
   async pass<T>(operation: ClientOperation, action: () => Promise<T>): Promise<T> {
     if (this.taken < this.most) this.taken += 1;
     // A timer may fire slightly early.

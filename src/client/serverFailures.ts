@@ -20,10 +20,10 @@ const DOWN_KINDS: readonly (ErrorKind | undefined)[] = [
   'stoppedWhileWaiting',
 ];
 
-/** The last failure of one operation at each server. The last one overall often comes from an uninvolved server. */
+/** The last failure of one operation at each server. The last failure overall often comes from an irrelevant server. */
 export class ServerFailures {
   private readonly failures = new Map<number, Failure>();
-  /** The leader that was named last. */
+  /** The leader in the most recent leader hint. */
   private named: number | undefined;
 
   constructor(private readonly servers: readonly ServerInfo[]) {}
@@ -33,7 +33,7 @@ export class ServerFailures {
     if (failure.leader !== undefined) this.named = failure.leader;
   }
 
-  /** Undefined when the failures show no more than the last one does. */
+  /** Undefined if the failures together say no more than the last one does. */
   diagnosis(): Diagnosis | undefined {
     const [leader, majority] = [this.leaderProblem(), this.majorityProblem()];
     if (leader === undefined)

@@ -11,14 +11,15 @@ import type { ServerInfo } from './leaderFinder.js';
 const SILENCE_MS = 1_000;
 
 /**
- * A client's list of servers, which follows a leader that has moved. An address in a refusal is not enough for that:
- * behind proxies and in containers it may lead somewhere else from here, even to another cluster. So the client asks for
- * the whole list of the server that named it, and adopts that only if most of it is the client's own.
+ * A client's server list, which is updated when the leader has moved to a new address. The address in a leader hint is
+ * not enough: behind proxies and in containers it may resolve differently for the client, even to another cluster. So
+ * the client fetches the full list from the server that sent the hint, and adopts it only if most of it matches its
+ * own.
  */
 export class ServerList {
-  /** By the order in which they were given; changed in place, since all parts of a client share it. */
+  /** In the order given. Modified in place, because all parts of a client share it. */
   readonly servers: ServerInfo[];
-  /** The addresses whose lists turned out to be no move. */
+  /** Hinted addresses for which the fetched list did not turn out to be a move within this cluster. */
   private readonly foreign = new Set<string>();
   private readonly http: HttpClient;
   private isAsking = false;
@@ -29,8 +30,8 @@ export class ServerList {
   }
 
   /**
-   * After a round of attempts that all failed: looks into a refusal that names the leader by another address. No operation
-   * waits for the answer; a later round uses it.
+   * Called after a round in which all attempts failed. If a leader hint has an unfamiliar address, fetches that
+   * server's list in the background, for use in a later round.
    */
   followLeader(failures: ReadonlyMap<number, Failure>): void {
     if (this.isAsking) return;
@@ -87,7 +88,7 @@ export class ServerList {
   }
 }
 
-/** The address of the leader that a refusal names. */
+/** The leader's address in a leader hint. */
 function namedAddressIn({ message }: Error): string | undefined {
   return /server \d+ at (\S+:\d+)/.exec(message)?.[1];
 }

@@ -51,31 +51,31 @@ export interface ServerStatus {
   readonly waitingCalls: number;
   /** The peers that this server ignores because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
-  /** The servers that it refuses, since they do not belong to its cluster, and why. */
+  /** The peers that this server rejects because they do not belong to its cluster, and why. */
   readonly estranged: readonly { readonly id: number; readonly reason: string }[];
   readonly files: number;
   readonly uptimeSeconds: number;
   readonly version: string;
   readonly peers: readonly PeerInfo[];
-  /** Present while it runs with `--join` and has not met its cluster. */
+  /** Present while the server runs with `--join` and has not yet heard from its cluster. */
   readonly isJoining?: boolean;
-  /** The feature level of its program. Servers of level 0 report none of the following. */
+  /** The feature level of the server's binary. Servers at level 0 report none of the following. */
   readonly programLevel?: number;
   /** The feature level that its cluster uses. */
   readonly clusterLevel?: number;
-  /** From the leader, during an upgrade: the servers that the next level waits for. */
+  /** Reported by the leader during a rolling upgrade: the servers that are holding back the next feature level. */
   readonly levelHeldBackBy?: readonly number[];
-  /** From the leader, during an upgrade: the time until the next level; otherwise -1. */
+  /** Reported by the leader during a rolling upgrade: the time until the feature level is raised; otherwise -1. */
   readonly levelRisesInSeconds?: number;
-  /** Checksums of all results up to an entry: servers with another `crc` at the same `index` have different states. */
+  /** State checksums over all results up to an index. A different `crc` at the same `index` means diverged states. */
   readonly resultSums?: readonly { readonly index: number; readonly crc: string }[];
 }
 
-/** The names of deleted files that a cluster has forgotten. */
+/** A summary of the tombstones that a cluster has purged. */
 export interface ForgottenNames {
-  /** How many, ever. */
+  /** The total number purged so far. */
   readonly names: number;
-  /** The highest version that one of them had. */
+  /** The highest version of any purged tombstone. */
   readonly version: number;
   /** The id of the cluster, which a restore changes; empty without data directories. */
   readonly cluster: string;

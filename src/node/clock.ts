@@ -1,13 +1,13 @@
-/** Calls back at a fixed pace. */
+/** Calls back at a fixed interval. */
 export interface Ticker {
   start(onTick: () => void): void;
   stop(): void;
   /**
-   * The next `quietTicks` ticks need not come on time, until this is called again: they may come together, before the
-   * tick that follows them, or when {@link catchUp} is called.
+   * Allows the next `quietTicks` ticks to be deferred, until this is called again. Deferred ticks are delivered
+   * together, either before the tick that follows them or when {@link catchUp} is called.
    */
   putOff(quietTicks: number): void;
-  /** Something is about to happen: ticks whose time has passed come now. */
+  /** Delivers the deferred ticks that are due. Called before any other event is handled. */
   catchUp(): void;
 }
 
@@ -27,22 +27,23 @@ export const systemClock: Clock = {
 };
 
 /**
- * The largest number of ticks that are put off. A process that was stalled cannot tell how many of these it has missed,
- * and each brings an election nearer although messages may wait to be read.
+ * The maximum number of deferred ticks. A stalled process cannot tell how many of them it has missed, and each one
+ * brings an election closer even though messages may be waiting to be read.
  */
 const PUT_OFF_MAX = 15;
 
 /**
- * Ticks on a fixed grid, so that lateness does not add up. Ticks missed while the process was stalled are
- * skipped, not replayed: a burst of them would start an election at once although messages wait to be read.
+ * Ticks on a fixed schedule, so that timer delays do not accumulate. Ticks missed while the process was stalled are
+ * skipped, not replayed: a burst of them would start an election immediately even though messages are waiting to be
+ * read.
  *
- * While ticks are put off the process sleeps: an idle server would otherwise wake up a hundred times a second, only to
- * count.
+ * The process sleeps while ticks are deferred; otherwise an idle server would wake up a hundred times a second just to
+ * increment counters.
  */
 export class GridTicker implements Ticker {
   private onTick: (() => void) | undefined;
   private cancel = (): void => undefined;
-  /** The times of the next pending tick, of the next one that may not be put off, and of the next wake-up. */
+  /** The times of the next pending tick, of the next tick that cannot be deferred, and of the next wake-up. */
   private nextMs = 0;
   private neededMs = 0;
   private wakeMs = 0;
@@ -88,7 +89,7 @@ export class GridTicker implements Ticker {
     if (this.onTick === onTick) this.sleep();
   }
 
-  /** Missed ticks never come: the grid continues as though that time had not passed. */
+  /** Drops missed ticks: the schedule continues as if that time had not passed. */
   private skip(missed: number): void {
     if (missed <= 0) return;
     this.nextMs += missed * this.tickMs;
@@ -119,8 +120,8 @@ export class GridTicker implements Ticker {
 }
 
 /**
- * Runs a function soon, after work that is already queued; the returned function cancels it. The simulator brings its
- * own.
+ * Runs a function after the work that is already queued; the returned function cancels it. The simulator supplies its
+ * own implementation.
  */
 export type Defer = (run: () => void) => () => void;
 
@@ -135,7 +136,7 @@ export const atOnce: Defer = (run) => {
   return () => undefined;
 };
 
-/** Gathers what comes in one turn of the event loop, and hands it over together. */
+/** Collects the items added during one event-loop iteration, and delivers them as one batch. */
 export class TurnBatch<Item> {
   private items: Item[] = [];
 
@@ -153,17 +154,17 @@ export class TurnBatch<Item> {
     });
   }
 
-  /** Forgets what has not been handed over. */
+  /** Discards the items that have not been delivered. */
   clear(): void {
     this.items = [];
   }
 }
 
 /**
- * Long work in short pieces, so that everything else gets its turn in between.
+ * Runs a long task in short steps, yielding to the event loop between them.
  *
- * @param step does one piece; false when that was the last
- * @returns a function that cancels the remaining pieces
+ * @param step performs one step; returns false after the last
+ * @returns a function that cancels the remaining steps
  */
 export function inPieces(defer: Defer, step: () => boolean): () => void {
   let cancel = (): void => undefined;

@@ -1,8 +1,9 @@
 import type { NodeId } from '../raft/types.js';
 
 /**
- * The links that the hook `makeUnreachableFrom` has cut, and the one place that honours them: all that comes from a peer,
- * request or answer, passes {@link deliver}. Only the dashboard's calls do not, since its buttons must heal a cut.
+ * Simulated network partitions: the links cut by the `makeUnreachableFrom` hook, enforced only here. Every request and
+ * response from a peer passes through {@link deliver}. The exception is dashboard calls, because the dashboard must be
+ * able to heal a partition.
  */
 export class CutLinks {
   private cutOff: ReadonlySet<NodeId> = new Set();
@@ -12,13 +13,13 @@ export class CutLinks {
     return [...this.cutOff].sort((a, b) => a - b);
   }
 
-  /** Cuts off these peers, and no others. */
+  /** Replaces the set of peers that are cut off. */
   cut(peers: readonly NodeId[]): void {
     this.cutOff = new Set(peers);
   }
 
   /**
-   * Lets a message of a peer arrive, unless the link is cut. Then it has no effect and no answer, as in a broken network.
+   * Delivers a peer's message unless the link is cut. A dropped message has no effect and gets no response.
    *
    * @param lost called instead of `arrive`, for a caller that waits for the message
    */

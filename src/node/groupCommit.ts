@@ -1,64 +1,65 @@
 import { type Clock, type Defer, atOnce, TurnBatch } from './clock.js';
 
 /**
- * A group keeps waiting for clients that have just been answered while an eighth of them return in each such interval,
- * in milliseconds.
+ * The batching window in milliseconds. It is extended as long as each window brings back `RETURNING` (1/8) of the
+ * expected clients.
  */
 const RETURN_MS = 2;
 const RETURNING = 1 / 8;
-/** How long a group waits for the one before it: without a majority that one may never be done. */
+/** The longest that a group waits for the previous group, which may never complete without a majority. */
 const TURN_MS_MAX = 20;
 /**
- * A wait is worth it if this process was idle meanwhile for at most this many times as long as the group then needed for
- * its answer. Time in which it reads the requests of the others is not lost.
+ * A wait pays off if the process was idle during it for at most this multiple of the time that the group then took to
+ * complete. Time spent reading other clients' requests does not count as idle.
  */
 const WORTH = 2;
 /**
- * After a useless wait, some groups are sent without waiting for clients. Their number grows unless most waits are
- * worth it.
+ * After a wait that did not pay off, a number of groups are sent without waiting for clients. That number grows
+ * exponentially unless most waits pay off.
  */
 const WITHOUT_WAIT_MAX = 1024;
 const GROWTH = 8;
 const DECAY = 1 / 2;
 
-/** How the requests of clients are gathered. */
+/** How client requests are batched. */
 export interface GroupOptions {
   /**
-   * Calls back when everything that arrives in this turn of the event loop has been taken in: what clients ask for
-   * meanwhile reaches the core in one step.
+   * Calls back at the end of the current event-loop iteration, so that all client requests received during it reach the
+   * core in one step.
    *
-   * @default at once, so that each request is a step of its own
+   * @default immediately, so that each request is a separate step
    */
   readonly endOfTurn?: Defer;
   /** Lets groups of requests wait for each other, to share a commit. @default they never wait */
   readonly clock?: Clock;
-  /** This process's total idle time so far, in milliseconds. @default all the time */
+  /** This process's total idle time so far, in milliseconds. @default all elapsed time counts as idle */
   readonly idleMs?: () => number;
 }
 
 /**
- * Gathers what clients ask for, so that many share one sync and one exchange with a majority (group commit, Helland et
- * al. 1987).
+ * Batches client requests, so that many of them share one fsync and one round trip to a majority (group commit, Helland
+ * et al. 1987).
  *
- * Clients that ask again as soon as they are answered would fall into two groups that take turns, and each of them
- * would wait for the sync and the exchange of the other. So a group is sent when the one before it is done and its
- * clients are back. Where they do not come back immediately, groups soon stop waiting for them.
+ * Closed-loop clients, which send a new request as soon as they get a response, would otherwise split into two
+ * alternating groups, each waiting for the other's fsync and round trip. So a group is sent once the previous group has
+ * completed and its clients have sent their next requests. If clients do not return promptly, groups soon stop waiting
+ * for them.
  */
 export class GroupCommit<Request> {
   private readonly turn: TurnBatch<Request>;
   private held: readonly Request[] = [];
-  /** The number of requests that have been handed over and not answered. */
+  /** The number of requests in flight: passed to the core and not yet answered. */
   private underWay = 0;
   /** The number of clients that were active when the last group was done. */
   private expected = 0;
   /** How many of the next groups are sent without waiting for clients. */
   private groupsWithoutWait = 0;
-  /** The same after the next useless wait. */
+  /** The value that `groupsWithoutWait` takes after the next wait that does not pay off. */
   private groupsWithoutWaitNext = 1;
   private timer: { readonly isForClients: boolean; readonly cancel: () => void } | undefined;
   /** {@link idleMs} when a group began to wait for clients; undefined if none has since the last answer. */
   private idleBefore: number | undefined;
-  /** The last wait that brought all clients back: the idle time in it, and when it ended. */
+  /** The last wait during which all expected clients returned: its idle time, and when it ended. */
   private waited: { readonly idleMs: number; readonly until: number } | undefined;
 
   constructor(
@@ -75,7 +76,7 @@ export class GroupCommit<Request> {
     this.turn.add(request);
   }
 
-  /** To be called when requests may have been answered. @param underWay the number that still wait for their answer */
+  /** Call when requests may have been answered. @param underWay the number of requests still in flight */
   answered(underWay: number): void {
     const answered = this.underWay - underWay;
     if (answered <= 0) return;
@@ -86,12 +87,12 @@ export class GroupCommit<Request> {
     if (this.held.length > 0) this.consider();
   }
 
-  /** Hands over everything without waiting any longer. */
+  /** Sends the held requests without waiting any longer. */
   flush(): void {
     if (this.held.length > 0) this.release();
   }
 
-  /** Forgets what has not been handed over. */
+  /** Discards the requests that have not been sent. */
   clear(): void {
     this.stopTimer();
     this.turn.clear();
@@ -130,7 +131,7 @@ export class GroupCommit<Request> {
     this.timer = { isForClients, cancel };
   }
 
-  /** The last group is answered: other clients may have come, too, and then it has waited for too long. */
+  /** Once a group is answered, checks whether its wait paid off. It may have been ended only by unrelated clients. */
   private judgeWait(): void {
     const { waited, options } = this;
     this.idleBefore = this.waited = undefined;

@@ -8,16 +8,16 @@ import { SharedReadIndex } from './sharedReadIndex.js';
 import type { Clock } from './clock.js';
 
 /**
- * Calls from a server to the leader. The outcome of a ServiceError says whether the call may have had an effect; any
- * other rejection ends the call.
+ * Calls that a server forwards to the leader. The `outcome` of a ServiceError says whether the call may have taken
+ * effect; any other rejection ends the call.
  */
 export interface LeaderCalls<Result> {
   propose(leader: NodeId, command: string): PendingCall<Result>;
-  /** An index that is committed and that a majority has confirmed since the call. */
+  /** ReadIndex: a committed index that a majority has confirmed since the call began. */
   readIndex(leader: NodeId): PendingCall<number>;
 }
 
-/** A result, and whether an attempt before the one that gave it may have had its effect. */
+/** A result, and whether an earlier attempt may already have taken effect. */
 export interface RoutedResult<Result> {
   readonly result: Result;
   readonly repeated: boolean;
@@ -29,9 +29,9 @@ export type RoutedNode<Result> = Pick<
   'propose' | 'read' | 'whenApplied' | 'requireRunning' | 'isLeader' | 'knownLeader'
 >;
 
-/** The error of a write that may still take effect. Its explanation is the reason, with that doubt added. */
+/** The error for a write with an unknown outcome. Its explanation is `reason` plus a note that it may take effect. */
 export class WriteInDoubtError extends ServiceError {
-  /** @param reason why the write failed, for callers to whom its effect does not matter */
+  /** @param reason why the write failed, for callers that do not care whether it took effect */
   constructor(
     kind: ErrorKind,
     readonly reason: string,
@@ -41,15 +41,16 @@ export class WriteInDoubtError extends ServiceError {
   }
 }
 
-/** Pause after a leader refused or did not answer; a new leader ends it early. */
+/** The retry delay after a leader refused or did not respond; a change of leader ends it early. */
 const RETRY_MS = 50;
 
 /** The server that answers calls: this one, or the leader of that id. */
 type Target = NodeId | 'here';
 
 /**
- * What becomes of a call when another server leads. `redirect`: it fails with `notLeader`, which names that server,
- * unless an attempt here may have had its effect; only the leader can then tell its outcome.
+ * How a call is handled when another server is the leader. `passOn` forwards it. With `redirect` it fails with
+ * `notLeader` and a leader hint, unless a local attempt may have taken effect; then it is forwarded, because only the
+ * leader can determine the outcome.
  */
 export type WhenElsewhere = 'passOn' | 'redirect';
 
@@ -67,8 +68,8 @@ interface RouterLimits {
 }
 
 /**
- * Makes every server serve every call: here when it leads, otherwise through the leader, even when it changes before
- * the deadline. A call may be sent more than once, so a command must carry a request id.
+ * Lets any server serve any call: locally if it is the leader, otherwise by forwarding it to the leader, following
+ * leader changes until the deadline. A call may be sent more than once, so a command must carry a request id.
  */
 export class LeaderRouter<Result> {
   private readonly open = new SlotMap<{ readonly isUnplaced: boolean; reconsider(): void }>();
@@ -127,7 +128,7 @@ export class LeaderRouter<Result> {
     return this.open.size;
   }
 
-  /** This server is about to stop: further calls are refused, while those that wait are finished. */
+  /** Starts draining for a graceful shutdown: new calls are refused, and calls in flight are completed. */
   beginLeaving(): void {
     this.isLeaving = true;
   }
@@ -184,7 +185,7 @@ class RoutedCall<T> {
   private resolve!: (routed: RoutedResult<T>) => void;
   private reject!: (error: Error) => void;
   private attempt: { readonly target: Target; readonly cancel: () => void } | undefined;
-  /** Whether an attempt that is over may have had its effect. */
+  /** Whether an earlier attempt may have taken effect. */
   private mayBeDone = false;
   private lastError: Error | undefined;
   private ended = false;
@@ -204,7 +205,7 @@ class RoutedCall<T> {
     });
   }
 
-  /** Whether it waits for a leader. */
+  /** Whether the call is waiting for a leader. */
   get isUnplaced(): boolean {
     return this.attempt === undefined;
   }
@@ -214,7 +215,7 @@ class RoutedCall<T> {
     this.next();
   }
 
-  /** The leadership may have changed: the leader that was asked may be deposed, or a leader may be known at last. */
+  /** Handles a possible leader change: the leader that was asked may be deposed, or a leader may now be known. */
   reconsider(): void {
     if (this.ended) return;
     try {
@@ -225,7 +226,7 @@ class RoutedCall<T> {
     }
     const target = targetOf(this.node);
     if (target === undefined || target === this.attempt?.target) return;
-    // A local call fails when this server stops leading; the fate of a call at another server stays unknown.
+    // A local call fails by itself when this server steps down. The outcome of a forwarded call stays unknown.
     if (this.attempt?.target === 'here') return;
     if (this.attempt !== undefined) {
       this.attempt.cancel();
@@ -234,7 +235,7 @@ class RoutedCall<T> {
     this.next();
   }
 
-  /** The caller has gone: the promise never settles. */
+  /** Cancels the call because the caller has disconnected; the promise never settles. */
   abandon(): void {
     if (!this.ended) this.close();
   }
@@ -277,7 +278,8 @@ class RoutedCall<T> {
     }
     this.lastError = error;
     if (error.outcome === 'unknown') this.mayBeDone = true;
-    // This server refuses the calls that it held in the step in which it learns of its successor.
+    // After a leadership transfer, held calls are rejected once the new leader is known, so they can be retried
+    // immediately.
     if (attempt?.target === 'here' && typeof targetOf(this.node) === 'number') this.next();
     else this.cancelRetry = this.clock.schedule(RETRY_MS, () => this.next());
   }
@@ -347,14 +349,14 @@ function redirection({ whenElsewhere }: Route, target: Target | undefined): Serv
   return new ServiceError('notLeader', 'this server does not lead', target);
 }
 
-/** The kind of error with the outcome `unknown`, for an error that covers only the last attempt. */
+/** Maps an error that describes only the last attempt to the corresponding kind with outcome `unknown`. */
 function openKindOf({ kind }: ServiceError): ErrorKind {
   if (kind === 'crashed') return 'crashedWhileWaiting';
   if (kind === 'failed') return 'failedWhileWaiting';
   return kind === 'stopped' ? 'stoppedWhileWaiting' : 'timedOut';
 }
 
-/** Another attempt would end as this one did. */
+/** Whether a retry would fail in the same way. */
 function isFinal({ kind }: ServiceError): boolean {
   return kind === 'overloaded';
 }

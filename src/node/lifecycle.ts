@@ -1,16 +1,19 @@
 import { ServiceError, shuttingDown } from '../protocol/errors.js';
 
 /**
- * A server's life: `starting` until its storage is read, then `running`; `crashed` by the hook and
- * `restoring` until its storage is read again; `failed` when its storage or its own rules broke; `replaced` when it runs with
- * another directory elsewhere; `stopped`.
+ * A server's lifecycle state:
+ * - `starting` until its storage is loaded, then `running`
+ * - `crashed` by the crash hook, then `restoring` until its storage is loaded again
+ * - `failed` after a storage error or an invariant violation
+ * - `replaced` when another process with a different data directory has taken its place
+ * - `stopped` after shutdown
  */
 export type LifecycleState =
   'starting' | 'running' | 'crashed' | 'restoring' | 'failed' | 'replaced' | 'stopped';
 
 export const REPLACED = 'this server runs with another directory now; stop this process';
 
-/** The states in which a server takes part in nothing, and which it does not leave by itself. */
+/** The states in which a server does not participate in the cluster, and which it does not leave by itself. */
 export type DownState = Exclude<LifecycleState, 'starting' | 'running' | 'restoring'>;
 
 const allowed: Readonly<Record<LifecycleState, readonly LifecycleState[]>> = {
@@ -37,12 +40,12 @@ export class Lifecycle {
     return this.currentEpoch;
   }
 
-  /** Whether the crash hook holds the server down, or it is on its way back. */
+  /** Whether the server has been crashed by the hook, or is still being restored. */
   get isCrashed(): boolean {
     return this.current === 'crashed' || this.current === 'restoring';
   }
 
-  /** Moves on when the state allows it; every move but the one to `running` begins a new epoch. */
+  /** Makes the transition if it is allowed. Every transition except the one to `running` starts a new epoch. */
   enter(next: LifecycleState): boolean {
     if (!allowed[this.current].includes(next)) return false;
     this.current = next;
@@ -51,13 +54,13 @@ export class Lifecycle {
     return true;
   }
 
-  /** Calls back as soon as the state is not `restoring`: immediately, or with the next move. */
+  /** Calls back as soon as the state is not `restoring`: immediately, or at the next transition. */
   onceRestored(done: () => void): void {
     if (this.current === 'restoring') this.waiting.push(done);
     else done();
   }
 
-  /** @throws ServiceError that says why this server takes part in nothing */
+  /** @throws ServiceError that says why this server is not running */
   requireRunning(): void {
     switch (this.current) {
       case 'running':

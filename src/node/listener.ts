@@ -4,28 +4,28 @@ import type { LifecycleState } from './lifecycle.js';
 
 /** An operation whose duration the listener measures. */
 export interface TimedOperation {
-  /** For the listener: when it began, by the listener's clock; the driver has none. */
+  /** The start time by the listener's clock. The listener sets it, because the driver has no clock. */
   startedAt: number;
 }
 
-/** A call that waits: a command, a linearizable read, or a read that another server has confirmed. */
+/** A pending call: a command, a linearizable read, or a read that another server has confirmed. */
 export interface WaitingCall extends TimedOperation {
   readonly kind: 'write' | 'read' | 'whenApplied';
 }
 
-/** A request on its way to a peer. */
+/** A request in flight to a peer. */
 export interface RequestInFlight extends TimedOperation {
   readonly request: RequestMessage;
 }
 
-/** The events of a node, for logs, metrics and the parts that follow it. A listener has the methods that it needs, and must not throw. */
+/** The events of a node, for logs, metrics and other observers. All methods are optional, and must not throw. */
 export interface NodeListener {
   callStarted?(call: WaitingCall): void;
   callAnswered?(call: WaitingCall, result: unknown): void;
   callFailed?(call: WaitingCall, error: unknown): void;
-  /** Its caller has gone. */
+  /** The caller has disconnected. */
   callAbandoned?(call: WaitingCall): void;
-  /** The call did not even start. */
+  /** The call was refused before it started. */
   callRefused?(kind: 'write' | 'read', error: unknown): void;
   persistStarted?(batch: TimedOperation): void;
   /** The batch is durable. */
@@ -43,11 +43,11 @@ export interface NodeListener {
   peerUnreachable?(peer: NodeId, reason: string): void;
   /** At the first answer of a peer, and at the first one after an outage. */
   peerReachable?(peer: NodeId): void;
-  /** This server and a peer have begun to ignore each other, or have stopped doing so. */
+  /** A peer mismatch was detected or resolved. */
   peerMismatchChanged?(estrangement: PeerMismatch): void;
   /** The identity of this server's directory has changed. */
   identityChanged?(identity: Identity): void;
-  /** A write has been on its way to the disk for this many ticks; once per stall. */
+  /** A disk write has been in flight for this many ticks. Reported once per stall. */
   diskSlow?(ticks: number): void;
   /** A snapshot of the local state machine is stored, and the entries that it covers are dropped. */
   snapshotTaken?(last: EntryId): void;
@@ -55,12 +55,13 @@ export interface NodeListener {
   snapshotInstalled?(last: EntryId, chunks: number): void;
   /** A received snapshot cannot be decoded by the state machine. */
   snapshotUnusable?(error: Error): void;
-  /** The node has failed for good and serves no more calls. */
+  /** The node has failed permanently and serves no more calls. */
   failed?(error: Error): void;
 }
 
 /**
- * Passes every event to several listeners, in this order. One that throws harms neither the others nor the node.
+ * Dispatches every event to several listeners, in order. A listener that throws affects neither the others nor the
+ * node.
  *
  * @param thrown receives the error that a listener threw
  */
@@ -106,5 +107,5 @@ export function listeners(
   };
 }
 
-/** No event has more than two arguments, and a list of them would be garbage on every client call. */
+/** No event has more than two arguments; rest parameters would allocate an array on every client call. */
 type AnyEvent = (first: unknown, second?: unknown) => void;

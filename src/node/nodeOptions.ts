@@ -22,30 +22,28 @@ export interface RaftNodeOptions<Result> extends GroupOptions {
   readonly cutLinks?: CutLinks;
   readonly stateMachine: StateMachine<Result>;
   readonly ticker: Ticker;
-  /** Schedules the pieces of long work between other work. */
+  /** Schedules the steps of long tasks, so that other work can run between them. */
   readonly defer: Defer;
   readonly snapshots: SnapshotPolicy;
-  /** A new election timeout in ticks each time. */
+  /** Returns a new random election timeout, in ticks. */
   readonly drawElectionTicks: () => number;
-  /** A new id each time, for a cluster or a directory; needed with directories only. */
+  /** Generates a cluster, directory or incarnation id; needed only with a data directory. */
   readonly drawId?: () => string;
   readonly replyAfter: ReplyAfter;
   /** Calls that may wait at the same time; more are refused as `overloaded`. */
   readonly waitingCallsMax: number;
-  /**
-   * Refuses commands that would exceed the limit of the state, while this server leads. Without it there is no limit.
-   */
+  /** While this server is the leader, refuses commands that would exceed the state size limit. Unlimited if omitted. */
   readonly stateLimit?: Pick<StateLimit, 'roomFor'>;
   readonly listener?: NodeListener;
 }
 
-/** A node for people and monitors. While it is down, `core` is the status at that time, as a follower. */
+/** A node's status for operators and monitoring. While it is down, `core` is its last status, shown as a follower. */
 export interface NodeStatus {
   readonly lifecycle: LifecycleState;
   readonly core: CoreStatus;
   readonly lastApplied: number;
   readonly waitingCalls: number;
-  /** The one that has waited longest. */
+  /** The call that has been waiting longest. */
   readonly oldestCall: WaitingCall | undefined;
   /** The peers that `makeUnreachableFrom` cuts off; in ascending order. */
   readonly unreachableFrom: readonly NodeId[];

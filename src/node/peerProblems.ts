@@ -8,14 +8,14 @@ const OTHER_SERVERS =
   'the files must differ';
 
 /**
- * A message for the operator: a server that is not on this one's list, or that mistakes this one for another server,
- * sends messages.
+ * The operator message about a misconfigured peer: a server that is not in this server's peer list, or that addresses
+ * this server by the wrong id.
  */
 export function misconfiguredPeerText(stranger: NodeId): string {
   return `a server that calls itself server ${stranger} ${OTHER_SERVERS}`;
 }
 
-/** A message for the operator: why this server and another one ignore each other, and what to do about it. */
+/** The operator message about a peer mismatch: why the two servers reject each other, and how to fix it. */
 export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
   switch (reason) {
     case 'roster':
@@ -42,7 +42,7 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
   }
 }
 
-/** The servers that this one ignores, and those that mistake it for another one, each with a readable reason. */
+/** The rejected peers and the misconfigured peers, each with a human-readable reason. */
 export function mismatchesOf(
   { estranged }: Pick<CoreStatus, 'estranged'>,
   strangers: ReadonlySet<NodeId>,

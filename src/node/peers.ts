@@ -3,7 +3,7 @@ import type { CutLinks } from './cutLinks.js';
 import type { Transport } from './transport.js';
 import type { NodeListener, RequestInFlight } from './listener.js';
 
-/** Everything that the core has to know about its peers. */
+/** The peer events that are passed to the core. */
 interface PeerNews {
   /** An answer, possibly a late one. */
   answered(response: ResponseMessage): void;
@@ -27,12 +27,12 @@ export class Peers {
     this.channels = new Map(ids.map((id) => [id, new PeerChannel(transport, this.reportsOf(id), listener)]));
   }
 
-  /** Those that answered the last request, or called before any was sent; in ascending order. */
+  /** The peers that answered the last request, or called before any was sent; in ascending order. */
   get reachable(): readonly NodeId[] {
     return [...this.channels.keys()].filter((peer) => this.health.isReachable(peer));
   }
 
-  /** A request of this peer has come. */
+  /** Records that a request from this peer has arrived. */
   called(peer: NodeId): void {
     if (this.channels.has(peer)) this.health.called(peer);
   }
@@ -41,7 +41,7 @@ export class Peers {
     this.channels.get(request.to)?.send(request);
   }
 
-  /** Forgets everything under way. */
+  /** Abandons all requests in flight. */
   reset(): void {
     for (const channel of this.channels.values()) channel.reset();
   }
@@ -67,7 +67,7 @@ export class Peers {
   }
 }
 
-/** Where a channel reports to. */
+/** The callbacks of a channel. */
 interface ChannelReports {
   answered(request: RequestMessage, response: ResponseMessage): void;
   failed(request: RequestMessage, reason: string): void;
@@ -75,7 +75,7 @@ interface ChannelReports {
   late(response: ResponseMessage): void;
 }
 
-/** How many requests of a kind may be in flight; kinds do not wait for each other. */
+/** The lane of each request type. Each lane has its own in-flight limit, so lanes do not block each other. */
 const lanes = {
   appendEntries: 'replication',
   installSnapshot: 'replication',
@@ -84,12 +84,12 @@ const lanes = {
   requestVote: 'votes',
 } as const satisfies Record<RequestMessage['type'], string>;
 
-/** Enough for an answer that takes as long as a request may take, at the usual pace of heartbeats. */
+/** Enough to keep sending heartbeats at the usual interval while a response takes the full request timeout. */
 const HEARTBEATS_IN_FLIGHT = 3;
 
 /**
- * The channel to one peer. Replication, heartbeats, pre-votes and votes travel beside each other, so that a large
- * append, or an answer that waits for a slow disk, holds back nothing else.
+ * The channel to one peer. Replication, heartbeats, pre-votes and votes use separate lanes, so that a large append, or
+ * a response that is waiting for a slow disk, causes no head-of-line blocking.
  */
 export class PeerChannel {
   private readonly lanes: Readonly<Record<(typeof lanes)[RequestMessage['type']], Lane>>;
@@ -108,7 +108,7 @@ export class PeerChannel {
     this.lanes[lanes[request.type]].send(request);
   }
 
-  /** Forgets everything: an answer that still comes is not delivered. */
+  /** Abandons all requests; responses that still arrive are not delivered. */
   reset(): void {
     for (const lane of Object.values(this.lanes)) lane.reset();
   }
@@ -119,9 +119,8 @@ interface InFlight extends RequestInFlight {
 }
 
 /**
- * A bounded number of requests in flight. Of those that have to wait only the newest is kept, since it carries
- * everything that the older ones did. A request of a newer term does not wait: those of older terms are abandoned for
- * it.
+ * A bounded number of requests in flight. Only the newest waiting request is kept, since it supersedes the older ones.
+ * A request from a newer term does not wait: the oldest request in flight is abandoned to make way for it.
  */
 class Lane {
   private readonly inFlight: InFlight[] = [];
@@ -191,12 +190,12 @@ class Lane {
   }
 }
 
-/** Whether the core must hear that this request failed: a heartbeat and a pre-vote are repeated in any case. */
+/** Whether the core must be told that this request failed. Heartbeats and pre-votes are repeated anyway. */
 function isFailureNews({ type }: RequestMessage): boolean {
   return type === 'appendEntries' || type === 'installSnapshot' || type === 'requestVote';
 }
 
-/** Turns the outcomes of single requests into one report when an outage begins and one when the peer is reached. */
+/** Turns the outcomes of individual requests into one report when an outage begins and one when it ends. */
 export class PeerHealth {
   private readonly reachable = new Map<NodeId, boolean>();
 
@@ -212,7 +211,7 @@ export class PeerHealth {
     this.listener.peerUnreachable?.(peer, reason);
   }
 
-  /** The peer has called this server: it is alive, which says nothing about the opposite direction during an outage. */
+  /** Records a request from the peer. This does not end an outage, which may affect only the outgoing direction. */
   called(peer: NodeId): void {
     if (!this.reachable.has(peer)) this.answered(peer);
   }

@@ -4,7 +4,7 @@ import { ServiceError } from '../protocol/errors.js';
 import type { NodeListener, WaitingCall } from './listener.js';
 import { SlotMap } from '../util/slotMap.js';
 
-/** A call that waits. `cancel` frees its slot when the caller has gone; the promise then never settles. */
+/** A pending call. `cancel` frees its slot when the caller has disconnected; the promise then never settles. */
 export interface PendingCall<T> {
   readonly promise: Promise<T>;
   readonly cancel: () => void;
@@ -21,7 +21,7 @@ export function waitFor<T>(
 
 interface OpenCall<Result> extends WaitingCall {
   readonly replyAfter: ReplyAfter;
-  /** The room in the state that is held for it until it has ended, in bytes. */
+  /** The state capacity, in bytes, that is reserved for this call until it ends. */
   readonly heldBytes: number;
   /** Whether it is a write whose entry the core has appended. */
   isInLog: boolean;
@@ -29,7 +29,7 @@ interface OpenCall<Result> extends WaitingCall {
   reject(error: Error): void;
 }
 
-/** The number of applied writes that stay in the queue of those that wait for it. */
+/** Compact `logged` once more than this many consumed entries are at its head. */
 const APPLIED_KEPT_MAX = 256;
 
 /** A write whose entry is in the log. */
@@ -44,12 +44,12 @@ interface AppliedWrite<Result> {
 }
 
 /**
- * The calls that wait for the log, and the only place where promises are made. A write is matched to its
- * entry by index and term: an entry of another leader at the same index is not its own.
+ * Tracks the calls that are waiting for the log, and settles their promises. A write is matched to its entry by both
+ * index and term, because another leader may have written a different entry at the same index.
  */
 export class PendingRequests<Result> {
   private readonly waiting = new SlotMap<OpenCall<Result>>();
-  /** By index, and the position of the first that is not applied. */
+  /** The writes in the log, in index order, and the position of the first that has not been applied. */
   private logged: LoggedWrite[] = [];
   private firstLogged = 0;
   private applied: AppliedWrite<Result>[] = [];
@@ -71,7 +71,7 @@ export class PendingRequests<Result> {
     return this.logged.length - this.firstLogged + this.applied.length;
   }
 
-  /** The room in the state that is held for the writes that wait, in bytes. */
+  /** The state capacity, in bytes, that is reserved for pending writes. */
   get heldBytes(): number {
     return this.held;
   }
@@ -139,7 +139,7 @@ export class PendingRequests<Result> {
     call.reject(error);
   }
 
-  /** This server stopped leading: the fate of the writes in its log is unknown. The core refuses the others. */
+  /** Fails the writes in the log, whose outcome is unknown, when this server steps down. The core refuses the rest. */
   failWrites(makeError: () => Error): void {
     for (const [request, call] of this.waiting.all()) {
       if (call.isInLog) this.fail(request, makeError());

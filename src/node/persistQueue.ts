@@ -3,11 +3,11 @@ import type { Message } from '../raft/types.js';
 import type { Storage } from './storage.js';
 import type { NodeListener, TimedOperation } from './listener.js';
 
-/** A write that takes longer than this (a second, at the usual tick) keeps a cluster from electing a leader in time. */
+/** A disk write that takes longer than this (one second at the default tick) delays leader elections. */
 export const DISK_SLOW_TICKS = 100;
 /**
- * A write that takes longer than this (ten seconds) may never end: a leader steps down so that another server can take
- * over.
+ * A disk write that takes longer than this (ten seconds) may never complete, so a leader steps down to let another
+ * server take over.
  */
 export const DISK_STUCK_TICKS = 1_000;
 
@@ -24,13 +24,13 @@ interface PersistReports {
 }
 
 /**
- * Holds votes and acknowledgements back until the state they promise is durable. A message without a batch of its own
- * waits for the newest batch under way: it may acknowledge entries that an earlier step appended.
+ * Holds back votes and acknowledgements until the state that they report is durable. A message without a batch of its
+ * own waits for the latest batch in flight, because it may acknowledge entries that an earlier step appended.
  */
 export class PersistQueue {
   private outstanding: BatchInFlight[] = [];
   private epoch = 0;
-  /** Ticks for which the oldest write has been under way. */
+  /** Ticks for which the oldest write has been in flight. */
   private waitingTicks = 0;
 
   constructor(
@@ -48,13 +48,13 @@ export class PersistQueue {
     else deliveries.forEach((send) => send());
   }
 
-  /** A tick passes; returns the number of ticks for which the oldest write has been under way. */
+  /** Advances one tick, and returns the number of ticks for which the oldest write has been in flight. */
   tick(): number {
     this.waitingTicks = this.outstanding.length === 0 ? 0 : this.waitingTicks + 1;
     return this.waitingTicks;
   }
 
-  /** A crash: completions of writes under way are ignored from now on. */
+  /** Called on a crash: the completions of writes in flight are ignored from now on. */
   reset(): void {
     this.epoch += 1;
     this.outstanding = [];

@@ -52,9 +52,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private readonly persistQueue: PersistQueue;
   private readonly snapshots: Snapshots;
   private readonly peers: Peers;
-  /** Peers whose request has been taken in and waits for its answer. */
+  /** Reply callbacks for the peer requests that have not been answered yet. */
   private readonly openReplies = new SlotMap<Reply>();
-  /** Requests of clients, which the core gets in groups. */
+  /** Client requests, which are passed to the core in batches. */
   private readonly proposals: GroupCommit<Proposal>;
   private readonly reads: GroupCommit<ReadRequest>;
   private queue: QueuedInput[] = [];
@@ -108,9 +108,9 @@ export class RaftNode<Result> implements PeerRequestHandler {
   }
 
   /**
-   * Reads the storage and begins to take part in the cluster.
-   * @param presumeLeader whether there may be a leader, which this server must not help to replace at once
-   * @param ready called when it takes part, or with the error that prevents it; possibly before this returns
+   * Loads the stored state and starts participating in the cluster.
+   * @param presumeLeader whether there may already be a leader, so that leader stickiness applies from the start
+   * @param ready called once the node is running, or with the error that prevented it; possibly before this returns
    */
   start(presumeLeader = false, ready: (error: Error | null) => void = () => undefined): void {
     this.load(this.options.raft, presumeLeader, ready);
@@ -120,7 +120,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.lifecycle.isCrashed;
   }
 
-  /** Whether this server believes that it leads; never while crashed. */
+  /** Whether this server believes that it is the leader; always false while crashed. */
   get isLeader(): boolean {
     return this.lifecycle.state === 'running' && this.leading;
   }
@@ -135,12 +135,12 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.lifecycle.requireRunning();
   }
 
-  /** The last entry in the state machine. */
+  /** The index of the last entry applied to the state machine. */
   get lastApplied(): number {
     return this.options.stateMachine.lastApplied;
   }
 
-  /** The end of its log; for a server that is down, as it was when it went down. */
+  /** The end of the log; if the server is down, as of the time it went down. */
   get logTail(): LogTail {
     return this.core?.logTail ?? this.lastTail;
   }
@@ -161,7 +161,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /**
    * Replicates a command; resolves to the state machine's result. Without a majority it waits, with no limit, until
    * there is one.
-   * @param replyAfter when it resolves; by default as the options say
+   * @param replyAfter when the call resolves; defaults to the node's option
    * @throws ServiceError at once or as a rejection; its `outcome` tells whether the command may take effect
    */
   propose(command: string, replyAfter = this.options.replyAfter): PendingCall<Result> {
@@ -178,7 +178,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /**
    * Resolves when the local state machine may be read: it then holds everything that was acknowledged before
    * this call, and a majority has confirmed it. Waits without a limit for that majority.
-   * @param follower the server that asks, to read its own state once that holds as much
+   * @param follower the follower that requests the read index, in order to serve the read from its own state
    * @throws ServiceError at once or as a rejection
    */
   read(follower?: NodeId): PendingCall<void> {
@@ -212,12 +212,14 @@ export class RaftNode<Result> implements PeerRequestHandler {
     });
   }
 
-  /** There is evidence that this peer is down; it matters only when it leads. */
+  /** Reports evidence that this peer is down. It has an effect only if the peer is the leader. */
   leaderLost(peer: NodeId): void {
     if (this.lifecycle.state === 'running') this.post({ type: 'leaderLost', leader: peer });
   }
 
-  /** The disk has no room for the next snapshot: whatever is kept only to spare a follower some work is dropped. */
+  /**
+   * Reports that the disk has no space for the next snapshot, so entries kept only for snapshot transfers are dropped.
+   */
   diskShort(): void {
     if (this.lifecycle.state === 'running') this.post({ type: 'diskShort' });
   }
@@ -228,10 +230,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
   }
 
   /**
-   * Passes the leadership to this server, or to any voter. A call while that is under way shares its end.
+   * Transfers leadership to `to`, or to any voter. A call made during a transfer shares that transfer's result.
    *
-   * @param done called within the shortest election timeout; with null when this server is down, or goes down first
-   * @param isLeaving whether it stops afterwards: then the others must be a majority without it
+   * @param done called within the minimum election timeout; with null if this server is down, or goes down first
+   * @param isLeaving whether this server shuts down afterwards, in which case the others must form a majority without
+   * it
    */
   handOver(
     to?: NodeId,
@@ -243,40 +246,40 @@ export class RaftNode<Result> implements PeerRequestHandler {
     else this.endHandOver(null);
   }
 
-  /** This server is about to stop: it finishes the calls that it has, but accepts neither new ones nor the leadership. */
+  /** Starts a graceful shutdown: calls in flight complete, but new calls and leadership transfers are refused. */
   beginLeaving(): void {
     this.isLeaving = true;
   }
 
-  /** The assignment's crash: only storage and state machine stay. No effect on a server that is already down. */
+  /** The assignment's crash hook: only storage and state machine survive. No effect if the server is already down. */
   crash(): void {
     this.takeDown('crashed', 'crashedWhileWaiting', 'this server was crashed while the call waited');
   }
 
   /**
-   * Comes back as a follower with what it stored and a fresh election timeout. No effect on a server that is up.
-   * @param done called when it takes part, or no longer will
+   * Restarts as a follower with its stored state and a fresh election timeout. No effect on a server that is up.
+   * @param done called when the server is running again, or the restore has been abandoned
    */
   restore(done: () => void = () => undefined): void {
     const isBegun = this.lifecycle.enter('restoring');
     this.lifecycle.onceRestored(done);
     if (!isBegun) return;
     this.listener.lifecycleChanged?.('restoring');
-    // It still has its vote, so it need not wait to vote; but it must presume a leader that it has not heard yet.
+    // The server still has its vote, so no new vote delay is needed. It must, however, assume that there is a leader.
     this.load({ ...this.options.raft, voteDelayTicks: this.voteDelayTicks }, true, () => undefined);
   }
 
-  /** A chaos hook: drops all that comes from these peers, and from no others, even after `crash` and `restore`. */
+  /** A chaos hook: drops all messages from exactly these peers. The setting survives `crash` and `restore`. */
   makeUnreachableFrom(peers: readonly NodeId[]): void {
     this.cutLinks.cut(peers);
   }
 
-  /** Ends the node for good; waiting calls fail. */
+  /** Stops the node permanently; pending calls fail. */
   stop(): void {
     this.takeDown('stopped', 'stoppedWhileWaiting', 'this server is shutting down');
   }
 
-  /** A server that does not lead refuses in any case, and names the leader. */
+  /** Only a leader refuses because of a shutdown; any other server refuses anyway, with a leader hint. */
   private requireOpen(): void {
     this.requireRunning();
     if (this.isLeaving && this.leading) throw shuttingDown();
@@ -306,7 +309,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.persistQueue.reset();
     this.snapshots.cancel();
     this.peers.reset();
-    // As at the end of the process: the peers notice at once, without a timeout.
+    // As when a process exits, closing the connections lets the peers notice immediately, without a timeout.
     this.options.transport.disconnect();
     this.pending.failAll(() => new ServiceError(kind, explanation));
     for (const [number] of this.openReplies.all()) this.answer(number, null);
@@ -329,7 +332,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     });
   }
 
-  /** Starts to take part; returns an error when the stored state contradicts itself. */
+  /** Starts the core. Returns an error if the stored state is inconsistent. */
   private run(raft: RaftConfig, stored: StoredState, presumeLeader: boolean): Error | null {
     const { drawElectionTicks, drawId, ticker } = this.options;
     const past = { ...stored, applied: this.lastApplied, presumeLeader };
@@ -380,7 +383,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     };
     // Messages that wait for the batch are sent outside this step.
     this.persistQueue.add(output, (message) => this.guard(() => deliver(message)));
-    // A storage that fails at once has ended this node.
+    // A synchronous storage failure may have stopped this node.
     if (this.lifecycle.state !== 'running') return;
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
@@ -420,7 +423,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (reply !== undefined) this.openReplies.take(reply)?.(response);
   }
 
-  /** A broken invariant or storage ends this node alone, not the process. */
+  /** An invariant violation or storage error stops only this node, not the process. */
   private guard(action: () => void): void {
     try {
       action();

@@ -4,9 +4,9 @@ import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 
 /**
- * Why a server cannot serve clients, beginning with a stable word; undefined when it can.
+ * The readiness check: why a server cannot serve clients, starting with a stable keyword; undefined if it can.
  *
- * @param deniedCalls the peers that it cannot call because of a certificate or a token, with the reason
+ * @param deniedCalls the peers that this server cannot call because of a certificate or a token, with the reason
  */
 export function whyNotReady(
   { lifecycle, core, lastApplied, unreachableFrom }: NodeStatus,
@@ -16,7 +16,7 @@ export function whyNotReady(
     return 'crashed: this server is held down by its crash hook until restore is called';
   if (lifecycle === 'replaced') return `replaced: ${REPLACED}`;
   if (lifecycle !== 'running') return `${lifecycle}: this server takes no part in the cluster`;
-  // While this server has a leader, a peer that it ignores is the odd one out.
+  // While this server has a leader, a mismatch is the peer's problem, unless the leader's own history diverges.
   for (const [peer, reason] of core.estranged)
     if (core.leader === null || (reason === 'history' && peer === core.leader))
       return `estranged: ${mismatchText(peer, reason)}`;

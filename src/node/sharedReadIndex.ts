@@ -1,7 +1,7 @@
 import type { PendingCall } from './pendingRequests.js';
 import type { Clock } from './clock.js';
 
-/** A call that takes longer delays only the readers in it: the next call is sent alongside it. */
+/** A call that takes longer than this delays only its own readers: the next call is sent concurrently. */
 const PATIENCE_MS = 50;
 
 interface Reader {
@@ -16,8 +16,8 @@ interface Round {
 }
 
 /**
- * Reads that arrive together share one call to the leader. A read joins the call that has not been sent yet, never one
- * in flight: the index that the leader confirms for that one may be older than the read.
+ * Batches concurrent reads into one ReadIndex call to the leader. A read joins the next call, never one in flight,
+ * because the index that the leader confirms for that call may be older than the read.
  */
 export class SharedReadIndex {
   private underWay: Round | undefined;
@@ -72,7 +72,7 @@ export class SharedReadIndex {
     if (this.underWay === round) this.startNext();
   }
 
-  /** Cancels a call whose last reader has gone. */
+  /** Removes a reader, and cancels the call if it has no readers left. */
   private forget(round: Round, reader: Reader): void {
     if (!round.readers.delete(reader) || round.readers.size > 0) return;
     round.cancel();

@@ -48,7 +48,8 @@ export class Snapshots {
     });
   }
 
-  /** Loads the stored snapshot into a state machine that is behind it, as that of a new process is.
+  /**
+   * Loads the stored snapshot if the state machine is behind it, as it is in a new process.
    *
    * @param done may be called before this returns
    */
@@ -79,7 +80,7 @@ export class Snapshots {
   onOutput({ received, installed, batch }: Output): void {
     const { listener } = this.parts;
     if (received !== null) {
-      // It will be newer than any snapshot that could be taken meanwhile.
+      // The received snapshot is newer than any that could be taken locally in the meantime.
       this.taker.cancel();
       this.receiver.begin(received);
     }
@@ -92,7 +93,7 @@ export class Snapshots {
     }
   }
 
-  /** The core has handled the news that this snapshot is staged: if it needed the snapshot, it is installed by now. */
+  /** Called after the core has handled `snapshotStaged`. If the core needed the snapshot, it is installed by now. */
   settled(snapshot: Snapshot): void {
     this.receiver.forget(snapshot);
   }
@@ -105,7 +106,7 @@ export class Snapshots {
     this.taker.takeIfDue(last);
   }
 
-  /** Forgets all that is under way. */
+  /** Cancels all snapshot work in progress. */
   cancel(): void {
     this.epoch += 1;
     this.taker.cancel();
@@ -132,8 +133,8 @@ export interface SnapshotPolicy {
 }
 
 /**
- * Takes snapshots of the local state machine, piece by piece beside other work, when the log has grown enough: by at
- * least the size of the last snapshot, so that snapshots never write more than the log does.
+ * Takes snapshots of the local state machine incrementally, interleaved with other work. A snapshot is taken only once
+ * the log has grown by at least the size of the previous one, which bounds write amplification.
  */
 export class SnapshotTaker {
   private entries = 0;
@@ -148,7 +149,7 @@ export class SnapshotTaker {
     private readonly onTaken: (snapshot: Snapshot) => void,
   ) {}
 
-  /** Begins anew from a stored or installed snapshot, and the entries that were applied after it. */
+  /** Restarts the counters from a stored or installed snapshot and the entries that were applied after it. */
   reset(snapshot: Snapshot | null, applied: readonly Entry[]): void {
     this.cancel();
     this.entries = 0;
@@ -163,7 +164,7 @@ export class SnapshotTaker {
     this.bytes += entryBytes(entry);
   }
 
-  /** `last` is the last entry applied: begins a snapshot if it is time and none is under way. */
+  /** Starts a snapshot up to `last`, the last applied entry, if one is due and none is in progress. */
   takeIfDue(last: EntryId): void {
     const { entriesMax, bytesMax } = this.policy;
     if (this.giveUp !== undefined || this.bytes < this.lastSize) return;
@@ -205,10 +206,10 @@ export class SnapshotTaker {
   }
 }
 
-/** A longer chunk is kept: it is asked for inside a step, where making it again would delay heartbeats. */
+/** Longer chunks stay in memory: they are requested inside a step, where re-encoding would delay heartbeats. */
 const REMADE_CHARS_MAX = 1024 * 1024;
 
-/** The slices of a long chunk that are done in one turn: a few milliseconds. */
+/** The number of slices of a long chunk that are processed per event-loop iteration: a few milliseconds of work. */
 const SLICES_PER_TURN = 4;
 
 function advance<Result>(work: Sliced<Result>): IteratorResult<undefined, Result> {
@@ -227,8 +228,8 @@ function* addChunk(loader: SnapshotLoader, chunk: string): Sliced<void> {
 }
 
 /**
- * Chunks that are encoded again on every access: a snapshot in memory takes little beside the state until values are
- * replaced.
+ * Chunks that are re-encoded on every access. They share values with the state, so an in-memory snapshot needs little
+ * extra memory until those values are overwritten.
  */
 class RemadeChunks implements SnapshotChunks {
   chars = 0;
@@ -269,7 +270,7 @@ interface ReceiverEvents {
   failed(error: Error): void;
 }
 
-/** Makes a leader's snapshot ready: in the storage and beside the state machine, both at the same time. */
+/** Prepares a leader's snapshot for installation by staging it in the storage and decoding it, concurrently. */
 export class SnapshotReceiver {
   private giveUp: (() => void) | undefined;
   private loader: SnapshotLoader | undefined;
@@ -321,12 +322,12 @@ export class SnapshotReceiver {
     loader.install(last.index);
   }
 
-  /** Forgets this snapshot, whether in progress or ready; any other one stays. */
+  /** Discards this snapshot, whether in progress or ready. Any other snapshot is kept. */
   forget(snapshot: Snapshot): void {
     if (this.current === snapshot) this.cancel();
   }
 
-  /** Forgets what is under way or was ready. */
+  /** Discards the current snapshot, whether in progress or ready. */
   cancel(): void {
     this.giveUp?.();
     this.giveUp = undefined;
@@ -336,7 +337,7 @@ export class SnapshotReceiver {
 }
 
 /**
- * Loads a snapshot beside the state machine, chunk by chunk.
+ * Decodes a snapshot chunk by chunk, without changing the state machine.
  * @param done receives the loader when it is ready to be installed, or the error in the snapshot
  * @returns a function that cancels the loading
  */

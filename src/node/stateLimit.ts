@@ -9,14 +9,14 @@ interface SizedState {
 }
 
 /**
- * Keeps the state from outgrowing the memory: the leader refuses a command before it is in the log. Once there, a
- * command is applied whatever the limit says, so servers with different limits agree on every result. Commands that do
- * not grow the state always pass, above all deletes. A call that is cancelled leaves the count before its entry is
- * applied, so the state may exceed the limit by the largest uncommitted part of the log.
+ * Keeps the state from outgrowing memory: the leader refuses a command before appending it. A command that is in the
+ * log is applied regardless of the limit, so servers with different limits agree on every result. Commands that do not
+ * grow the state, such as deletes, are always accepted. A cancelled call releases its reservation before its entry is
+ * applied, so the state may exceed the limit by up to the maximum size of the uncommitted log.
  */
 export class StateLimit {
   /**
-   * @param bytesPerCharMax no command makes the state grow by more than this for each character
+   * @param bytesPerCharMax an upper bound on the growth of the state per character of a command
    */
   constructor(
     private readonly state: SizedState,
@@ -25,11 +25,11 @@ export class StateLimit {
   ) {}
 
   /**
-   * The room that the command may need until it is applied. Decodes it only near the limit: far below it, the command's
-   * length is a sufficient bound.
+   * The capacity to reserve for the command until it is applied. The command is decoded only near the limit; far below
+   * it, the command's length is a sufficient bound.
    *
-   * @param inFlightBytes the room of all commands that are not applied yet
-   * @throws ServiceError `overloaded` when the state has no such room
+   * @param inFlightBytes the capacity reserved for all commands that have not been applied yet
+   * @throws ServiceError `overloaded` if the command would exceed the limit
    */
   roomFor(command: string, inFlightBytes: number): number {
     const { state, bytesMax } = this;

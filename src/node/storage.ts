@@ -26,26 +26,23 @@ export const nothingStored: StoredState = Object.freeze({
 /**
  * Where a server keeps its term, vote, log and snapshot.
  *
- * Batches become durable in the order in which they were handed over, each atomically; `done` is called once per batch
- * in that order, possibly before `persist` returns. An error is final: the server stops, nothing is retried, and every
- * later `persist`, `stage` and `load` fails too.
+ * Batches become durable atomically, in the order in which they were submitted. `done` is called once per batch in that
+ * order, possibly before `persist` returns. An error is fatal: the server stops, nothing is retried, and every later
+ * `persist`, `stage` and `load` fails too.
  */
 export interface Storage {
   /** Whether most writes take longer than a message to another server. @default false */
   readonly isSlow?: boolean;
   persist(batch: StorageBatch, done: (error: Error | null) => void): void;
   /**
-   * Writes a snapshot beside the stored one, in as many pieces as it takes, while batches continue. `done` is called
-   * once all of it is durable, with the stored form of the snapshot: its chunks may be read from disk on demand, as
-   * long as the log continues from it. The snapshot takes effect only when a batch names its last entry. Staged
-   * snapshots that end no later than the named one are then discarded; the next process discards all that were never
-   * named.
+   * Writes a new snapshot incrementally, without replacing the stored one or blocking batches. `done` is called once
+   * all of it is durable, with the stored form of the snapshot, whose chunks may be read from disk on demand as long as
+   * the log continues from it. The snapshot takes effect only when a batch refers to its last entry. Staged snapshots
+   * that end no later than that entry are then discarded, and a restart discards all that never took effect.
    */
   stage(snapshot: Snapshot, done: (error: Error | null, staged: Snapshot) => void): void;
-  /** Reads back everything handed over so far, all of it durable by then; a fresh storage yields `nothingStored`. */
+  /** Reads back everything submitted so far, once it is durable; a new storage yields `nothingStored`. */
   load(done: (error: Error | null, stored: StoredState) => void): void;
-  /**
-   * Frees the resources of the storage after all batches handed over are written; `done` is called even if that fails.
-   */
+  /** Releases the storage's resources once all submitted batches are written. `done` is called even on failure. */
   close(done: (error?: Error) => void): void;
 }

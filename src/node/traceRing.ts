@@ -17,8 +17,8 @@ interface TimedRecord {
 }
 
 /**
- * The newest actions of one server and their reasons. It listens to the node: `RaftCore` leaves the records, the ring
- * adds the time.
+ * A ring buffer of a server's latest trace events. It listens to the node and adds a timestamp to each record that
+ * `RaftCore` emits.
  */
 export class TraceRing implements NodeListener {
   private readonly kept: TimedRecord[] = [];
@@ -41,7 +41,7 @@ export class TraceRing implements NodeListener {
 
   readonly lifecycleChanged = (state: LifecycleState): void => this.add(state);
 
-  /** All events that are kept, oldest first. They are put into words only here: few of the records are ever read. */
+  /** All retained events, oldest first. They are formatted only here, because few records are ever read. */
   list(): TracedEvent[] {
     const ordered = [...this.kept.slice(this.oldest), ...this.kept.slice(0, this.oldest)];
     return ordered.map(({ atMs, what }) =>

@@ -3,15 +3,14 @@ import type { RequestMessage, ResponseMessage } from '../raft/types.js';
 /** The answer to one request, or why there is none, in a few words for a log. */
 export type SendOutcome = { readonly response: ResponseMessage } | { readonly failure: string };
 
-/** Carries requests to peers and brings back the answer to that particular request. */
+/** Sends requests to peers and matches each response to its request. */
 export interface Transport {
   /**
-   * Sends `request` to its addressee. `done` is called exactly once, never before `send` returns, within a time that
-   * grows with the size of the request, and not at all after a call of the returned function, which cancels the
-   * request.
+   * Sends `request` to its recipient. `done` is called exactly once, never before `send` returns, within a timeout that
+   * grows with the size of the request. The returned function cancels the request, after which `done` is not called.
    *
-   * @param late receives an answer that comes after `done` has reported a failure: a vote that a slow disk has delayed
-   *   still counts in its term. At most one, and only for a while.
+   * @param late receives at most one response that arrives, within a limited time, after `done` has reported a failure:
+   * a vote that was delayed by a slow disk still counts in its term
    */
   send(
     request: RequestMessage,
@@ -26,30 +25,30 @@ export interface Transport {
 /** The handler of peers' requests: in production the driver. */
 export interface PeerRequestHandler {
   /**
-   * `reply` is called at most once, with null when the request deserves no answer; not at all when the request is
-   * dropped as a broken network would drop it.
+   * `reply` is called at most once, with null if the request needs no response. It is not called if a simulated
+   * partition drops the request.
    */
   receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void;
 }
 
 const KIBIBYTE_PER_MS = 1024;
 
-/** Below this size it is the distance that counts, and the peer's disk, and not the speed of the link. */
+/** Below this size, latency and the peer's disk dominate the duration of a request, not bandwidth. */
 const SMALL_BYTES = 64 * 1024;
 
-/** Estimates stay between 64 KiB and 8 MiB a second: so every body has some time, and none has hours. */
+/** Estimates are clamped to between 64 KiB/s and 8 MiB/s, so that timeouts are neither tiny nor hours long. */
 const SLOWEST = KIBIBYTE_PER_MS / 16;
 const FASTEST = 8 * KIBIBYTE_PER_MS;
 
-/** Additional time comes in steps, so that timers of equal length are kept together. */
+/** The extra time is rounded up to a multiple of this, so that many timers have the same duration and are grouped. */
 const STEP_MS = 100;
 
-/** A request has twice the time that the last ones took: links are shared. */
+/** A request is allowed twice the time that recent ones took, because links are shared. */
 const MARGIN = 2;
 
 /**
- * How fast a peer takes in large requests, estimated from earlier ones. A request that must be uploaded within a fixed
- * time cannot be replicated over a slow link at all: it would be aborted and sent again forever.
+ * Estimates the bandwidth to a peer from earlier large requests. With a fixed timeout, a large request could never be
+ * replicated over a slow link: it would be aborted and resent forever.
  */
 export class LinkSpeed {
   private bytesPerMs = KIBIBYTE_PER_MS;
@@ -59,7 +58,7 @@ export class LinkSpeed {
     return bytes > SMALL_BYTES;
   }
 
-  /** Milliseconds that a request of this size may take beyond what a small one may take. */
+  /** The extra time, in milliseconds, that a request of this size is allowed beyond the base timeout. */
   allowanceMs(bytes: number): number {
     if (!LinkSpeed.isLarge(bytes)) return 0;
     return Math.ceil(bytes / this.bytesPerMs / STEP_MS) * STEP_MS;
@@ -72,7 +71,7 @@ export class LinkSpeed {
     this.bytesPerMs = between(SLOWEST, (this.bytesPerMs + measured) / 2, FASTEST);
   }
 
-  /** A request of this size timed out: the next one has twice the time. */
+  /** A request of this size timed out, so the next one is allowed twice the time. */
   timedOut(bytes: number): void {
     if (LinkSpeed.isLarge(bytes)) this.bytesPerMs = between(SLOWEST, this.bytesPerMs / 2, FASTEST);
   }

@@ -13,7 +13,7 @@ export interface BackupHeader {
   readonly version: number;
   /** The version of the server that wrote it. */
   readonly program: string;
-  /** By that server's clock, as in ISO 8601. */
+  /** ISO 8601, by that server's clock. */
   readonly time: string;
   /** Null for a cluster without data directories. */
   readonly cluster: string | null;
@@ -28,12 +28,12 @@ export interface BackupHeader {
   readonly bucket: boolean;
 }
 
-/** A line that lists blocks which files name, and which the cluster could not give. */
+/** A line that lists the blocks that files refer to but that the cluster could not provide. */
 export interface AbsentLine {
   readonly absent: readonly string[];
 }
 
-/** Sums up the lines of a backup for its last line, without which a file is not whole. */
+/** Computes the trailer of a backup, a last line with the line count and checksum. A file without it is incomplete. */
 export class Seal {
   private readonly hash = createHash('sha256');
   private lines = 0;
@@ -58,10 +58,10 @@ export class Seal {
 }
 
 /**
- * The kind of a failure of a backup's command.
- * - `damaged`: the file, or its blocks, cannot be trusted.
- * - `usage`: a path is the wrong one.
- * - `noLeader`: no server could give a state that a majority has confirmed.
+ * Why a backup or restore command failed:
+ * - `damaged`: the file or its blocks are corrupt.
+ * - `usage`: a wrong path was given.
+ * - `noLeader`: no server could provide a state confirmed by a majority.
  * - `failed`: anything else.
  */
 type BackupErrorKind = 'damaged' | 'usage' | 'noLeader' | 'failed';

@@ -31,7 +31,7 @@ export function packBlocks(blocks: readonly NamedBlock[]): Buffer {
   );
 }
 
-/** The blocks in a body, not verified; undefined when it does not end where a block ends. */
+/** The blocks in a body, without verifying their hashes; undefined if the body is truncated. */
 export function unpackBlocks(body: Buffer): NamedBlock[] | undefined {
   const blocks: NamedBlock[] = [];
   for (let at = 0; at < body.length;) {

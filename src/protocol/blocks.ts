@@ -12,8 +12,8 @@ export function keyOf(block: Uint8Array): string {
 }
 
 /**
- * The key that a client means: the SHA-256 in hex of either case, or in base64. Leading zeros may be missing, because
- * Java programs often print a hash as a number.
+ * Normalizes a block hash from a client: a SHA-256 in upper- or lower-case hex, or in base64. Leading zeros may be
+ * missing, because Java programs often print a hash as a number.
  *
  * @returns undefined when the text is not a hash
  */

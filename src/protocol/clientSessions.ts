@@ -1,9 +1,9 @@
 import type { RequestId } from './command.js';
 
-/** How a numbered request ended: `unused`, it certainly has no effect; `expired`, its session is forgotten. */
+/** How a numbered request ended: `unused` if it certainly had no effect, `expired` if its session has expired. */
 export type RequestEnd = 'used' | 'unused' | 'expired';
 
-/** A request that has its number; only the first `end` counts. */
+/** A request that has been assigned a sequence number. Only the first call of `end` counts. */
 export interface NumberedCall {
   readonly request: RequestId;
   end(how: RequestEnd): void;
@@ -11,29 +11,29 @@ export interface NumberedCall {
 
 interface Session {
   readonly id: string;
-  /** See {@link RequestId}; undefined when it was opened by an entry of its own. */
+  /** See {@link RequestId}; undefined if the session was opened by a separate log entry. */
   readonly opens: number | undefined;
   lastSequence: number;
 }
 
 /**
- * Numbers the requests of one process within its sessions. A session has one request under way at a time (dissertation
- * section 6.3), so there are as many sessions as there ever were concurrent requests, and the most recently used ones
- * are reused first.
+ * Assigns sessions and sequence numbers to the requests of one process. A session has one request in flight at a time
+ * (dissertation, section 6.3), so the number of sessions equals the peak number of concurrent requests. The most
+ * recently used session is reused first.
  */
 export class ClientSessions {
   private readonly free: Session[] = [];
 
-  /** A request in a session that is free; undefined when there is none, and one must be opened. */
+  /** Starts a request in an idle session. Returns undefined if there is none, and a new session must be opened. */
   begin(): NumberedCall | undefined {
     const session = this.free.pop();
     return session && this.next(session);
   }
 
   /**
-   * A request in a session that was opened for it; the session is reused afterwards.
+   * Starts a request in a session that was opened for it; the session is reused afterwards.
    *
-   * @param opens for an id that was made up, not given: an index that was applied before
+   * @param opens for a session id that the server generated itself: an index that it had applied by then
    */
   beginIn(sessionId: string, opens?: number): NumberedCall {
     return this.next({ id: sessionId, opens, lastSequence: 0 });
@@ -49,7 +49,7 @@ export class ClientSessions {
         if (ended) return;
         ended = true;
         if (how === 'expired') {
-          // The free sessions were used before this one, so they are forgotten, too.
+          // The idle sessions were last used before this one, so they have expired too.
           this.free.length = 0;
           return;
         }

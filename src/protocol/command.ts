@@ -1,15 +1,16 @@
-// The values, request ids and results of commands. The client library takes its types from here, so this file imports nothing.
+// The values, request ids and results of commands. The client library takes its types from here, so this file imports
+// nothing.
 
 /**
- * The feature level of this program: the newest commands and records that it understands. A cluster uses those of a level
- * only once a `raiseLevel` entry has named it. Programs that report no level have level 0.
+ * The feature level of this binary: the newest commands and records that it understands. A cluster uses the features of
+ * a level only after a `raiseLevel` entry has enabled it. Binaries that report no level have level 0.
  */
 export const LEVEL = 1;
 
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
 const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)\}/;
 
-/** The level from which on a program may hold this command, or the snapshot that begins with this chunk. */
+/** The minimum feature level needed to store this command, or the snapshot that starts with this chunk. */
 export function levelIn(text: string): number {
   return Number(NAMES_LEVEL.exec(text)?.[1] ?? 0);
 }
@@ -39,23 +40,23 @@ export interface KeyPage {
   readonly next: string | null;
 }
 
-/** The sequence of a request that has a name of its own in place of a client's. */
+/** The sequence number of a standalone request, whose `clientId` is an idempotency key instead of a session id. */
 export const SINGLE = 0;
 
 /**
- * Names one request of one client, however often it is sent (section 8: "serial numbers"). The client id is that of a
- * session, see `OpenSession`, or a name that the client has chosen; see {@link mayNameItself}. Its sequences rise,
- * from 1 on, and it has one request under way at a time. With {@link SINGLE} the client id is a name of the request
- * itself, and belongs to no session.
+ * Identifies one request of one client across retries (section 8: "serial numbers"). The client id is either a session
+ * id (see `OpenSession`) or a name that the client chose (see {@link mayNameItself}). A client's sequence numbers
+ * increase from 1, and it has one request in flight at a time. With sequence {@link SINGLE}, the client id identifies
+ * the request itself and belongs to no session.
  */
 export interface RequestId {
   readonly clientId: string;
   readonly sequence: number;
   /**
-   * Set in the log for a first request that opens its session itself. `true`: its client has named itself. A number: a
-   * server has made up the session when it had applied this index, so no earlier entry can belong to it. It is in the
-   * entry, because earlier versions refused such requests, and what is in their logs must stay refused. No client can
-   * set it.
+   * Set in the log on a first request that implicitly opens its session. `true` means that the client chose its own id.
+   * A number means that a server generated the session id after applying that index, so no earlier entry can belong to
+   * the session. The flag is stored in the entry because earlier versions refused such requests, and the entries in
+   * their logs must still be refused on replay. Clients cannot set it.
    */
   readonly opens?: true | number;
 }
@@ -67,11 +68,11 @@ export interface RequestId {
  *   does not fit the command
  * - `epochMoved`: the update carries an epoch that is not the stored one
  * - `notAList`, `tooLarge`: the value under the key cannot be appended to
- * - `missing`: there is no such key to delete, or no such name to forget
+ * - `missing`: there is no such key to delete, or no such tombstone to purge
  * - `stale`: the client has sent a later request; this one takes no effect now, though it may have taken effect before
  * - `reused`: the request id was that of another command, and this one took no effect
- * - `sessionExpired`: the session is unknown or forgotten, so the server cannot tell whether this is a retry; no effect
- *   now
+ * - `sessionExpired`: the session is unknown or was evicted, so the server cannot tell whether this is a retry; no
+ *   effect now
  * - `none`: not a command of this service
  */
 export type ChangeResult = (typeof changeResults)[number];
@@ -113,7 +114,7 @@ export function sessionIn(result: CommandResult): string | undefined {
   return isChangeResult(result) ? undefined : result.slice('opened:'.length);
 }
 
-/** The salt of session ids for clusters whose clients all end with them. */
+/** The salt of session ids in clusters that no client outlives. */
 export const NO_SALT = '0000000000';
 
 /** Whether a client may have chosen this name. Longer numbers are the ids of sessions that servers have opened. */
@@ -121,7 +122,7 @@ function mayNameItself(clientId: string): boolean {
   return clientId.length <= NO_SALT.length || /[^0-9]/.test(clientId);
 }
 
-/** The member that a request id becomes in the log. */
+/** The `request` property of a command as it is written to the log. */
 export function named(request: RequestId | undefined): { readonly request?: RequestId } {
   if (request === undefined) return {};
   const { clientId, sequence } = request;
@@ -129,18 +130,18 @@ export function named(request: RequestId | undefined): { readonly request?: Requ
   return { request: { clientId, sequence, ...(opens === undefined ? {} : { opens }) } };
 }
 
-/** The end of a command whose request opens its session, and more characters than that end can have. */
+/** Matches the end of a command whose request opens its session. `OPENING_CHARS_MAX` bounds the match's length. */
 const OPENING = /,"opens":(true|\d+)\}\}$/;
 export const OPENING_CHARS_MAX = 64;
 
-/** Who has named the session that this command opens; undefined when it opens none. */
+/** Who chose the id of the session that this command opens; undefined if it opens none. */
 export function openerOf(command: string): 'client' | 'server' | undefined {
   const opens = OPENING.exec(command.slice(-OPENING_CHARS_MAX))?.[1];
   if (opens === undefined) return undefined;
   return opens === 'true' ? 'client' : 'server';
 }
 
-/** The text of a command as it is without `opens`. */
+/** The text of a command with `opens` removed. */
 export function withoutOpening(command: string): string {
   return command.replace(OPENING, '}}');
 }

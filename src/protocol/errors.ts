@@ -5,8 +5,8 @@ import type { NodeId } from '../raft/types.js';
 export type FailureOutcome = 'notDone' | 'unknown';
 
 /**
- * The table of errors that every surface shares: the stable word at the start of the message, the stable
- * code, and whether the operation can still take (or have taken) effect.
+ * The errors that all APIs share: the stable keyword at the start of the message, the stable code, and whether the
+ * operation may have taken effect or may still do so.
  */
 export const errorTable = {
   notLeader: { word: 'notLeader', code: 1, outcome: 'notDone' },
@@ -80,12 +80,12 @@ export function notTaken(
   return new ServiceError(reason, explanation, leader);
 }
 
-/** The error of a call that comes too late for a server that stops. */
+/** The error for a call that arrives during shutdown. */
 export function shuttingDown(): ServiceError {
   return new ServiceError('stopped', 'this server is shutting down');
 }
 
-/** The hint that a `notLeader` message carries; `leaderIn` reads it back. */
+/** The leader hint in a `notLeader` message. Clients parse this wording (see `leaderIn`), so it must not change. */
 export function leaderHint(leader: LeaderAddress): string {
   return `the leader is server ${leader.id} at ${addressOf(leader)}`;
 }
@@ -98,7 +98,7 @@ export function leaderIn(message: string): LeaderAddress | undefined {
   return { id: Number(id), host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) };
 }
 
-/** A message for the operator: a server has been told to ignore these peers, and how that ends. */
+/** The operator message for a server that was told to ignore these peers, including how to undo that. */
 export function cutOffText(peers: readonly NodeId[]): string {
   const whom = `${peers.length === 1 ? 'server' : 'servers'} ${peers.join(', ')}`;
   return `cut off on purpose from ${whom}: makeUnreachableFrom([]) ends it`;

@@ -1,13 +1,13 @@
 // The links of the Raft page, as far as the dashboard creates them.
 import type { Entry, NodeId } from '../raft/types.js';
 
-/** A value as the text of a link: JSON, deflated, in letters that need no escaping in an address. */
+/** Encodes a value for a link: JSON, deflated, in URL-safe base64. */
 export async function pack(value: unknown): Promise<string> {
   const bytes = new TextEncoder().encode(JSON.stringify(value));
   return toBase64Url(await through(new CompressionStream('deflate-raw'), bytes));
 }
 
-/** @throws Error when the text is not one of {@link pack} */
+/** @throws Error if the text was not produced by {@link pack} */
 export async function unpack(text: string): Promise<unknown> {
   try {
     const bytes = await through(new DecompressionStream('deflate-raw'), fromBase64Url(text));
@@ -23,7 +23,7 @@ async function through(
 ): Promise<Uint8Array> {
   const read = new Response(stream.readable).arrayBuffer();
   const writer = stream.writable.getWriter();
-  // A damaged stream fails on both sides; the reading side reports it.
+  // A corrupt stream fails on both sides; the reading side reports it.
   const written = writer.write(bytes).then(() => writer.close());
   const [result] = await Promise.all([read, written]);
   return new Uint8Array(result);
@@ -40,7 +40,7 @@ function fromBase64Url(text: string): Uint8Array {
   );
 }
 
-/** A server as a world begins with it. */
+/** The initial state of a server in a simulation. */
 export interface StartServer {
   /** `stopped` has no process. */
   readonly condition: 'running' | 'crashed' | 'stopped';
@@ -48,19 +48,19 @@ export interface StartServer {
   readonly term: number;
   readonly votedFor: NodeId | null;
   readonly commitIndex: number;
-  /** Its directory is new to the cluster: it neither votes nor counts. */
+  /** Whether the server is a learner, which neither votes nor counts towards a quorum. */
   readonly isLearner: boolean;
   /** The servers whose messages do not reach it. */
   readonly deafTo: readonly NodeId[];
-  /** The command of an entry is its label: what it did to the files and keys is not taken along. */
+  /** Each entry's command is only a label; its effect on files and keys is not included. */
   readonly log: readonly Entry[];
 }
 
-/** A cluster in the middle of its life, taken from one that runs. */
+/** The initial state of a simulation, captured from a running cluster. */
 export interface Start {
   /** In milliseconds since 1970. */
   readonly atMs: number;
-  /** Entry 1 here is entry `offset` + 1 there; what is older is left out, as though all servers had it. */
+  /** Entry 1 here is entry `offset` + 1 of the real cluster. Older entries are omitted, as if all servers had them. */
   readonly offset: number;
   readonly servers: readonly StartServer[];
 }
@@ -75,7 +75,7 @@ const conditions = ['running', 'crashed', 'stopped'] as const satisfies readonly
 const kinds = ['command', 'noop', 'cluster', 'admit'] as const satisfies readonly Entry['kind'][];
 const LEADS = 4;
 const LEARNS = 8;
-/** More than any server shows of its log; a link that asks for more was not made here. */
+/** More entries than any server exposes; a link with more is invalid. */
 const ENTRIES_MAX = 100;
 const LABEL_CHARS_MAX = 40;
 
@@ -83,8 +83,9 @@ const LABEL_CHARS_MAX = 40;
 type Row = readonly [number, number, string];
 
 /**
- * A start as a link holds it: `[atMs, offset, entries, servers]`. A server is `[flags, term, vote, commit index, deaf to, shared,
- * ...others]`: its log is the first `shared` entries of the list, and then these others of it.
+ * Encodes an initial state for a link: `[atMs, offset, entries, servers]`. A server is `[flags, term, vote, commit
+ * index, deafTo, shared, ...others]`: its log consists of the first `shared` items of `entries`, followed by the items
+ * at the positions in `others`.
  */
 export function packStart({ atMs, offset, servers }: Start): unknown[] {
   const [longest] = [...servers].sort((a, b) => b.commitIndex - a.commitIndex || b.log.length - a.log.length);
@@ -106,7 +107,7 @@ export function packStart({ atMs, offset, servers }: Start): unknown[] {
   return [atMs, offset, rows, packed];
 }
 
-/** Undefined for something that is no start of `size` servers. */
+/** Returns undefined unless the value is a valid initial state for `size` servers. */
 export function unpackStart(value: unknown, size: number): Start | undefined {
   if (!Array.isArray(value)) return undefined;
   const [atMs, offset, rows, packed] = value as unknown[];
@@ -165,7 +166,7 @@ function isId(value: unknown, size: number): value is number {
   return isWhole(value) && value < size;
 }
 
-/** The part of an address after `#` that opens the Raft page at this state, with the rules as shipped. */
+/** The URL fragment that opens the Raft page in this state, with the default rules. */
 export async function linkToStart(start: Start, seed: number): Promise<string> {
   const [mode, position, actions] = [0, 0, []];
   return (

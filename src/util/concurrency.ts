@@ -1,6 +1,6 @@
 /** The limits of one request, and of the number of concurrent requests. */
 export interface BatchLimits<Item> {
-  /** Requests under way at a time. */
+  /** The maximum number of requests in flight. */
   readonly atOnce: number;
   readonly itemsMax: number;
   readonly bytesMax: number;
@@ -14,8 +14,8 @@ interface WaitingItem<Item, Result> {
 }
 
 /**
- * Sends small items together, because a request costs more than they do. Items that arrive while `atOnce` requests are
- * in flight go into the next one, so nothing waits for a batch to fill.
+ * Batches small items, for which the per-request overhead dominates. Items that arrive while `atOnce` requests are in
+ * flight go into the next request, so nothing waits for a batch to fill.
  */
 export class Batches<Item, Result> {
   private readonly waiting: WaitingItem<Item, Result>[] = [];
@@ -39,7 +39,7 @@ export class Batches<Item, Result> {
   private plan(): void {
     if (this.isPlanned || this.waiting.length === 0 || this.running >= this.limits.atOnce) return;
     this.isPlanned = true;
-    // Items that are added in the same turn of the event loop join the batch.
+    // Items that are added in the same event-loop iteration join the batch.
     setImmediate(() => {
       this.isPlanned = false;
       void this.sendNext();
@@ -60,7 +60,7 @@ export class Batches<Item, Result> {
     this.plan();
   }
 
-  /** At least one, however large it is. */
+  /** The size of the next batch, which includes at least one item, however large. */
   private nextCount(): number {
     const { itemsMax, bytesMax, bytesOf } = this.limits;
     let count = 0;
@@ -74,9 +74,9 @@ export class Batches<Item, Result> {
   }
 }
 
-/** The most jobs that run at a time; each may hold a block. */
+/** The maximum number of concurrent jobs; each may hold a block. */
 const RUNNING_MAX = 16;
-/** The most jobs that may wait, and the most bytes that they may hold while waiting. */
+/** The maximum number of queued jobs, and the maximum number of bytes that they may hold. */
 const WAITING_MAX = 10_000;
 const WAITING_BYTES_MAX = 256 * 1024 * 1024;
 
@@ -127,7 +127,8 @@ export class WorkLimit {
 }
 
 /**
- * Runs the action for each item, `atOnce` at a time. The first failure ends it, once the running actions have ended.
+ * Runs the action for each item, `atOnce` at a time. After a failure no more actions start, and the first error is
+ * thrown once the running actions have finished.
  */
 export async function forEachOf<T>(
   items: Iterable<T> | AsyncIterable<T>,

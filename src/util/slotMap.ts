@@ -1,15 +1,15 @@
 /** The number of slots. A slot that is reused gets its last number plus this. */
 export const SLOTS_MAX = 2 ** 20;
-/** After billions of uses a slot's numbers wrap around, since larger ones are not exact. */
+/** A slot's numbers wrap around after billions of uses, because larger numbers are not exact. */
 const NUMBERS_END = 2 ** 52;
 
 /**
  * Calls, requests or replies in flight, each under a number that is not reused for years.
  *
- * Thousands come and go every second, which makes a `Map` or a `Set` expensive: it keeps moving to a new table, and V8
- * keeps the new table alive for as long as the old one. Once one table has survived a few minor collections, so do all
- * its successors, with everything that they held: garbage collection was half the cost of a read. This class reuses its
- * slots instead.
+ * Thousands are added and removed every second, which makes a `Map` or a `Set` expensive: it keeps rehashing into a new
+ * table, and V8 keeps the new table alive for as long as the old one. Once one table has survived a few minor
+ * collections, so do all its successors and everything that they held, which made garbage collection half the cost of a
+ * read. This class reuses its slots instead.
  */
 export class SlotMap<Item> {
   private readonly items: (Item | undefined)[] = [];

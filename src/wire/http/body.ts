@@ -7,8 +7,8 @@ import type { ServerReply, ServerRequest } from './message.js';
 const PIECE_BYTES = 128;
 
 /**
- * Reads the body of a request or response and hands it over once, or reports once that it exceeds the limit. It never
- * holds more than the limit. Nothing is called when the connection closes first.
+ * Reads the body of a request or response, and calls `done` once, with the body or with `'too large'`. It never buffers
+ * more than the limit. Nothing is called if the connection closes first.
  * @param held called with the number of bytes held so far
  * @returns a function that stops reading; nothing is called afterwards
  */
@@ -66,7 +66,7 @@ export function codingOf({ headers }: ServerRequest): 'identity' | 'zipped' | un
  * evicted. A gzip or deflate body, such as Python sends with `encode_threshold`, is inflated. The limit applies to the
  * body both as sent and as inflated: a decompression bomb costs no more than any other.
  *
- * @param reply its end releases the memory of an inflated body
+ * @param reply the memory of an inflated body is released when this reply closes
  */
 export function readRequestBody(
   request: ServerRequest,
