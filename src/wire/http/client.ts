@@ -16,19 +16,19 @@ const PROBE_AFTER_MS = 30_000;
 /** An idle connection is not reused this close to the server's keep-alive timeout. */
 const BEFORE_CLOSING_MS = 1_000;
 
-/** A handshake that is not done after this long is of no use to another request: our servers end it. */
+/** A handshake that has not completed after this long is not reused, because our servers time it out. */
 const HANDSHAKE_MS_MAX = 10_000;
 
 /**
- * A request up to this size is one record of TLS, which a server reads whole or not at all. Node reports it as written
- * only a turn later, and a quick answer can come before that.
+ * A request up to this size fits in one TLS record, which a server reads completely or not at all. Node reports it as
+ * written only in the next event-loop iteration, and a fast response can arrive before that.
  */
 const RECORD_BYTES_MAX = 16 * 1024;
 
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
-  /** The most connections to one server at a time; further requests wait. @default unlimited */
+  /** The maximum number of concurrent connections per server; further requests wait. @default unlimited */
   readonly maxSockets?: number;
   /** Resolves any host other than `localhost`. @default the system's resolver, asked for each connection */
   readonly lookup?: LookupFunction | undefined;
@@ -50,11 +50,11 @@ export interface HttpRequest {
   readonly bodyBytesMax: (status: number) => number;
   /** How long the whole request may take. @default unlimited */
   readonly timeoutMs?: number | undefined;
-  /** How long the response may take to begin. @default unlimited */
+  /** The timeout for the response headers. @default unlimited */
   readonly headMs?: number | undefined;
   /** Called whenever bytes of the response arrive. */
   readonly onBytes?: () => void;
-  /** Receives a body with status 200 as it arrives, up to the rest that is in the response. Must not throw. */
+  /** Streams the body of a 200 response as it arrives; the response holds only the remainder. Must not throw. */
   readonly onBody?: (piece: Buffer) => void;
 }
 
@@ -90,16 +90,15 @@ export class HttpError extends Error {
 /** Called exactly once, never before `request` or `abort` has returned. */
 type HttpDone = (outcome: HttpResponse | HttpError) => void;
 
-/** A request under way. */
+/** A request in flight. */
 export interface HttpExchange {
   /** Ends it with an `EABORTED` error unless it has already ended. */
   abort(reason: string): void;
 }
 
 /**
- * Sends requests to servers over HTTP/1.1, each on its own connection, which is kept for the next one. A request is
- * sent once: a kept connection that turns out to be closed fails the request, because only the caller knows whether
- * sending it again is safe.
+ * An HTTP/1.1 client with keep-alive and one request per connection at a time. It never retries: if a pooled connection
+ * turns out to be closed, the request fails, because only the caller knows whether it is safe to resend.
  */
 export class HttpClient {
   private readonly pools = new Map<string, Pool>();
@@ -126,12 +125,12 @@ export class HttpClient {
     return exchange;
   }
 
-  /** Closes the connections on which no request is under way. */
+  /** Closes the connections that have no request in flight. */
   closeIdle(): void {
     for (const pool of this.pools.values()) pool.close();
   }
 
-  /** Closes the idle connection to this server that was used last, so that the next request takes another one. */
+  /** Closes the most recently used idle connection to this server, so that the next request uses another one. */
   closeLastUsed(server: Pick<HttpRequest, 'host' | 'port'>): void {
     this.pools.get(addressOf(server))?.takeIdle()?.release(false);
   }
@@ -266,7 +265,7 @@ class Exchange implements HttpExchange {
 
 /** The connections to one server. */
 class Pool {
-  /** Empty when no header can name the host. */
+  /** Empty if the host name cannot be written in a Host header. */
   readonly hostHeader: string;
   private readonly idle: Connection[] = [];
   private readonly waiting: Exchange[] = [];
@@ -296,7 +295,7 @@ class Pool {
     if (position >= 0) this.waiting.splice(position, 1);
   }
 
-  /** A connection has no exchange any more, and can be reused. Those that are open come first. */
+  /** Returns a connection to the pool. Established connections are reused before those still in a handshake. */
   keep(connection: Connection): void {
     const next = this.waiting.shift();
     if (next !== undefined) next.run(connection);
@@ -314,7 +313,7 @@ class Pool {
   }
 
   /**
-   * Replaces a closed connection to a server that speaks no TLS by a plain one, if that is allowed. Nothing is
+   * Falls back to plain HTTP, if that is allowed, after a server turned out not to support TLS. The fallback is not
    * remembered, so TLS is used as soon as the server offers it.
    */
   fallsBack(exchange: Exchange): boolean {
@@ -367,7 +366,7 @@ class Connection {
   /** Whether it was ever established: only then may written bytes have reached the server. */
   isOpen = false;
   private exchange: Exchange | null = null;
-  /** Until when a kept connection may be used. */
+  /** The time until which a pooled connection may be reused. */
   private freshUntil = performance.now() + HANDSHAKE_MS_MAX;
   /** Writes the request of the exchange, once the handshake is done. */
   private write: (() => void) | undefined;
@@ -403,7 +402,7 @@ class Connection {
     });
   }
 
-  /** Whether the server has accepted the connection, and has yet to prove its name. */
+  /** Whether the TCP connection is established but the TLS handshake has not completed. */
   get isShakingHands(): boolean {
     const { socket } = this;
     return !this.isOpen && !socket.connecting && socket.readable && this.isFresh();
@@ -417,8 +416,8 @@ class Connection {
   }
 
   /**
-   * The exchange has ended before anything was sent: the handshake goes on, for the next one. Otherwise a server with a
-   * queue of handshakes would see each client give up and join the queue again, and would serve none of them.
+   * The exchange ended before anything was sent, so the handshake continues for the next request. Otherwise every
+   * client of a server with a handshake backlog would time out and rejoin the queue, and none would ever be served.
    */
   leaveToNext(): void {
     this.exchange = null;
@@ -473,7 +472,7 @@ function idleMsOf(outcome: HttpResponse | HttpError): number {
   return seconds === undefined ? Infinity : Number(seconds) * 1000 - BEFORE_CLOSING_MS;
 }
 
-/** The whole head except Content-Length. */
+/** The request line and all headers except Content-Length. */
 function headOf(
   { method = 'POST', path, headers }: HttpRequest,
   hostHeader: string,

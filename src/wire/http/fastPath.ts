@@ -20,15 +20,15 @@ const CARRIAGE_RETURN = 13;
 const LINE_FEED = 10;
 
 export interface FastPathOptions extends UnusualOptions {
-  /** After its last answer a connection waits this long for a silent client to close it, in milliseconds. */
+  /** The linger time: how long to wait, after the last response, for a silent client to close. In milliseconds. */
   readonly discardMs: number;
 }
 
 /**
- * Serves requests of the usual shape on the raw socket, in half the time that node:http takes. Any other request is
- * handed to node:http, one request at a time.
+ * The HTTP fast path: serves simple requests directly on the socket, in half the time that node:http takes. Any other
+ * ("unusual") request is passed to node:http, one request at a time.
  *
- * The requests of a connection are served in order, one after another, and none after an answer that closes it.
+ * The requests on a connection are served sequentially, and none is served after a response that closes it.
  */
 export class FastPath {
   private readonly connections = new Set<FastConnection>();
@@ -41,7 +41,7 @@ export class FastPath {
 
   /**
    * @param socket with `allowHalfOpen` and a listener for `error`
-   * @param held the bytes that have arrived over the connection
+   * @param held the bytes already read from the connection
    */
   accept(socket: Socket, held: Buffer): void {
     const connection = new FastConnection(socket, this.options, this.unusual);
@@ -51,12 +51,12 @@ export class FastPath {
     else connection.take(held);
   }
 
-  /** Closes the connections on which no call is under way. */
+  /** Closes the connections that have no call in flight. */
   closeIdle(): void {
     for (const connection of this.connections) connection.closeIfIdle();
   }
 
-  /** Ends idle connections at once, and each of the others after its answer. */
+  /** Starts a graceful shutdown: closes idle connections immediately, and the others after their response. */
   close(): void {
     this.isClosing = true;
     for (const connection of this.connections) connection.close();
@@ -73,9 +73,7 @@ class FastConnection {
   private held: Buffer = NO_BYTES;
   private reply: FastReply | null = null;
   private unusual: UnusualRequest | null = null;
-  /**
-   * The next request is waiting for the client to read enough, and for a turn of the event loop that has time for it.
-   */
+  /** The next request is waiting for the socket to drain, or for an event-loop iteration with time to spare. */
   private isNextQueued = false;
   private isClosing = false;
   private isFinished = false;
@@ -96,7 +94,7 @@ class FastConnection {
     this.held = this.held.length === 0 ? bytes : Buffer.concat([this.held, bytes]);
     if (this.unusual !== null) this.held = this.unusual.take(this.held);
     else if (this.reply === null && !this.isNextQueued) this.next();
-    // A client that keeps sending without reading its answers has to wait.
+    // Backpressure for a client that keeps sending without reading its responses.
     if (this.held.length > REQUEST_BYTES_MAX && this.patience === undefined) this.socket.pause();
   };
 
@@ -159,7 +157,7 @@ class FastConnection {
     } else if (this.held.length > 0 || this.socket.readableEnded) this.queueNext();
   };
 
-  /** Not from within the answer, and not all in one turn: a client may have sent thousands of requests. */
+  /** Defers the next request and spreads the work over event-loop iterations: a client may have pipelined thousands. */
   private readonly queueNext = (): void => {
     this.isNextQueued = true;
     process.nextTick(() => sliceQueue.begin(this.serveNext));
@@ -201,8 +199,8 @@ class FastConnection {
   }
 
   /**
-   * A client that half-closes counts as gone. An incomplete request is left to node:http, which may find an error in
-   * it.
+   * A client that half-closes is treated as disconnected. An incomplete request is passed to node:http, which may find
+   * an error in it.
    */
   private readonly onEnd = (): void => {
     // Requests that came before the end are served first.
@@ -230,8 +228,8 @@ class FastConnection {
   };
 
   /**
-   * Ends an idle TLS connection, but leaves it to the client to close the socket. Python 3.10 to 3.12 retries a call
-   * after the end of the stream, but not after a failed write. The socket still gives way at the connection limit.
+   * Half-closes an idle TLS connection and lets the client close the socket, because Python 3.10 to 3.12 retries a call
+   * after end of stream but not after a failed write. The socket can still be evicted at the connection limit.
    */
   private halfClose(): void {
     this.isFinished = true;

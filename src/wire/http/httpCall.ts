@@ -17,15 +17,15 @@ import type { Socket } from 'node:net';
 /** The client's side of a call, as services see it. */
 export interface Caller {
   /**
-   * The listener is called once if the client goes away before it has its answer; immediately if it already has. Never
-   * after the answer.
+   * The listener is called once if the client disconnects before the response, or immediately if it already has. It is
+   * never called after the response.
    */
   onHangUp(listener: () => void): void;
 }
 
 /**
- * Receives the events of all calls of clients and peers, on any surface; must not throw. Each call that is counted
- * starts once and ends once, in one of three ways.
+ * Receives the events of all client and peer calls, on every API; must not throw. Each counted call starts once and
+ * ends once, as `answered`, `failed` or `abandoned`.
  */
 export interface CallEvents {
   started(call: ClientCall): void;
@@ -33,13 +33,13 @@ export interface CallEvents {
   answered(call: ClientCall, outcome: string): void;
   /** The client received a fault or an error reply, built from this error. */
   failed(call: ClientCall, error: unknown): void;
-  /** The client went away first. */
+  /** The client disconnected before the response. */
   abandoned(call: ClientCall): void;
   /** A bug: an error that is not meant for a client. */
   internalError(call: ClientCall, error: unknown): void;
 }
 
-/** Ignores all events; for a front without a listener. */
+/** Ignores all events; the default when nothing observes the calls. */
 export const noCallEvents: CallEvents = {
   started: () => undefined,
   answered: () => undefined,
@@ -49,11 +49,11 @@ export const noCallEvents: CallEvents = {
 };
 
 /**
- * One call from a client, on any surface, from its arrival to its answer: it is answered once, notices when its client
- * has gone, and publishes its outcome.
+ * One client call on any API, from arrival to response. It is answered once, detects a client disconnect, and publishes
+ * its outcome.
  */
 export class ClientCall implements Caller {
-  /** The kind of interface, such as `xmlrpc`, and the method called; both from bounded sets. Empty until `begin`. */
+  /** The API, such as `xmlrpc`, and the method called; both from bounded sets. Empty until `begin`. */
   surface = '';
   method = '';
   /** For the event listener: when the call began, by the listener's clock. */
@@ -162,7 +162,7 @@ interface BodyLimits {
   readonly receiving?: ByteBudget | undefined;
 }
 
-/** One HTTP request and its answer, for every surface that HTTP carries. */
+/** One HTTP request and its response, for every API that is served over HTTP. */
 export class HttpCall extends ClientCall {
   /** The path as it was sent, without the query; its percent signs are not decoded. */
   readonly path: string;
@@ -185,14 +185,14 @@ export class HttpCall extends ClientCall {
     reply.on('error', ignore);
   }
 
-  /** Whether the client has gone, so that an answer would be lost. */
+  /** Whether the client has disconnected, so that a response would be lost. */
   get isGone(): boolean {
     return this.connection.destroyed;
   }
 
   /**
-   * Reads the body and hands it over once. A body that is too large, of unknown length, or in an unknown coding is
-   * refused here; nothing is called when the client goes away first.
+   * Reads the body and passes it to `done`. A body that is too large, of unknown length or in an unknown content coding
+   * is refused here. Nothing is called if the client disconnects first.
    */
   readBody({ bytesMax, receiving }: BodyLimits, done: (body: Buffer | 'not inflatable') => void): void {
     const { method, headers } = this.request;
@@ -228,11 +228,11 @@ export class HttpCall extends ClientCall {
   }
 
   /**
-   * Answers with the concatenation of the pieces, as fast as the client reads it, and no faster than other work allows.
+   * Responds with the concatenated pieces, respecting backpressure and yielding to other work.
    * @param pieces must not change from now on
    * @param shared whether other replies hold the same pieces: then it is worth compressing them for clients that accept
    *   gzip
-   * @returns false when clients have left too much unread; then nothing is sent
+   * @returns false if the limit on unread responses is reached; nothing is sent then
    */
   sendPieces(
     status: number,
@@ -329,7 +329,7 @@ export function writeInSlices(output: Output, pieces: readonly Uint8Array[], fin
     awaitDrain(output, () => sliceQueue.add(slice));
     return false;
   };
-  // Producing the pieces may have used up this turn's share of time.
+  // Producing the pieces may have used up the time budget of this event-loop iteration.
   if (lengthOf(pieces) <= SLICE_BYTES) slice();
   else sliceQueue.add(slice);
 }

@@ -3,15 +3,15 @@ import { SilenceWatch, type SilenceLimit } from '../net/silence.js';
 import { HttpError, type HttpClient, type HttpRequest } from './client.js';
 import type { HttpResponse } from './message.js';
 
-/** The limits of a request that may take any time as long as the server shows that it is alive. */
+/** The limits of a request with an idle timeout: it may take any time, as long as the server shows signs of life. */
 interface IdleTimeout extends SilenceLimit {
   readonly signal?: AbortSignal;
 }
 
 /**
- * Sends a request once. Silence ends it with `ETIMEDOUT`, the signal with `EABORTED`; it never rejects.
+ * Sends a request once. The idle timeout ends it with `ETIMEDOUT`, and the signal with `EABORTED`; it never rejects.
  *
- * @param client must not have `maxSockets`: waiting for a connection would count as the server's silence
+ * @param client must not have `maxSockets`: waiting for a connection would count towards the idle timeout
  */
 export function requestWithIdleTimeout(
   client: HttpClient,

@@ -2,8 +2,8 @@ import { completed, type Sliced } from '../slices/sliced.js';
 import { sliceQueue } from './limits.js';
 
 /**
- * Each job holds megabytes. Beyond this many, a new one runs to completion immediately, which keeps the server from
- * reading further requests in the meantime.
+ * The maximum number of jobs in progress, each of which holds megabytes. Beyond it a new job runs to completion
+ * synchronously, which keeps the server from reading further requests in the meantime.
  */
 const UNDER_WAY_MAX = 16;
 

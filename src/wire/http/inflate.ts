@@ -1,7 +1,7 @@
 import { unzip, unzipSync } from 'node:zlib';
 import { codeOf } from '../../util/errors.js';
 
-/** A body that is no larger than this, compressed and inflated, is inflated at once and never waits. */
+/** A body up to this size, both compressed and inflated, is inflated synchronously and never queued. */
 const SMALL_BYTES = 64 * 1024;
 /** No large body is inflated while those that are still being served hold this much. */
 const INFLATED_BYTES_MAX = 32 * 1024 * 1024;
@@ -12,13 +12,14 @@ interface Job {
   readonly body: Buffer;
   readonly bytesMax: number;
   readonly done: (inflated: Inflated) => void;
-  /** The size of the inflated body, from the moment it is handed over. */
+  /** The size of the inflated body, once it has been passed to `done`. */
   heldBytes: number;
 }
 
 /**
- * Inflates request bodies within a memory limit. The network paces uncompressed bodies, but a few kilobytes of gzip
- * become megabytes at once. So large bodies are inflated one at a time, and wait in compressed form while there is no room.
+ * Inflates request bodies within a memory limit. The network throttles uncompressed bodies, but a few kilobytes of gzip
+ * expand to megabytes instantly. So large bodies are inflated one at a time, and stay compressed while the limit is
+ * reached.
  */
 export class Inflater {
   private readonly waiting = new Set<Job>();

@@ -1,9 +1,9 @@
-/** The most bytes of incomplete requests that this process holds. */
+/** The process-wide limit on the bytes of incomplete requests. */
 const RECEIVING_BYTES_MAX = 256 * 1024 * 1024;
 
 /** One holder's part of a budget. */
 export interface Share {
-  /** From now on the holder has this many bytes. May evict others, or this holder itself, before it returns. */
+  /** Sets the number of bytes held. May synchronously evict other holders, or this one. */
   hold(bytes: number): void;
 }
 
@@ -54,7 +54,7 @@ export class ByteBudget {
 /** The process-wide budget for bodies and lines that clients have begun to send. */
 export const receivingBytes = new ByteBudget(RECEIVING_BYTES_MAX);
 
-/** The most that replies may hold together until their clients have read them. */
+/** The limit on the total size of the replies that clients have not read yet. */
 export const OPEN_BYTES_MAX = 256 * 1024 * 1024;
 
 /**
@@ -74,10 +74,10 @@ export class OpenReplies {
   }
 
   /**
-   * Admits a reply of these pieces if there is room for it. A sole reply is always admitted.
+   * Reserves capacity for a reply made of these pieces. A reply is always accepted if it is the only one.
    *
    * @param ownBytes the bytes that the same reply already holds
-   * @returns a function to call when the reply is written or its client is gone; null when there is no room
+   * @returns a function to call once the reply is written or its client has disconnected; null if over the limit
    */
   open(pieces: readonly Uint8Array[], ownBytes = 0): (() => void) | null {
     let added = 0;
@@ -118,7 +118,7 @@ export class UnfinishedReply {
 
   constructor(private readonly replies = openReplies) {}
 
-  /** Holds one more piece. False when there is no room for it alongside the other replies. */
+  /** Reserves capacity for one more piece. Returns false if that would exceed the limit shared by all replies. */
   add(piece: Uint8Array): boolean {
     const release = this.replies.open([piece], this.bytes);
     if (release === null) return false;
@@ -133,28 +133,28 @@ export class UnfinishedReply {
   }
 }
 
-/** How long one turn of the event loop may spend on slices, in milliseconds. */
+/** The time budget for slices in one event-loop iteration, in milliseconds. */
 const TURN_MS_MAX = 5;
-/** The time that a job gets in the turn in which it begins; small jobs finish within it. */
+/** The time that a job gets in the iteration in which it starts; small jobs finish within it. */
 const FIRST_MS_MAX = 1;
 
 /** Does a small part of a long job, well under a millisecond. False when the job is complete. Must not throw. */
 type Slice = () => boolean;
 
 /**
- * Shares the event loop's time among long jobs: however many are waiting or begin in one turn, together they take a
- * bounded part of each turn, in round-robin order, so that timers and sockets are served in between.
+ * A cooperative scheduler for long jobs. However many are queued or started, together they take a bounded part of each
+ * event-loop iteration, in round-robin order, so that timers and sockets are served in between.
  */
 export class SliceQueue {
   private waiting: Slice[] = [];
   private isScheduled = false;
-  /** Milliseconds that this turn has left for work that begins in it. */
+  /** The milliseconds left in this iteration for jobs that start in it. */
   private firstMsLeft = TURN_MS_MAX;
 
   /** @param now in milliseconds; for tests */
   constructor(private readonly now: () => number = () => performance.now()) {}
 
-  /** Begins a job: synchronously while this turn has time for it, and the rest in later turns. */
+  /** Starts a job synchronously if this iteration has time left, and continues it in later iterations. */
   begin(slice: Slice): void {
     if (this.firstMsLeft <= 0) {
       this.add(slice);
@@ -167,7 +167,7 @@ export class SliceQueue {
     if (more) this.add(slice);
   }
 
-  /** Defers a whole job to later turns. */
+  /** Defers a whole job to later iterations. */
   add(slice: Slice): void {
     this.waiting.push(slice);
     this.schedule();

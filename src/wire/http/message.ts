@@ -11,11 +11,11 @@ interface ListenerMethod {
   (event: 'end' | 'close' | 'drain', listener: () => void): unknown;
 }
 
-/** The part of a request that surfaces use; requests of node:http and of the fast path have it. */
+/** The part of a request that the APIs use. Both node:http and the fast path implement it. */
 export interface ServerRequest {
   readonly method?: string | undefined;
   url?: string | undefined;
-  /** Irrelevant for a request of the usual shape. */
+  /** Not set on the fast path, which accepts only HTTP/1.1. */
   readonly httpVersion?: string;
   readonly headers: IncomingHttpHeaders;
   readonly socket: Socket;
@@ -27,7 +27,7 @@ export interface ServerRequest {
   resume(): unknown;
 }
 
-/** The part of a response that surfaces use. */
+/** The part of a response that the APIs use. */
 export interface ServerReply {
   readonly statusCode: number;
   /** The reason phrase in place of the usual one, in ASCII; to be set before `writeHead`. */
@@ -67,13 +67,13 @@ export const lengthMissing: Refusal = {
   reason: 'A POST with a body needs the header Content-Length, the number of its bytes.',
 };
 
-/** The refusal of a body for which there is no room alongside the others that are arriving. */
+/** The refusal of a body that was evicted from the memory budget for incomplete requests. */
 export const noRoom: Refusal = {
   status: 503,
   reason: 'The server holds too many unfinished requests, and this one took the longest; send it again.',
 };
 
-/** The refusal of a reply for which there is no room alongside those that clients have not read yet. */
+/** The error for a reply that would exceed the limit on replies that clients have not read yet. */
 export const tooMuchUnread =
   'the server holds too many replies that their clients have not read yet; try again later';
 
@@ -116,7 +116,7 @@ export function mediaTypeOf({ 'content-type': contentType }: IncomingHttpHeaders
 /** A longer head is left to node:http, with its own limit. */
 const HEAD_BYTES_MAX = 8 * 1024;
 
-/** The head of a request of the usual shape. */
+/** The request line and headers of a request that the fast path accepts. */
 export interface RequestHead {
   readonly method: string;
   readonly url: string;
@@ -156,11 +156,12 @@ const UNUSUAL: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Reads the head of a request, if it is of exactly the usual shape: GET, POST, PUT or DELETE of a path, HTTP/1.1, one
- * Host, one Content-Length in digits (none with GET and DELETE), each header once, nothing that changes the framing.
+ * Parses the head of a request if it has exactly the shape that the fast path accepts: GET, POST, PUT or DELETE of a
+ * path, HTTP/1.1, one Host, one numeric Content-Length (optional for GET and DELETE), no repeated headers, and nothing
+ * that changes the framing.
  *
- * Anything else is left to node:http, so that only one parser interprets unusual input: the one requirement is that
- * whatever is accepted here means the same there.
+ * Anything else is left to node:http, so that only one parser interprets unusual input. The only requirement is that
+ * node:http would interpret everything accepted here in the same way.
  *
  * @returns null for a head that is not complete, `'unusual'` for any other shape
  */
@@ -224,7 +225,7 @@ export type ResponsePart =
   | { readonly type: 'too large'; readonly status: number }
   | { readonly type: 'not HTTP'; readonly reason: string };
 
-/** A well-behaved server sends no longer head, and no longer chunk-size line. */
+/** A well-behaved server stays within these limits for the response head and for a chunk-size line. */
 const RESPONSE_HEAD_BYTES_MAX = 64 * 1024;
 const CHUNK_LINE_BYTES_MAX = 1024;
 

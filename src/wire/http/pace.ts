@@ -4,9 +4,9 @@ import type { Socket } from 'node:net';
 export const BYTES_PER_SECOND_MIN = 500;
 
 /**
- * Enforces a minimum rate on a client that has more to send. The client may take any time in total, but may fall behind
- * the minimum rate by no more than its grace period, and cannot save up time by being fast at first. So both a long
- * pause and a trickle count as late.
+ * Enforces a minimum transfer rate on a client that has more to send. There is no limit on the total time, but the
+ * client may fall behind the minimum rate by no more than the grace period, and cannot accumulate credit by being fast
+ * at first. So both a long pause and a trickle time out.
  */
 export class Pace {
   private dueAt: number;
@@ -47,9 +47,9 @@ export class Pace {
 const DISCARD_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * Ends a connection once everything written to it has been sent, and discards what the client still sends, for as long
- * as it keeps its {@link Pace}. Closing with unread bytes would reset the connection, and a client that sends first and
- * reads later would never see its answer (RFC 9112, section 9.6).
+ * A lingering close: ends a connection once everything written to it has been sent, and discards further input for as
+ * long as the client keeps up the minimum rate ({@link Pace}). Closing with unread bytes would reset the connection,
+ * and a client that sends first and reads later would never see its response (RFC 9112, section 9.6).
  */
 export function closeLingering(socket: Socket, graceMs: number): void {
   let pace: Pace | undefined;

@@ -5,7 +5,7 @@ import { ignore } from '../net/connections.js';
 import type { Refusal, ServerReply, ServerRequest } from './message.js';
 import { BYTES_PER_SECOND_MIN, Pace } from './pace.js';
 
-/** How long a client may take for a request, in milliseconds. A call that waits for its answer is never cut off. */
+/** The timeouts for receiving a request, in milliseconds. They do not apply while a call waits for its response. */
 export interface RequestTimeouts {
   /** For the whole head. */
   readonly headMs: number;
@@ -25,12 +25,13 @@ export interface UnusualOptions extends RequestTimeouts {
 type Parse = (bytes: Buffer) => void;
 
 /**
- * Uses node:http to read and answer single requests, on connections that the caller keeps. Given a whole connection,
- * node:http reads ahead: it serves requests after an answer that closes the connection, sends a refusal of stray bytes
- * in place of the answer to the preceding request, and drops whatever follows an `Upgrade`.
+ * The fallback from the fast path: uses node:http to parse and answer individual requests, on connections that the
+ * caller continues to own. Given a whole connection, node:http reads ahead: it serves requests after a response that
+ * closes the connection, sends an error about stray bytes in place of the response to the preceding request, and drops
+ * whatever follows an `Upgrade`.
  */
 export class UnusualRequests {
-  // The front explains a missing Host; node:http would send an empty answer.
+  // The HTTP listener explains a missing Host header; node:http would send an empty response.
   private readonly server = createServer({ requireHostHeader: false });
   private readonly parsers = new WeakMap<Socket, Parse>();
   private readonly current = new WeakMap<Duplex, UnusualRequest>();
@@ -63,7 +64,7 @@ export class UnusualRequests {
     return request;
   }
 
-  /** Introduces the connection to node:http, then takes back reading and closing. */
+  /** Registers the connection with node:http, then takes back control of reading and closing. */
   private attach(socket: Socket): Parse {
     this.server.emit('connection', socket);
     const parse = removeNewestListener(socket, 'data');
@@ -139,8 +140,9 @@ export class UnusualRequest {
   }
 
   /**
-   * The rest of the request cannot be read. A refusal means "not done", so it is sent only while nothing can have been
-   * done: a call that does not wait for its body, such as a DELETE, gives its own answer.
+   * Aborts reading the request. A refusal tells the client that the request had no effect, so it is sent only if
+   * nothing can have been executed yet. A call that does not wait for its body, such as a DELETE, sends its own
+   * response.
    */
   giveUp(refusal: Refusal): void {
     if (this.isGivenUp) return;
@@ -152,7 +154,7 @@ export class UnusualRequest {
     this.settle();
   }
 
-  /** The client has half-closed. It counts as gone, unless its answer is ready immediately. */
+  /** The client has half-closed. It is treated as disconnected, unless its response is ready immediately. */
   ended(): void {
     if (this.isArriving) this.giveUp(this.call === null ? NOT_HTTP : ENDED_EARLY);
     setImmediate(() => {
@@ -180,7 +182,7 @@ export class UnusualRequest {
     const { headMs, pauseMs } = this.options;
     if (this.call === null) this.pace ??= new Pace(headMs, () => this.giveUp(lateHead(headMs)));
     else if (this.pace === undefined) this.pace = new Pace(pauseMs, () => this.giveUp(lateBody(pauseMs)));
-    // A body that is only discarded earns no time: nothing else limits it.
+    // A body that is being discarded does not extend the deadline, because nothing else limits its size.
     else if (!this.hasBegun) this.pace.received(bytes);
   }
 
@@ -196,7 +198,7 @@ export class UnusualRequest {
 const EMPTY_LINE = Buffer.from('\r\n\r\n');
 
 /**
- * The number of bytes that cannot reach into the next request: a head, and a chunked body, end with an empty line.
+ * The number of bytes that certainly belong to this request. Both a head and a chunked body end with an empty line.
  *
  * @param offset the position of the bytes in the received piece; the line may have begun in the previous piece
  */

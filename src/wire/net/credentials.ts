@@ -1,12 +1,12 @@
-/** A caller's token, and the servers that it trusts. Each is asked anew, so it may change at any time. */
+/** A caller's token and trusted CAs. Both are read on each use, so they can be rotated at any time. */
 export interface Credentials {
   /** The token of the next request; undefined for none. */
   readonly token?: (() => string | undefined) | undefined;
-  /** The authorities, in PEM, that the next connection trusts. With it connections use TLS. */
+  /** The CA certificates, in PEM, that the next connection trusts. If set, connections use TLS. */
   readonly ca?: (() => string) | undefined;
   /**
-   * With it, a server that answers the handshake in plain HTTP is called without TLS, and this is told its address. A
-   * certificate that is not trusted is never a reason to do so.
+   * If set, a server that answers the TLS handshake in plain HTTP is called without TLS, and this callback receives its
+   * address. An untrusted certificate never causes such a fallback.
    */
   readonly onPlain?: ((address: string) => void) | undefined;
 }
@@ -14,7 +14,7 @@ export interface Credentials {
 /** For a caller that has sent its token without TLS to a server that requires TLS. */
 export const TOKEN_EXPOSED = 'the token was exposed in plain text: rotate it';
 
-/** Whether the text fits into the header Authorization. */
+/** Whether the text is valid in an Authorization header. */
 export function canBeToken(text: string): boolean {
   return /^[\x21-\x7e]+$/.test(text);
 }

@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto';
 
 /**
- * The certificates in a text, in their order. OpenSSL would skip a damaged one silently, and all that follow it.
+ * Parses the certificates in a PEM text, in order. OpenSSL would silently skip a corrupt one and all that follow it.
  *
- * @throws Error with the end of a sentence about the text, when it holds none or a damaged one
+ * @throws Error if the text holds no certificate or a corrupt one; the caller prefixes the message with the subject
  */
 export function certificatesIn(pem: string): [X509Certificate, ...X509Certificate[]] {
   const [first, ...others] = pem

@@ -1,20 +1,20 @@
 /** The throughput of one of 16 connections on a 1 Mbit/s link. */
 const SLOWEST_BYTES_PER_MS = 8;
-/** Silence is counted in ticks, so that a stall of this process is not held against the other side. */
+/** Idle time is counted in ticks, so that a stall of this process does not count against the remote side. */
 const TICKS = 10;
 const TICKS_PER_PING = 3;
 
-/** The time that these bytes may take over a slow link. */
+/** The time that these bytes may take to transfer over a slow link. */
 export function travelMsOf(bytes: number): number {
   return bytes / SLOWEST_BYTES_PER_MS;
 }
 
-/** How long a request waits for a sign of life from the other side. */
+/** An idle timeout: how long a request waits for a sign of life from the remote side. */
 export interface SilenceLimit {
   readonly silenceMs: number;
   /**
-   * The other side may have a reason to say nothing for `forMs` from the start: it is working, or the request is still
-   * on its way, which the sender cannot see once buffers have taken it. During that time, an answer to a ping on
+   * The remote side may legitimately be silent for the first `forMs`: it is busy, or the request is still in transit,
+   * which the sender cannot observe once the data is in socket buffers. During that time, a response to a ping on
    * another connection counts as a sign of life.
    */
   readonly busy?: {
@@ -24,7 +24,7 @@ export interface SilenceLimit {
   };
 }
 
-/** Limits the silence during a request, not its total duration: over a slow link a block takes minutes. */
+/** Limits the idle time of a request, not its total duration: over a slow link a block takes minutes. */
 export class SilenceWatch {
   private readonly timer: NodeJS.Timeout;
   private silentTicks = 0;

@@ -3,14 +3,14 @@ import { isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { Duplex, PassThrough } from 'node:stream';
 import { connect, createSecureContext, TLSSocket, type PeerCertificate, type SecureContext } from 'node:tls';
 
-/** A context takes most of a millisecond to make, and a process rarely trusts more than one set of authorities. */
+/** Cached, because a context takes almost a millisecond to create and a process rarely trusts several sets of CAs. */
 let latest: { readonly ca: string; readonly context: SecureContext } | undefined;
 
 /**
- * Connects with TLS. What is written waits until the server has proved its name. No session is ever offered: Node does
- * not check the name of a resumed one, and it would outlive the authority that vouched for it.
+ * Connects with TLS. Writes are held back until the server's certificate has been verified. Session resumption is never
+ * used: Node does not check the host name of a resumed session, and the session would outlive a CA rotation.
  *
- * @param ca the only authorities that are trusted, in PEM
+ * @param ca the only trusted CA certificates, in PEM
  */
 export function connectSecurely(
   options: TcpNetConnectOpts & { host: string; socket?: Duplex },
@@ -19,15 +19,15 @@ export function connectSecurely(
   if (latest?.ca !== ca) latest = { ca, context: createSecureContext({ ca }) };
   const socket = connect({
     ...options,
-    // The name may not be an address (RFC 6066, section 3).
+    // The SNI server name must not be an IP address (RFC 6066, section 3).
     ...(isIP(options.host) === 0
       ? { servername: options.host.replace(/\.$/, '') }
       : { checkServerIdentity: checkAddress }),
     secureContext: latest.context,
-    // Whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+    // Overrides NODE_TLS_REJECT_UNAUTHORIZED.
     rejectUnauthorized: true,
   });
-  // Unlike `net.connect`, it ignores these options.
+  // Unlike `net.connect`, `tls.connect` ignores these options.
   socket.setNoDelay(options.noDelay).setKeepAlive(options.keepAlive, options.keepAliveInitialDelay);
   socket.cork();
   return socket.once('secureConnect', () => socket.uncork());
@@ -44,7 +44,7 @@ function checkAddress(address: string, { raw }: PeerCertificate): Error | undefi
   return Object.assign(error, { code: WRONG_NAME });
 }
 
-/** Connects, in memory, to a server that has this context. Resolves to the error of a handshake that fails. */
+/** Performs an in-memory handshake with a server that uses this context. Resolves to the error if it fails. */
 export function tryHandshake(
   secureContext: SecureContext,
   host: string,
@@ -82,7 +82,7 @@ const PLAIN_ANSWER_CODES: readonly unknown[] = [
   'ERR_SSL_PACKET_LENGTH_TOO_LONG',
 ];
 
-/** A handshake that would fail again. */
+/** A handshake failure that a retry would not fix. */
 interface HandshakeRefusal {
   readonly code: 'ECERT' | 'ENOTLS';
   readonly reason: string;
@@ -96,7 +96,7 @@ export function handshakeRefusalOf(
   if (!(socket instanceof TLSSocket)) return undefined;
   if (PLAIN_ANSWER_CODES.includes(error.code))
     return { code: 'ENOTLS', reason: 'it does not speak TLS: it was started without --tls' };
-  // Null until a certificate is refused, whatever its type says.
+  // Null until a certificate is rejected, despite its declared type.
   if ((socket.authorizationError as Error | null) === null) return undefined;
   return { code: 'ECERT', reason: `its certificate is not trusted: ${certificateErrorText(error)}` };
 }

@@ -12,7 +12,7 @@ const CLOSING_BRACE = 0x7d;
 const SPACE = /[ \t\n\r]*/y;
 const SCALAR = /[^,\]}]*/y;
 
-/** Nested long values use up the stack. */
+/** Limits the recursion on nested long values, which would otherwise overflow the stack. */
 const DEPTH_MAX = 256;
 
 /**

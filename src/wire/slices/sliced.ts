@@ -1,13 +1,14 @@
 /**
- * Work that may be long, written as a generator: it yields after each slice, and returns its result. Short work never
- * yields. The caller decides what runs between the slices, so the work itself needs neither a clock nor a promise.
+ * A potentially long computation, written as a generator that yields after each time slice and returns its result.
+ * Short work never yields. The caller decides what runs between slices, so the work needs neither a clock nor a
+ * promise.
  */
 export type Sliced<Result> = Generator<undefined, Result, undefined>;
 
 /** The length of the text that one slice handles, in UTF-16 units: about a millisecond of work. */
 export const SLICE_CHARS = 64 * 1024;
 
-/** Does all of the work now. */
+/** Runs the work to completion synchronously. */
 export function completed<Result>(work: Sliced<Result>): Result {
   for (;;) {
     const slice = work.next();

@@ -53,7 +53,7 @@ export function* runsOf<Item>(items: Iterable<Item>): Generator<Run<Item>, void,
   if (short.length > 0) yield { short };
 }
 
-/** Negative when the value does not fit. */
+/** The capacity left after this value; negative if the value does not fit. */
 function roomAfter(value: unknown, room: number): number {
   let left = room - VALUE_CHARS;
   if (typeof value === 'string') return left - value.length;

@@ -32,11 +32,11 @@ export interface XmlRpcClientOptions {
   readonly path?: string;
   /** Whether connections are kept for the next call. @default true */
   readonly keepAlive?: boolean;
-  /** Connections to use instead of the client's own; `keepAlive`, `maxSockets`, `lookup` and `credentials` are then ignored. */
+  /** A shared HTTP client to use. If set, `keepAlive`, `maxSockets`, `lookup` and `credentials` are ignored. */
   readonly http?: HttpClient;
   /** The size limit of a response body. @default 256 MiB */
   readonly bodyBytesMax?: number;
-  /** The most connections at a time; further calls wait. @default unlimited */
+  /** The maximum number of concurrent connections; further calls wait. @default unlimited */
   readonly maxSockets?: number;
   /** Resolves the host. @default the system's resolver, asked for each connection */
   readonly lookup?: LookupFunction;
@@ -51,7 +51,7 @@ export interface XmlRpcClientOptions {
 export interface RequestOptions {
   /** How long the whole call may take. @default unlimited */
   readonly timeoutMs?: number;
-  /** How long the answer may take to begin. @default unlimited */
+  /** The timeout for the response headers. @default unlimited */
   readonly headMs?: number;
 }
 
@@ -63,7 +63,7 @@ export interface CallOptions extends RequestOptions {
 /** Receives an `XmlRpcFault` or an `XmlRpcTransportError`, or else null and the value. */
 export type Done = (error: Error | null, value?: ParsedValue) => void;
 
-/** A call under way. */
+/** A call in flight. */
 export interface PendingRequest {
   /** Aborts the call: `done` gets an `EABORTED` error unless it has already been called. */
   abort(): void;
@@ -122,7 +122,7 @@ export class XmlRpcClient {
     return { abort: () => exchange.abort('the call was given up') };
   }
 
-  /** Closes the connections on which no call is under way. */
+  /** Closes the connections that have no call in flight. */
   closeIdle(): void {
     this.http.closeIdle();
   }

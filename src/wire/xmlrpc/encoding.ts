@@ -99,9 +99,10 @@ function decodeAscii(bytes: Buffer): string {
 }
 
 /*
- * Servers send each other calls with one string, and answers that are one string, by the thousand. Around that string the
- * serializer always writes the same bytes, so such a document is recognised by its beginning and its end, without parsing
- * it. Whatever differs in one byte is left to the parser, and so is a string with a character that XML may not carry.
+ * A fast path for the calls and responses that servers exchange by the thousand, which consist of a single string. The
+ * serializer always writes the same bytes around that string, so such a document is recognized by its prefix and
+ * suffix, without parsing. A document that differs in any byte, or whose string has a character that XML forbids, goes
+ * to the parser.
  */
 
 const CALL_OPENING = '<?xml version="1.0"?><methodCall><methodName>';

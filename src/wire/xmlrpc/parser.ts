@@ -48,7 +48,7 @@ export function parseMethodCall(text: string, limits?: Partial<ParserLimits>): M
 /** {@link parseMethodCall} in slices. */
 export function* readMethodCall(text: string, limits?: Partial<ParserLimits>): Sliced<MethodCall> {
   const reader = new DocumentReader(text, limits === undefined ? CALL_LIMITS : { ...CALL_LIMITS, ...limits });
-  // The reader has looked at every character by now.
+  // The reader's constructor has already scanned every character.
   if (text.length > SLICE_CHARS) yield;
   return yield* reader.methodCall();
 }
@@ -147,8 +147,8 @@ class DocumentReader {
   }
 
   /**
-   * Reads a value after its `<value>` tag, through `</value>` unless it is left to {@link rest}. White space belongs to it
-   * only when it has no type.
+   * Reads a value after its `<value>` tag, through `</value>` unless it is left to {@link rest}. White space is
+   * significant only in an untyped value.
    */
   private value(): ParsedValue | UnfinishedValue {
     const text = this.scanner.characters();

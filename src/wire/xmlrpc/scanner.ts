@@ -21,7 +21,7 @@ const CDATA_START = '<![CDATA[';
 const CDATA_END = ']]>';
 const VERSION = /^1\.[0-9]+$/;
 const NAME_SHOWN_MAX = 40;
-/** Where a text can be cut. Two numeric references may stand for one character. */
+/** Where a text can be split. Never before a numeric reference, which may be the second half of a surrogate pair. */
 const CUT = /&(?!#)|</g;
 
 /**

@@ -11,7 +11,7 @@ import { readMethodCall, type MethodCall, type ParserLimits } from './parser.js'
 import { methodResponsePieces, serializeFault, shortMethodResponse } from './writer.js';
 
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
-/** The first piece of a reply is not counted while the others are built, unless it is longer than this. */
+/** The first piece of a reply does not count towards the limit while the rest is built, unless it exceeds this. */
 const UNCOUNTED_BYTES = 16 * 1024;
 const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says';
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
@@ -22,7 +22,7 @@ export type CallContext = Pick<ClientCall, 'onHangUp' | 'begin'> & {
   readonly connection: Connection;
 };
 
-/** A connection, as far as a call may watch it. */
+/** The part of a connection that a call may observe. */
 export interface Connection {
   readonly remoteAddress?: string | undefined;
   once(event: 'close', listener: () => void): unknown;
@@ -47,7 +47,7 @@ export interface XmlRpcServerOptions {
   /** Limits for reading calls. @default CALL_LIMITS */
   readonly limits?: Partial<ParserLimits>;
   /**
-   * The fault code for a reply for which there is no room alongside those that clients have not read yet.
+   * The fault code for a reply that would exceed the limit on replies that clients have not read yet.
    *
    * @default -32603
    */
@@ -55,9 +55,9 @@ export interface XmlRpcServerOptions {
 }
 
 /**
- * Serves one XML-RPC call. Whatever can be read as a request is answered with HTTP 200 and a value or a fault; 405,
- * 413, 415 and 503 with a sentence are for requests that are not read at all. Never throws, whatever the client sends
- * and whenever it goes away.
+ * Serves one XML-RPC call. Any request whose body is read gets HTTP 200 with a value or a fault. A request that is
+ * refused before that gets 405, 413, 415 or 503 with a plain-text reason. Never throws, whatever the client sends and
+ * whenever it disconnects.
  */
 export function handleXmlRpc(call: HttpCall, options: XmlRpcServerOptions): void {
   if (call.request.method !== 'POST') {

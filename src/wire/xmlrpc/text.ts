@@ -65,7 +65,7 @@ const SMALL_G = 0x67;
 const SMALL_L = 0x6c;
 
 const NUMERIC = /^#(?:x([0-9a-fA-F]+)|([0-9]+))$/;
-/** The longest reference accepted, without `&` and `;`: more leading zeros are never sent in good faith. */
+/** The longest reference accepted, excluding `&` and `;`. No legitimate client sends more leading zeros. */
 const REFERENCE_LENGTH_MAX = 16;
 
 /**
@@ -182,7 +182,7 @@ export function escapeText(text: string): string {
  */
 const NONCHARACTERS = /[\ufffe\uffff]/g;
 
-/** The same JSON in a spelling that survives XML, which would otherwise replace two characters with U+FFFD. */
+/** Escapes U+FFFE and U+FFFF in JSON text, so that it survives XML, which would replace them with U+FFFD. */
 export function carriedByXml(json: string): string {
   return json.replace(NONCHARACTERS, (character) => `\\u${character.charCodeAt(0).toString(16)}`);
 }

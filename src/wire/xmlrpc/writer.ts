@@ -3,10 +3,11 @@ import { carriedByXml, escapeText } from './text.js';
 import { PrebuiltXml, XmlRpcDouble, type XmlRpcStruct, type XmlRpcValue } from './types.js';
 
 /*
- * The dialect: `<int>` within 32 bits and `<i8>` outside, `<boolean>` as 0 or 1, `<string>` always spelled out, base64,
- * array and struct; entities and never CDATA; no white space between tags; never `<nil/>` or `<double>`. Every function
- * here is total: what a value cannot say in this dialect is said by the nearest string, nothing throws. (Only the
- * pieces of a PrebuiltXml are beyond it: when making them throws, so does the function that asks for them.)
+ * The dialect that is written: `<int>` within 32 bits and `<i8>` beyond, `<boolean>` as 0 or 1, `<string>` always
+ * explicit, base64, array and struct; entities and never CDATA; no white space between tags; never `<nil/>`, and
+ * `<double>` only to return a double that a client sent. No function here throws: a value that this dialect cannot
+ * express is written as the closest string. (The exception is a PrebuiltXml: an error thrown while producing its pieces
+ * propagates to the caller.)
  */
 
 const HEADER = '<?xml version="1.0"?>';
