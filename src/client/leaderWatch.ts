@@ -107,6 +107,6 @@ export class LeaderWatch {
 }
 
 function silent<Answer>(server: number, leader: ServerInfo): Attempt<Answer> {
-  const error = new Error(`server ${server} does not answer, and server ${leader.id} leads by now`);
+  const error = new Error(`server ${server} does not answer, and server ${leader.id} is now the leader`);
   return { failure: { error, outcome: 'unknown', remedy: 'retry', timedOut: true, leader: leader.id } };
 }

@@ -51,7 +51,7 @@ export class ServerFailures {
     for (const [id, { kind, error }] of failures) {
       // A leader without a majority says `noLeader` to a read, and so does a server that knows no leader.
       if (kind === 'timedOut' || (kind === 'noLeader' && error.message.includes('no majority has confirmed')))
-        return `server ${id} leads, but no majority confirms what it does`;
+        return `server ${id} leads, but a majority does not confirm the call`;
       if (kind === 'overloaded' && (id === named || !isStillNamed || named === undefined))
         return `server ${id} ${id === named ? 'leads, but ' : ''}refuses the call: ${error.message}`;
     }

@@ -22,12 +22,12 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
       return `server ${peer} ${OTHER_SERVERS}`;
     case 'cluster':
       return (
-        `server ${peer} belongs to another cluster, which came into being when a majority of the directories was empty: stop ` +
-        'the servers of the wrong one, remove their directories, and start them again, or restore all of them together'
+        `server ${peer} belongs to another cluster, bootstrapped while a majority of the data directories were empty: stop ` +
+        'the servers of the wrong cluster, remove their directories, and start them again, or restore all of them together'
       );
     case 'history':
       return (
-        `server ${peer} leads with a log that lacks what is committed here: a majority has lost its data; keep this ` +
+        `server ${peer} leads with a log that lacks entries committed here: a majority has lost its data; keep this ` +
         "server's data"
       );
     case 'peerDiskless':
@@ -38,7 +38,7 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
         `votes nor stores entries: ${DISKLESS_FIX}`
       );
     case 'replaced':
-      return `server ${peer} runs twice: its old process, whose directory was replaced, counts no more; stop that process`;
+      return `server ${peer} runs twice: its old process, whose data directory was replaced, is no longer a voter; stop that process`;
   }
 }
 

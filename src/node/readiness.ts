@@ -23,12 +23,12 @@ export function whyNotReady(
   if (core.isWaiting)
     return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files?';
   if (core.standing === 'learner')
-    return 'learner: the directory of this server is new to its cluster; it neither votes nor counts until the leader has admitted it';
+    return 'learner: the data directory of this server is new to its cluster; it does not vote or count towards a quorum until the leader has promoted it';
   const cutOff = unreachableFrom.length === 0 ? undefined : `; it is ${cutOffText(unreachableFrom)}`;
   if (core.role === 'leader' && !core.hasQuorum)
     return `no majority: this server leads, but hears from no majority of the servers${cutOff ?? ''}`;
   if (core.leader === null)
-    return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election under way'}`;
+    return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election in progress'}`;
   const denial = deniedCalls?.get(core.leader);
   if (denial !== undefined) return `no leader: this server cannot call server ${core.leader}: ${denial}`;
   if (lastApplied < core.leaderCommit)

@@ -119,11 +119,11 @@ export function validateRaftConfig(config: RaftConfig): void {
     if (!(config[name] >= 0)) throw new Error(`${name} must be at least 0, got ${config[name]}`);
   }
   if (!(config.heartbeatTicks < config.stickyTicks)) {
-    throw new Error('heartbeatTicks must be below stickyTicks, else followers doubt a leader that is alive');
+    throw new Error('heartbeatTicks must be below stickyTicks, else followers could depose a live leader');
   }
   if (!(config.stickyTicks < config.electionMinTicks)) {
     throw new Error(
-      'stickyTicks must be below electionMinTicks, else nobody may vote for the first to campaign',
+      'stickyTicks must be below electionMinTicks, else the first candidate could be refused every vote',
     );
   }
   if (!(config.electionMinTicks <= config.electionMaxTicks)) {

@@ -269,31 +269,31 @@ export type TraceRecord =
   | { readonly kind: 'snapshotInstalled'; readonly term: number; readonly last: EntryId };
 
 const refusals: Readonly<Record<VoteRefusal, string>> = {
-  olderTerm: 'its term is not new',
-  leaderAlive: 'a leader was heard a short while ago',
-  learner: 'this server does not count yet',
-  votedForOther: 'this server has voted for another one in this term',
+  olderTerm: 'its term is stale',
+  leaderAlive: 'this server heard from a leader recently',
+  learner: 'this server is not a voter yet',
+  votedForOther: 'this server has voted for another candidate in this term',
   voteBeingWritten: 'this server is writing a vote to its disk',
   startedRecently: 'this server has started a short while ago and may have forgotten a vote',
-  olderLog: 'its log is older',
+  olderLog: 'its log is not up to date',
 };
 
 const causes: Readonly<Record<CampaignCause, string>> = {
   electionTimeout: 'the election timeout has passed',
   leaderLost: 'the leader is lost',
-  requested: 'it was asked to',
-  handOver: 'the leader hands over to it',
+  requested: 'an election was requested',
+  handOver: 'the leader requested a leadership transfer',
 };
 
 /** A record in one sentence. @param tickMs how long a tick is, in milliseconds */
 export function traceText(record: TraceRecord, tickMs: number): string {
   switch (record.kind) {
     case 'campaign':
-      return `asks whether it would win term ${record.term + 1}: ${causes[record.cause]}, ${silence(record.silentTicks, tickMs)}`;
+      return `requests pre-votes for term ${record.term + 1}: ${causes[record.cause]}, ${silence(record.silentTicks, tickMs)}`;
     case 'leaderLost':
-      return `the connections of server ${record.leader}, which leads, have closed, and it does not answer`;
+      return `the leader, server ${record.leader}, has closed its connections and does not respond`;
     case 'handOver':
-      return `asks server ${record.successor} to take over`;
+      return `transfers leadership to server ${record.successor}`;
     case 'ballot':
       return ballotText(record);
     case 'role':
@@ -301,7 +301,7 @@ export function traceText(record: TraceRecord, tickMs: number): string {
     case 'elected':
       return `elected in term ${record.term} by the votes of ${record.votes.join(', ')}`;
     case 'newerTerm':
-      return `term ${record.term} comes with a message (${record.message}) of server ${record.from}; the term before was ${record.oldTerm}`;
+      return `adopts term ${record.term} from a message (${record.message}) of server ${record.from}; the previous term was ${record.oldTerm}`;
     case 'votesAskedAgain':
       return `asks ${record.peers.join(', ')} for their votes again: there was no answer`;
     case 'quorum':
@@ -311,13 +311,13 @@ export function traceText(record: TraceRecord, tickMs: number): string {
     case 'appendRejected':
       return `its log, which ends at ${record.lastIndex}, does not hold entry ${nameOf(record.previous)} of leader ${record.leader}`;
     case 'truncated':
-      return `drops entries ${record.from} to ${record.lastIndex}: the leader has others there`;
+      return `drops entries ${record.from} to ${record.lastIndex}: they conflict with the log of the leader`;
     case 'probe':
-      return `looks for the place where the log of server ${record.peer} agrees: from ${record.nextIndex} on?`;
+      return `probes the log of server ${record.peer} at next index ${record.nextIndex}`;
     case 'snapshotSent':
       return `begins to send server ${record.peer} the snapshot up to ${nameOf(record.last)}`;
     case 'snapshotInstalled':
-      return `takes over the leader's snapshot up to ${nameOf(record.last)}`;
+      return `installs the leader's snapshot up to ${nameOf(record.last)}`;
   }
 }
 

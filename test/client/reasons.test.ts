@@ -54,7 +54,7 @@ describe('client: the reason for an operation without an answer', () => {
     const read = says('noLeader', 'no majority has confirmed the read within 5 ms');
     for (const waits of [says('timedOut'), read])
       expect(await reasonAfter(waits, refused, refused)).to.match(
-        /^no answer within the deadline; 1 of 3 servers is up, .*; server 0 leads, but no majority confirms what it does; /,
+        /^no answer within the deadline; 1 of 3 servers is up, .*; server 0 leads, but a majority does not confirm the call; /,
       );
   });
 

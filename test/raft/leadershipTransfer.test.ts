@@ -96,7 +96,7 @@ describe('a leader that hands over', () => {
     expect(offersIn(messages).map(({ to, handOver }) => [to, handOver])).to.deep.equal([
       [2, { term: 1, index: 1 }],
     ]);
-    expect(trace.map((record) => traceText(record, 10))).to.deep.equal(['asks server 2 to take over']);
+    expect(trace.map((record) => traceText(record, 10))).to.deep.equal(['transfers leadership to server 2']);
   });
 
   it('offers nothing before a majority has answered anew: servers that have just ended look alive', () => {

@@ -21,7 +21,7 @@ describe('the trace of a core', () => {
     const harness = new CoreHarness({ size: 5 });
     harness.tick(ELECTION_TICKS - 1);
     expect(told(harness.step({ type: 'tick' }).trace)).to.deep.equal([
-      'asks whether it would win term 1: the election timeout has passed, no leader was heard since it started',
+      'requests pre-votes for term 1: the election timeout has passed, no leader was heard since it started',
       'pre-candidate in term 0',
     ]);
     harness.receive(preVoteResponse(harness.status, 3, { term: 1 }));
@@ -40,17 +40,17 @@ describe('the trace of a core', () => {
     harness.receive(append(harness.status, 1));
     harness.tick(ELECTION_TICKS - 1);
     expect(told(harness.step({ type: 'tick' }).trace)[0]).to.equal(
-      `asks whether it would win term 2: the election timeout has passed, a leader was heard ${ELECTION_TICKS * 10} ms ago`,
+      `requests pre-votes for term 2: the election timeout has passed, a leader was heard ${ELECTION_TICKS * 10} ms ago`,
     );
     const follower = new CoreHarness({ term: 1 });
     follower.receive(append(follower.status, 2));
     const lost = follower.step({ type: 'leaderLost', leader: 2 });
     expect(told(lost.trace)).to.deep.equal([
-      'the connections of server 2, which leads, have closed, and it does not answer',
+      'the leader, server 2, has closed its connections and does not respond',
     ]);
     const hurried: TraceRecord[] = [];
     while (hurried.length === 0) hurried.push(...follower.step({ type: 'tick' }).trace);
-    expect(told(hurried)[0]).to.match(/^asks whether it would win term 2: the leader is lost, /);
+    expect(told(hurried)[0]).to.match(/^requests pre-votes for term 2: the leader is lost, /);
   });
 
   it('tells why a vote or a pre-vote was refused, and that one was granted', () => {
@@ -68,8 +68,8 @@ describe('the trace of a core', () => {
         preVote(sticky.status, 2, { term: 3, ...last }),
       ),
     ).to.deep.equal([
-      'vote in term 4 for server 2: refused, a leader was heard a short while ago',
-      'pre-vote in term 3 for server 2: refused, its term is not new',
+      'vote in term 4 for server 2: refused, this server heard from a leader recently',
+      'pre-vote in term 3 for server 2: refused, its term is stale',
     ]);
     const free = new CoreHarness({ term: 3, log: [3] });
     expect(
@@ -81,10 +81,10 @@ describe('the trace of a core', () => {
         requestVote(free.status, 2, { term: 3, ...last }),
       ),
     ).to.deep.equal([
-      'pre-vote in term 4 for server 2: refused, its log is older',
+      'pre-vote in term 4 for server 2: refused, its log is not up to date',
       'vote in term 4 for server 1: granted',
-      'vote in term 4 for server 2: refused, this server has voted for another one in this term',
-      'vote in term 3 for server 2: refused, its term is not new',
+      'vote in term 4 for server 2: refused, this server has voted for another candidate in this term',
+      'vote in term 3 for server 2: refused, its term is stale',
     ]);
     const writing = new CoreHarness({ isDiskFast: false });
     expect(
@@ -107,7 +107,9 @@ describe('the trace of a core', () => {
     const repaired = follower.receive(
       append(follower.status, 1, { prevLogIndex: 1, prevLogTerm: 1, entries: entriesOf([3, 3], 2) }),
     );
-    expect(told(repaired.trace)).to.deep.equal(['drops entries 2 to 3: the leader has others there']);
+    expect(told(repaired.trace)).to.deep.equal([
+      'drops entries 2 to 3: they conflict with the log of the leader',
+    ]);
   });
 
   it('says nothing of what is ordinary: heartbeats, appends, commands', () => {

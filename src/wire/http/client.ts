@@ -485,10 +485,10 @@ function headOf(
 
 /** Why these arguments do not form a valid request, or null. */
 function problemOf({ host, path, headers }: HttpRequest, hostHeader: string): string | null {
-  if (hostHeader === '') return `${JSON.stringify(host)} is not the name of a host`;
-  if (!/^\/[\x21-\x7e]*$/.test(path)) return `the path ${JSON.stringify(path)} is not one of a URL`;
+  if (hostHeader === '') return `${JSON.stringify(host)} is not a valid host name`;
+  if (!/^\/[\x21-\x7e]*$/.test(path)) return `the path ${JSON.stringify(path)} is not a valid URL path`;
   for (const name in headers)
     if (!/^[\w-]+$/.test(name) || !/^[\x20-\x7e]*$/.test(headers[name] ?? ''))
-      return `the header ${JSON.stringify(name)} is not one of HTTP`;
+      return `the header ${JSON.stringify(name)} is not a valid HTTP header`;
   return null;
 }

@@ -370,11 +370,11 @@ export class ResponseReader {
 function headOf(text: string): Head | string {
   const [first = '', ...lines] = text.split('\r\n');
   const [, minor, code] = /^HTTP\/1\.([01]) (\d{3})(?: .*)?$/.exec(first) ?? [];
-  if (minor === undefined || code === undefined) return 'its first line is not that of HTTP/1.1';
+  if (minor === undefined || code === undefined) return 'its status line is not valid HTTP/1.1';
   const headers: Record<string, string> = {};
   for (const line of lines) {
     const colon = line.indexOf(':');
-    if (colon <= 0) return 'a line of its head is no header';
+    if (colon <= 0) return 'a header line is malformed';
     const name = line.slice(0, colon).toLowerCase();
     const value = line.slice(colon + 1).trim();
     headers[name] = name in headers ? `${headers[name] ?? ''}, ${value}` : value;
