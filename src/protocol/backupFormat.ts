@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 export const FORMAT = 'surfstore-backup';
 export const FORMAT_VERSION = 1;
 
-/** The length of a line of records in UTF-16 units, unless a single record is longer: less than a millisecond's work. */
+/** The length of a line of records in UTF-16 units, unless a single record is longer: under a millisecond of work. */
 export const CHUNK_CHARS = 32_768;
 
 /** The first line. */

@@ -80,8 +80,8 @@ export class Follower {
   }
 
   /**
-   * Every later leader's log holds all committed entries (Leader Completeness), so an append that starts below the commit
-   * index is read as one that starts at it.
+   * Every later leader's log holds all committed entries (Leader Completeness), so an append that starts below the
+   * commit index is read as one that starts at it.
    */
   private withoutCommitted(
     request: AppendEntries,
@@ -96,7 +96,7 @@ export class Follower {
     };
   }
 
-  /** Figure 2, AppendEntries 3 and 4: truncate only at a real conflict; a delayed append must not erase what followed it. */
+  /** Figure 2, AppendEntries 3 and 4: truncate only on a conflict, so a delayed append erases no later entries. */
   private storeNewEntries(entries: readonly Entry[]): void {
     const { state } = this;
     const firstNew = entries.findIndex((entry) => state.log.termAt(entry.index) !== entry.term);

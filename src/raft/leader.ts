@@ -160,8 +160,8 @@ export class Leader {
   }
 
   /**
-   * Figure 2: "If successful: update nextIndex and matchIndex for follower". Impossible matches are rejected: a follower
-   * holds neither more than the leader nor less than it has just accepted.
+   * Figure 2: "If successful: update nextIndex and matchIndex for follower". Impossible matches are rejected: a
+   * follower holds neither more than the leader nor less than it has just accepted.
    */
   private handleMatch(progress: Progress, response: AppendEntriesResponse, leastMatch: number): void {
     const { matchIndex, commitIndex } = response;

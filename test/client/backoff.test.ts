@@ -15,12 +15,12 @@ describe('client: the pauses between rounds', () => {
     expect(delays(7)).to.deep.equal([50, 100, 200, 400, 800, 1_000, 1_000]);
   });
 
-  it('are half fixed and half drawn', () => {
+  it('are half fixed and half random', () => {
     expect(delays(3, { random: () => 0 })).to.deep.equal([25, 50, 100]);
     expect(delays(3, { random: () => 0.5 })).to.deep.equal([37.5, 75, 150]);
   });
 
-  it('are each drawn anew', () => {
+  it('are randomized independently', () => {
     let draws = 0;
     delays(5, { random: () => (draws += 0.1) });
     expect(draws).to.be.closeTo(0.5, 1e-9);

@@ -386,7 +386,7 @@ describe('client of keys: limits', () => {
     expect(await clientErrorOf(early)).to.include({ code: 'aborted', outcome: 'notDone' });
   });
 
-  it('close ends the calls under way and later ones', async () => {
+  it('close ends the calls in flight and later ones', async () => {
     const client = (await clusterOf('silence')).client();
     const [put, get] = [clientErrorOf(client.put('k', 1)), clientErrorOf(client.get('k'))];
     await until(() => cluster.asked.length === 2);

@@ -30,7 +30,7 @@ describe('client: the request id of an update', () => {
     expect(cluster.openedAt).to.deep.equal([0, 0]);
   });
 
-  it('is used by nobody else while the update is under way, and its client id again afterwards', async () => {
+  it('is not reused while the update is in flight, and its client id is reused afterwards', async () => {
     await clusterOf('silence');
     const waiting = cluster.client();
     const updates = [1, 2, 3].map(() => clientErrorOf(waiting.updateFile('a', 1, [])));

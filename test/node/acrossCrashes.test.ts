@@ -74,7 +74,7 @@ describe('node, across crashes', () => {
     expect(node.status).to.include({ lifecycle: 'running' });
   });
 
-  it('t28 of two loads under way only the one of the last restore counts', () => {
+  it('t28 of two loads in flight, only that of the last restore takes effect', () => {
     const disk = new HandDisk();
     const { node } = nodeOn(disk);
     disk.endLoad(1);
@@ -88,7 +88,7 @@ describe('node, across crashes', () => {
     expect(node.status, 'after the second').to.include({ lifecycle: 'running' });
   });
 
-  it('t28 a write that came in the turn of the crash does not reach the log after the restore', async () => {
+  it('t28 a write that arrived in the same event-loop iteration as the crash does not reach the log after the restore', async () => {
     const disk = new HandDisk();
     const { node } = nodeOn(disk);
     disk.endLoad(1);

@@ -91,7 +91,7 @@ describe('sessions of a client', () => {
     expect(shown(sessions.begin())).to.equal('c2 1');
   });
 
-  it('never have two requests of a session under way, nor give a number again that may have had an effect', () => {
+  it('never have two requests of a session in flight, nor reuse a number that may have had an effect', () => {
     const action = fc.oneof(
       fc.constant('begin' as const),
       fc.record({ call: fc.nat(9), how: fc.constantFrom(...ends) }),

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { inPieces, systemDefer, TurnBatch } from '../../src/node/clock.js';
 import { ManualDefer } from '../support/manualParts.js';
 
-describe('what comes in one turn', () => {
-  it('is handed over together, in order', () => {
+describe('the items of one event-loop iteration', () => {
+  it('are delivered together, in order', () => {
     const turns = new ManualDefer();
     const handed: (readonly string[])[] = [];
     const batch = new TurnBatch<string>(turns.defer, (items) => handed.push(items));
@@ -15,7 +15,7 @@ describe('what comes in one turn', () => {
     expect(handed).to.deep.equal([['a', 'b'], ['c']]);
   });
 
-  it('is forgotten when it is cleared, and what follows is not', () => {
+  it('are discarded when the batch is cleared, and later ones are not', () => {
     const turns = new ManualDefer();
     const handed: (readonly string[])[] = [];
     const batch = new TurnBatch<string>(turns.defer, (items) => handed.push(items));
@@ -28,7 +28,7 @@ describe('what comes in one turn', () => {
 });
 
 describe('work in pieces', () => {
-  it('does nothing at once, then a piece at each turn, until the last', () => {
+  it('does nothing synchronously, then one step per event-loop iteration until the last', () => {
     const turns = new ManualDefer();
     let done = 0;
     inPieces(turns.defer, () => {
@@ -66,7 +66,7 @@ describe('work in pieces', () => {
     expect(turns.size).to.equal(0);
   });
 
-  it('two works take turns', () => {
+  it('two tasks are interleaved', () => {
     const turns = new ManualDefer();
     const order: string[] = [];
     for (const name of ['a', 'b']) inPieces(turns.defer, () => order.push(name) < 4);
@@ -74,7 +74,7 @@ describe('work in pieces', () => {
     expect(order).to.deep.equal(['a', 'b', 'a', 'b', 'a']);
   });
 
-  it('of the system lets what waits already have its turn first, and can be called off', async () => {
+  it('of the system runs queued work first, and can be cancelled', async () => {
     const order: string[] = [];
     setImmediate(() => order.push('was waiting'));
     const ended = new Promise<void>((resolve) => {

@@ -25,7 +25,7 @@ describe('a server that is about to stop', () => {
     return () => turn().then(() => hasLeft);
   }
 
-  it('finishes the calls that it has passed on, and refuses new ones as not done', async () => {
+  it('finishes the calls that it has forwarded, and refuses new ones as not done', async () => {
     const bench = RouterBench.knowing(1);
     const accepted = bench.write();
     const hasLeft = leaving(bench);
@@ -56,7 +56,7 @@ describe('a server that is about to stop', () => {
     expect(await leaving(outvoted, 'noMajority')()).to.equal(true);
   });
 
-  it('passes a call that it held to its successor without a pause', async () => {
+  it('forwards a held call to the new leader without delay', async () => {
     const bench = RouterBench.knowing('here');
     bench.write();
     bench.last.reject(failure('notLeader'));

@@ -83,7 +83,7 @@ describe('group commit', () => {
     expect(groups.isIdle).to.equal(true);
   });
 
-  it('clients that would take turns share every commit after the first two', () => {
+  it('clients that would alternate share every commit after the first two', () => {
     const groups = new Groups();
     groups.ask(1);
     groups.ask(7);
@@ -126,7 +126,7 @@ describe('group commit', () => {
     expect(groups.sent, 'but not for the client that has just been answered').to.deep.equal([1, 10, 1, 2]);
   });
 
-  it('hardly ever waits for a client that asks once in a while beside one that always does', () => {
+  it('rarely waits for an occasional client alongside a busy one', () => {
     const groups = new Groups();
     let waits = 0;
     groups.ask(1);

@@ -144,7 +144,7 @@ describe('leader router: a write', () => {
     });
   });
 
-  describe('under way at a leader', () => {
+  describe('in flight to a leader', () => {
     for (const next of ['here', 2] as const) {
       it(`is abandoned when another one is heard of, ${next}, and asked of that one`, async () => {
         const bench = RouterBench.knowing(1);
@@ -171,7 +171,7 @@ describe('leader router: a write', () => {
       expect(call.outcome).to.deep.equal({ result: 'done', repeated: false });
     });
 
-    it('once abandoned counts no more: neither its late result nor its late error', async () => {
+    it('once abandoned is ignored: both its late result and its late error', async () => {
       for (const end of ['resolve', 'reject'] as const) {
         const bench = RouterBench.knowing(1);
         const call = bench.write('x');

@@ -46,7 +46,7 @@ describe('leader router: the time of a write is over', () => {
   });
 
   for (const leader of ['here', 1] as const) {
-    it(`timedOut, may still be done: it is under way at ${leader}, which is told to forget it`, async () => {
+    it(`timedOut, may still be done: it is in flight to ${leader}, where it is cancelled`, async () => {
       const bench = RouterBench.knowing(leader);
       const call = bench.write('x', 300);
       bench.clock.pass(300);
@@ -127,7 +127,7 @@ describe('leader router: this server goes down', () => {
       expect([bench.kept, bench.clock.size]).to.deep.equal([0, 0]);
     });
 
-    it(`${kind}: a write under way at the leader may still be done there`, async () => {
+    it(`${kind}: a write in flight to the leader may still take effect there`, async () => {
       const bench = RouterBench.knowing(1);
       const call = bench.write();
       bench.takeDown(kind);
@@ -141,7 +141,7 @@ describe('leader router: this server goes down', () => {
     });
   }
 
-  it('a write under way here may still be done, whoever tells of it first: the node', async () => {
+  it('a local write in flight may still take effect, also when the node reports it first', async () => {
     const bench = RouterBench.knowing('here');
     const call = bench.write();
     bench.last.reject(failure('crashedWhileWaiting'));
@@ -244,7 +244,7 @@ describe('leader router: a call that is cancelled', () => {
 });
 
 describe('leader router: what waits', () => {
-  it('is limited in number: more is overloaded at once, and what ends makes room', async () => {
+  it('is limited in number: further calls are overloaded at once, and a finished call frees its slot', async () => {
     const bench = RouterBench.knowing(1);
     const calls = Array.from({ length: 5 }, () => bench.write());
     expect(() => bench.write()).to.throw(/^overloaded: 5 calls are waiting already/);
@@ -253,7 +253,7 @@ describe('leader router: what waits', () => {
     await turn();
   });
 
-  it('is limited in length: a command that is too much beside the others is overloaded', () => {
+  it('is limited in length: a command that exceeds the total limit is overloaded', () => {
     const bench = RouterBench.knowing(1);
     bench.write('x'.repeat(600));
     expect(() => bench.write('x'.repeat(600))).to.throw(/^overloaded/);

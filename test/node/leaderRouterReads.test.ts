@@ -66,7 +66,7 @@ describe('leader router: a read', () => {
     expect(call.outcome).to.equal('waits');
   });
 
-  it('that was abandoned counts no more, whatever its leader answers late', async () => {
+  it('that was abandoned is ignored, whatever its leader answers late', async () => {
     const bench = RouterBench.knowing(1);
     const call = bench.readAll();
     const [first] = bench.asked;
@@ -152,7 +152,7 @@ describe('leader router: calls that are redirected', () => {
     expect(kindOf(call)).to.equal('noLeader');
   });
 
-  it('names the successor for the calls that a leader has held, and passes none on', async () => {
+  it('names the new leader for the calls held during a leadership transfer, and forwards none', async () => {
     const bench = RouterBench.knowing('here');
     const calls = [bench.router.propose('x', 1_000, 'redirect'), bench.router.read(1_000, 'redirect')].map(
       watched,

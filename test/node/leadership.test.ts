@@ -32,7 +32,7 @@ describe('a leader that steps down without its majority', () => {
 });
 
 describe('a leader whose disk hangs', () => {
-  it('leaves its office to a server that can commit', async () => {
+  it('steps down for a server that can commit', async () => {
     const cluster = new ManualCluster(3);
     await cluster.campaign(0);
     await cluster.advance(1000);

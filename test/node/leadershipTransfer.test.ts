@@ -79,7 +79,7 @@ describe('a transfer of the leadership', () => {
     expect(String(call.outcome)).to.include('no majority of the servers answers; server 0 leads on');
   });
 
-  it('deposes nobody when the offer arrives after the leader has given up', async () => {
+  it('deposes nobody when the transfer request arrives after the transfer was aborted', async () => {
     const cluster = await ledByZero(5);
     cluster.onSent = (request) => {
       if (request.type === 'heartbeat' && request.handOver !== undefined) cluster.network.hold(0, 1);

@@ -67,7 +67,7 @@ function channel(): { transport: TestTransport; channel: PeerChannel; events: st
 }
 
 describe('channel to a peer', () => {
-  it('sends at once when nothing is under way', () => {
+  it('sends at once when nothing is in flight', () => {
     const { transport, channel: peer, events } = channel();
     peer.send(request(1));
     transport.finish({ response: response(1) });
@@ -112,7 +112,7 @@ describe('channel to a peer', () => {
     expect(transport.sent).to.deep.equal([1, 9]);
   });
 
-  it('t28 forgets everything on reset: what is in flight is given up, what waits is never sent', () => {
+  it('t28 a reset abandons the requests in flight and never sends the waiting ones', () => {
     const { transport, channel: peer, events } = channel();
     peer.send(request(1));
     peer.send(request(2));
@@ -124,7 +124,7 @@ describe('channel to a peer', () => {
     expect(events).to.deep.equal(['answered 3']);
   });
 
-  it('sends heartbeats, pre-votes and votes beside an append in flight, and up to three heartbeats', () => {
+  it('sends heartbeats, pre-votes and votes alongside an append in flight, and up to three heartbeats', () => {
     const { transport, channel: peer } = channel();
     peer.send(request(1));
     for (const sequence of [2, 3, 4, 5]) peer.send(heartbeat(sequence));
@@ -147,7 +147,7 @@ describe('channel to a peer', () => {
     expect(transport.sent.slice(2)).to.deep.equal([1, 1]);
   });
 
-  it('hands over an answer that comes late, but none of before a reset', () => {
+  it('delivers a late response, but none from before a reset', () => {
     const { transport, channel: peer, events } = channel();
     peer.send(request(1));
     transport.finish({ failure: 'no response' });

@@ -63,7 +63,7 @@ describe('persist queue', () => {
     expect(events).to.deep.equal(['sent 10']);
   });
 
-  it('t16 a message without a batch of its own waits for the newest one under way: it may speak of it', () => {
+  it('t16 a message without a batch of its own waits for the latest batch in flight, which it may acknowledge', () => {
     const storage = new ManualStorage();
     storage.disk.hold();
     const { add, events } = queueOn(storage);
@@ -76,7 +76,7 @@ describe('persist queue', () => {
     expect(events).to.deep.equal(['persisted 1', 'sent 10', 'persisted 2', 'sent 30']);
   });
 
-  it('t48 completions of an earlier life change nothing (openraft PR#1964)', () => {
+  it('t48 completions from before a crash change nothing (openraft PR#1964)', () => {
     const storage = new ManualStorage();
     storage.disk.hold();
     const { add, queue, events } = queueOn(storage);
@@ -97,7 +97,7 @@ describe('persist queue', () => {
     expect(events).to.deep.equal(['failed: the disk failed']);
   });
 
-  it('t47 a write of an earlier life that fails is reported as well: the disk has failed', () => {
+  it('t47 a failed write from before a crash is still reported: the disk has failed', () => {
     const storage = new ManualStorage();
     storage.disk.hold();
     const { add, queue, events } = queueOn(storage);

@@ -126,7 +126,7 @@ describe('node', () => {
     ]);
   });
 
-  it('answers null to what deserves no answer: a term from nowhere, a stranger', () => {
+  it('answers null to requests that need no response: an impossible term, an unknown server', () => {
     const bench = Bench.started();
     bench.receive({ type: 'requestVote', term: Number.MAX_SAFE_INTEGER });
     bench.receive({ type: 'requestVote', from: 9 });
@@ -317,7 +317,7 @@ describe('node: crash and restore', () => {
     expect(bench.disconnects).to.equal(1);
   });
 
-  it('a restored node has its term, vote and log, follows, and draws a fresh election timeout', () => {
+  it('a restored node has its term, vote and log, follows, and picks a fresh election timeout', () => {
     const bench = Bench.started();
     bench.receive({ type: 'requestVote', term: 3 });
     bench.tick(ELECTION_TICKS - 1);
@@ -342,7 +342,7 @@ describe('node: crash and restore', () => {
     expect(bench.node.status).to.include({ lastApplied: 2, lifecycle: 'running' });
   });
 
-  it('t28 what was in flight at the crash is given up, and blocks nothing after the restore', () => {
+  it('t28 requests in flight at the crash are abandoned, and block nothing after the restore', () => {
     const bench = Bench.started();
     bench.node.campaign();
     bench.node.crash();

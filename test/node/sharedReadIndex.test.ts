@@ -54,7 +54,7 @@ describe('shared read index', () => {
     expect(read.outcome).to.equal(7);
   });
 
-  it('a read that arrives while a call is under way is not answered by it: what it confirms may be older', async () => {
+  it('a read that arrives while a call is in flight is not answered by it: the confirmed index may be stale', async () => {
     const bench = new Bench();
     const [first, second, third] = [bench.read(), bench.read(), bench.read()];
     expect(bench.asked).to.have.lengthOf(1);
@@ -105,7 +105,7 @@ describe('shared read index', () => {
     expect([first.outcome, third.outcome]).to.deep.equal([4, 6]);
   });
 
-  it('a call for which nobody waits any more is cancelled, and makes room', async () => {
+  it('a call with no readers left is cancelled, so that the next can start', async () => {
     const bench = new Bench();
     const [first, second] = [bench.read(), bench.read()];
     first.cancel();

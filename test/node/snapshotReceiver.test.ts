@@ -104,7 +104,7 @@ describe('snapshot receiver', () => {
     expect(bench.state.files.versionOf('c')).to.equal(3);
   });
 
-  it('t47 a storage that fails is reported, also after the receiver has given up', () => {
+  it('t47 a storage failure is reported, even after the receiver was cancelled', () => {
     const bench = new Bench();
     bench.receiver.begin(GOOD);
     bench.receiver.cancel();
@@ -113,7 +113,7 @@ describe('snapshot receiver', () => {
     expect(bench.events).to.deep.equal(['failed: the disk failed']);
   });
 
-  describe('given up', () => {
+  describe('cancelled', () => {
     for (let pieces = 0; pieces <= LOADING; pieces += 1) {
       for (const isStaged of [true, false]) {
         it(`after ${pieces} pieces, ${isStaged ? '' : 'not '}staged, is never ready`, () => {

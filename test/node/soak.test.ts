@@ -8,7 +8,7 @@ const firstSeed = seeds === undefined ? Date.now() % 1_000_000_000 : Number(seed
 describe('soak: random faults, then healing', function () {
   this.timeout(60_000 + runs * 1000);
 
-  it(`${seeds === undefined ? runs : 1} lives from seed ${firstSeed} on`, async () => {
+  it(`${seeds === undefined ? runs : 1} runs from seed ${firstSeed} on`, async () => {
     for (let run = 0; run < (seeds === undefined ? runs : 1); run += 1) {
       const soak = new Soak(firstSeed + run);
       try {

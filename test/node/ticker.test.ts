@@ -102,7 +102,7 @@ describe('ticker', () => {
     expect(others).to.deep.equal([15, 25]);
   });
 
-  describe('whose ticks may be put off', () => {
+  describe('whose ticks may be deferred', () => {
     /** A ticker that may put off this many ticks after each one. */
     function resting(quietTicks: number): ReturnType<typeof ticking> {
       const clock = new TestClock();

@@ -15,7 +15,7 @@ describe('the ring of a server’s reasons', () => {
     ]);
   });
 
-  it('shows what the hooks did beside what the core did', () => {
+  it('shows hook events alongside core events', () => {
     const ring = new TraceRing(3, 10, () => 7);
     ring.lifecycleChanged('crashed');
     ring.traced([{ kind: 'leaderLost', term: 2, leader: 1 }]);

@@ -41,7 +41,7 @@ describe('a server that runs without its data directory', () => {
       });
     });
 
-  it('acknowledges no entry, and counts again at once when it is back on its directory', () => {
+  it('acknowledges no entry, and is a voter again as soon as it has its directory back', () => {
     const server = leader();
     const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
     const [request] = all.filter((message) => message.type === 'appendEntries' && message.to === 1);
@@ -61,7 +61,7 @@ describe('a server that runs without its data directory', () => {
     expect(estranged).to.deep.equal([{ peer: 0, reason: 'selfDiskless' }]);
   });
 
-  it('is no longer reported by a follower once the leader has met its directory again', () => {
+  it('is no longer reported by a follower once the leader has seen its directory again', () => {
     const server = new Server(0, { ...member('X', 'mine'), met: { 1: life } }, [1]);
     server.receive(from(requestVote({ id: 0, term: 1 }, 1), inMemory));
     const lives = { 1: { ...life, starts: 2 } };
@@ -69,7 +69,7 @@ describe('a server that runs without its data directory', () => {
     expect(server.core.status.estranged.size).to.equal(0);
   });
 
-  it('counts as before if it has never had a directory', () => {
+  it('remains a voter if it has never had a directory', () => {
     const server = new Server(0, { ...member('X', 'mine'), founders: { 0: 'mine', 2: 'd2' } }, [1]);
     campaignWithVoteOf1(server);
     expect(server.core.status.role).to.equal('leader');

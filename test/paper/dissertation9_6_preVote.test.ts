@@ -68,7 +68,7 @@ describe('dissertation 9.6 pre-vote', () => {
     expect(harness.status).to.include({ role: 'candidate', term: 5, votedFor: 0 });
   });
 
-  it('refusals of its own term leave it waiting; its term never rises by campaigning in vain', () => {
+  it('refusals of its own term leave it waiting; failed campaigns never raise its term', () => {
     const harness = preCandidate();
     for (let round = 0; round < 20; round += 1) {
       for (const from of [1, 2, 3, 4])

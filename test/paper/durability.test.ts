@@ -31,7 +31,7 @@ function stepApart(
 
 describe('figure 2 persistent state: updated on stable storage before responding', () => {
   const term = 4;
-  it('a vote leaves only when it is durable', () => {
+  it('a vote is sent only when it is durable', () => {
     const vote = requestVote({ id: 0, term }, 1);
     expect(stepApart({ term }, [vote])).to.deep.equal({ now: [], later: ['requestVoteResponse'] });
   });
@@ -110,7 +110,7 @@ describe('figure 2 persistent state: updated on stable storage before responding
     });
   });
 
-  it('an acknowledgement leaves only when the entries are durable', () => {
+  it('an acknowledgement is sent only when the entries are durable', () => {
     const message = append({ id: 0, term }, 1, { entries: entriesOf([4]) });
     expect(stepApart({ term }, [message])).to.deep.equal({ now: [], later: ['appendEntriesResponse'] });
   });

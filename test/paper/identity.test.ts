@@ -11,8 +11,8 @@ function told({ identity }: { readonly identity: Identity | null }): object {
 }
 
 describe('a directory and its cluster', () => {
-  describe('founders', () => {
-    it('a new directory draws an id, and founds a cluster with others like it', () => {
+  describe('bootstrap members', () => {
+    it('a new directory generates an id, and bootstraps a cluster with other new directories', () => {
       const server = new Server(0);
       server.step({ type: 'campaign' });
       expect(told(server)).to.deep.equal({ cluster: null, directory: 'drawn1', standing: 'founder' });
@@ -29,7 +29,7 @@ describe('a directory and its cluster', () => {
       expect(told(server)).to.deep.equal({ cluster: 'drawn3', directory: 'drawn1', standing: 'voter' });
     });
 
-    it('the founding entry names a directory that was seen in a pre-vote alone, unless another one of its server may have voted', () => {
+    it('the bootstrap entry lists a directory seen only in a pre-vote, unless another directory of that server may have voted', () => {
       const server = new Server(0);
       server.step({ type: 'campaign' });
       const answer = (
@@ -49,7 +49,7 @@ describe('a directory and its cluster', () => {
       expect(only(all, 'appendEntries', 2).entries[0]?.command).to.equal('drawn3 0:drawn1 1:first 2:seen');
     });
 
-    it('a founder that holds the founding entry is a voter of the cluster, however it learns that it was committed', () => {
+    it('a bootstrap member that holds the bootstrap entry is a voter, however it learns that the entry was committed', () => {
       const entries = [{ term: 1, index: 1, kind: 'cluster', command: 'X' }] as const;
       const server = new Server(1);
       server.receive(from(append({ id: 1, term: 1 }, 0, { entries }), { cluster: 'X', standing: 'founder' }));
@@ -58,7 +58,7 @@ describe('a directory and its cluster', () => {
       expect(server.identity).to.include({ cluster: 'X', standing: 'voter' });
     });
 
-    it('a founder that the founding entry names is a voter, though it has missed that entry: it has lost nothing since', () => {
+    it('a member listed in the bootstrap entry is a voter even if it missed that entry: it has lost nothing since', () => {
       const founder = new Server(1);
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
@@ -74,7 +74,7 @@ describe('a directory and its cluster', () => {
       expect(founder.identity).to.include({ cluster: 'X', standing: 'voter' });
     });
 
-    it('a member tells a server with which directory it founded the cluster, until it has met another one', () => {
+    it('a member tells a peer which directory the peer had at bootstrap, until it has seen a different one', () => {
       const server = new Server(0);
       const entries = [
         { term: 1, index: 1, kind: 'cluster', command: 'X 0:drawn1 1:seen 2:theirs' },
@@ -95,7 +95,7 @@ describe('a directory and its cluster', () => {
       expect(toldTo(1, 'another')).to.equal(undefined);
     });
 
-    it('a founder that its leader alone has seen is a voter for those who know the founding entry', () => {
+    it('a bootstrap member that only its leader has seen is a voter for servers that know the bootstrap entry', () => {
       const founder = new Server(1);
       founder.receive(from(preVote({ id: 1, term: 1 }, 2), {}));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
@@ -103,14 +103,14 @@ describe('a directory and its cluster', () => {
       expect(founder.identity).to.include({ cluster: 'X', standing: 'voter' });
     });
 
-    it('a founder that was restarted is a learner all the same: its directory may be an older copy', () => {
+    it('a bootstrap member that was restarted is still a learner: its directory may have been rolled back', () => {
       const founder = new Server(1, member(null, 'drawn1', 'founder'));
       const met = { directory: 'drawn1', starts: 1, run: 'r1' };
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met, founder: 'drawn1' }));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
     });
 
-    it('a refusal that arrives after the founder has joined estranges nobody', () => {
+    it('a refusal that arrives after the bootstrap member has joined causes no peer mismatch', () => {
       const refusal = { type: 'refusal', from: 2, to: 1, term: 1, reason: 'cluster' } as const;
       const founder = new Server(1);
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
@@ -120,7 +120,7 @@ describe('a directory and its cluster', () => {
       expect(foreign.estranged).to.deep.equal([{ peer: 2, reason: 'cluster' }]);
     });
 
-    it('an older copy of a founder’s directory is a learner', () => {
+    it('a rolled-back directory of a bootstrap member is a learner', () => {
       const founder = new Server(1);
       const met = { directory: 'drawn1', starts: 2, run: 'later' };
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met, founder: 'drawn1' }));
@@ -172,7 +172,7 @@ describe('a directory and its cluster', () => {
       expect(newcomer.core.status.estranged.size).to.equal(0);
     });
 
-    it('counts in no majority of the leader: not for commits, not for reads, not for acknowledgements', () => {
+    it('counts towards no quorum of the leader: not for commits, reads or acknowledgements', () => {
       const server = leader();
       const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
       server.step({ type: 'read', reads: [{ request: 2 }] });
@@ -267,7 +267,7 @@ describe('a directory and its cluster', () => {
       expect(only(all, 'appendEntriesResponse').sender?.standing).to.equal('voter');
     });
 
-    it('a directory that holds less than its server has acknowledged is an older copy: it gets another id, and is a learner', () => {
+    it('a directory that holds less than its server has acknowledged was rolled back: it gets a new id and is a learner', () => {
       const server = new Server(1, member('X', 'mine'), [1, 1]);
       const last = { lastLogIndex: 9, lastLogTerm: 1 };
       const kept = server.receive(from(preVote({ id: 1, term: 1 }, 2, last), {}, { acknowledged: 2 }));
@@ -277,7 +277,7 @@ describe('a directory and its cluster', () => {
       expect(told(server)).to.deep.equal({ cluster: 'X', directory: 'drawn2', standing: 'learner' });
     });
 
-    it('a peer that has met a later life of the directory tells it so, and counts nothing that it says', () => {
+    it('a peer that has seen a later incarnation of the directory reports it, and ignores its messages', () => {
       const server = new Server(2, {
         ...member('X', 'mine'),
         met: { 1: { directory: 'd', starts: 3, run: 'r3' } },
@@ -297,7 +297,7 @@ describe('a directory and its cluster', () => {
       expect(server.identity?.met[1]).to.deep.equal({ directory: 'd', starts: 4, run: 'r4' });
     });
 
-    it('a life that comes with a pre-vote is remembered with the vote, in one write', () => {
+    it('an incarnation first seen in a pre-vote is persisted with the vote, in one write', () => {
       const server = new Server(2, member('X', 'mine'));
       const life = { directory: 'd', starts: 4, run: 'r4' };
       // The first answer comes with the write that it has started.
@@ -309,7 +309,7 @@ describe('a directory and its cluster', () => {
       expect(voted.batch?.hardState?.votedFor).to.equal(1);
     });
 
-    it('a directory that does not know of a life which others have met is an older copy', () => {
+    it('a directory with no record of an incarnation that its peers have seen was rolled back', () => {
       for (const [met, standing] of [
         [{ directory: 'mine', starts: 2, run: 'drawn1' }, 'voter'],
         [{ directory: 'mine', starts: 1, run: 'r1' }, 'voter'],
@@ -323,7 +323,7 @@ describe('a directory and its cluster', () => {
       }
     });
 
-    it('a leader tells of a new life with its next entries: it may be gone before it has a message without any', () => {
+    it('a leader reports a new incarnation with its next entries: it may fail before it sends an empty append', () => {
       const server = leader();
       const word = {
         type: 'heartbeatResponse',
@@ -340,7 +340,7 @@ describe('a directory and its cluster', () => {
       expect(message.lives?.[2]).to.deep.equal({ directory: 'd2', starts: 2, run: 'second' });
     });
 
-    it('a leader tells its followers which lives it has met, until they have answered; they remember the newer ones', () => {
+    it('a leader sends the incarnations it knows until its followers respond; they keep the newer ones', () => {
       const server = leader();
       const told = (message: Message | undefined): unknown =>
         message?.type === 'appendEntries' ? message.lives : undefined;
@@ -367,7 +367,7 @@ describe('a directory and its cluster', () => {
       expect(follower.identity?.met[2]).to.deep.equal(lives[2]);
     });
 
-    it('a life is told to others only once it is durable', () => {
+    it('an incarnation is announced only once it is durable', () => {
       const server = new Server(1, member('X', 'mine'));
       const first = server.core.step({ type: 'receive', message: from(preVote({ id: 1, term: 0 }, 2), {}) });
       expect(only(first.messages, 'preVoteResponse').sender).to.include({ starts: 1, run: 'r1' });
@@ -377,7 +377,7 @@ describe('a directory and its cluster', () => {
       expect(only(second.messages, 'preVoteResponse').sender).to.include({ starts: 2, run: 'drawn1' });
     });
 
-    it('no server campaigns by its timer before its life is durable: voters would have to write it twice', () => {
+    it('no server campaigns on a timeout before its incarnation is durable: voters would have to write twice', () => {
       const server = new Server(1);
       const first = server.core.step({ type: 'tick' });
       for (let tick = 1; tick < 400; tick += 1)
@@ -403,7 +403,7 @@ describe('a directory and its cluster', () => {
     });
   });
 
-  describe('strangers', () => {
+  describe('rejected peers', () => {
     for (const type of ['requestVote', 'appendEntries', 'heartbeat'] as const) {
       it(`a ${type} of another cluster is refused before its term is looked at`, () => {
         const server = new Server(0, member('X', 'mine'), [1]);

@@ -21,7 +21,7 @@ function ticksToCampaign(harness: CoreHarness): number {
 }
 
 describe('evidence that the leader is down', () => {
-  it('ends the protection of that leader: a vote for another is free at once', () => {
+  it('ends leader stickiness: another server can get a vote at once', () => {
     const harness = follower(1);
     harness.step({ type: 'leaderLost', leader: 1 });
     expect(only(harness.receive(preVote(harness.status, 2)), 'preVoteResponse').granted).to.equal(true);
@@ -39,7 +39,7 @@ describe('evidence that the leader is down', () => {
     expect([first, second, last, secondToLast]).to.deep.equal([1, 2, 3, 4]);
   });
 
-  it('lets a follower that grants a pre-vote wait for two turns: one candidate is enough', () => {
+  it('makes a follower that grants a pre-vote wait for two election slots: one candidate is enough', () => {
     const harness = follower(1, { id: 2 });
     harness.step({ type: 'leaderLost', leader: 1 });
     harness.tick(turnTicks - 1);
@@ -51,7 +51,7 @@ describe('evidence that the leader is down', () => {
     expect(ticksToCampaign(unhurried)).to.equal(1);
   });
 
-  it('lets the one with the higher id stand back where two turns overlap, until its election timeout', () => {
+  it('makes the server with the higher id yield until its election timeout when two election slots overlap', () => {
     const inItsTurn = (): CoreHarness => {
       const harness = follower(1, { id: 2, size: 5 });
       harness.step({ type: 'leaderLost', leader: 1 });
@@ -79,7 +79,7 @@ describe('evidence that the leader is down', () => {
     expect(ticksToCampaign(harness)).to.equal(1);
   });
 
-  it('counts for nothing once the leader is heard again', () => {
+  it('is ignored once the leader is heard again', () => {
     const harness = follower(1);
     harness.step({ type: 'leaderLost', leader: 1 });
     harness.receive(append(harness.status, 1));

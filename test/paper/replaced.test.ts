@@ -49,7 +49,7 @@ function admittingLeader(isCommitted: boolean): Server {
   return server;
 }
 
-describe('a directory that was replaced while its process lives on', () => {
+describe('a directory that was replaced while its process is still running', () => {
   for (const [what, commitIndex] of [
     ['as soon as the entry is there that names the other one', 0],
     ['when that entry is committed', 1],
@@ -84,7 +84,7 @@ describe('a directory that was replaced while its process lives on', () => {
     expect([readable('d2'), readable('new2')]).to.deep.equal([[], [2]]);
   });
 
-  it('does not count after a restart either, when the log has forgotten the entry', () => {
+  it('does not count after a restart either, when the entry has been compacted away', () => {
     const { identity } = follower(0, 1);
     expect(identity?.admitted).to.deep.equal({ 2: { directory: 'new2', index: 1 } });
     expect(roleAfterVote(new Server(0, identity), old)).to.equal('candidate');
@@ -100,7 +100,7 @@ describe('a directory that was replaced while its process lives on', () => {
     expect(roleAfterVote(server, old)).to.equal('candidate');
   });
 
-  it('a leader tells what was admitted with its snapshot', () => {
+  it('a leader sends the committed promotions with its snapshot', () => {
     const admitted = { 2: { directory: 'new2', index: 1 } };
     const server = new Server(0, { ...member('X', 'mine'), admitted }, [], {}, snapshotOf(1, 5));
     expect(roleAfterVote(server, fresh)).to.equal('leader');
@@ -111,7 +111,7 @@ describe('a directory that was replaced while its process lives on', () => {
     expect(only(all, 'installSnapshot', 1).admissions).to.deep.equal(admitted);
   });
 
-  it('its life is not remembered in place of the newer one’s', () => {
+  it('its incarnation does not overwrite that of the newer directory', () => {
     const server = follower(0, 1);
     server.receive(from(requestVote({ id: 0, term: 1 }, 2), fresh));
     server.receive(from(requestVote({ id: 0, term: 2 }, 2), old));
@@ -175,7 +175,7 @@ describe('a directory that was replaced while its process lives on', () => {
       expect(leads.core.status.role).to.equal('follower');
     });
 
-    it('what the other directory has acknowledged does not make it an older copy, which would be taken back', () => {
+    it('acknowledgements of the other directory do not mark it as rolled back, which would get it promoted again', () => {
       const server = oldProcess();
       server.receive(from(heartbeat({ id: 2, term: 1 }, 0), {}, { ...isCommitted(false), acknowledged: 7 }));
       expect(server.identity).to.include({ directory: 'old2', standing: 'voter' });

@@ -155,7 +155,7 @@ describe('5.1 terms', () => {
     });
   });
 
-  it('messages of strangers, or for somebody else, are ignored', () => {
+  it('messages from unknown servers, or for another server, are ignored', () => {
     const harness = new CoreHarness({ term: 2 });
     const before = harness.status;
     expect(harness.receive(append(harness.status, 7, { term: 5 })).messages).to.deep.equal([]);

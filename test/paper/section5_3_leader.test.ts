@@ -216,7 +216,7 @@ describe('5.3 log replication: the leader', () => {
     expect(harness.status).to.include({ role: 'follower', term: 1 });
   });
 
-  it('without it leads on, for ever', () => {
+  it('without it, remains leader indefinitely', () => {
     const harness = CoreHarness.leader();
     harness.tick(100 * defaultRaftConfig.electionMaxTicks);
     expect(harness.status.role).to.equal('leader');

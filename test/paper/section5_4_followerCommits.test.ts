@@ -50,7 +50,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       expect(appendsIn(messages), 'the next client wants more').to.deep.equal([]);
     });
 
-    it('does not let a slow disk hold back an entry for more than two ticks, and then promises nothing', () => {
+    it('does not let a slow disk hold back an entry for more than two ticks, and then sends no conditional commit', () => {
       const { harness } = busyLeader(3);
       expect(appendsIn(harness.tick())).to.deep.equal([]);
       const [message, other] = appendsIn(harness.tick());
@@ -89,7 +89,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       expect(sent[0]).not.to.have.property('commitOnceStored');
     });
 
-    it('of four servers promises a commit to a follower that comes last', () => {
+    it('of four servers sends a conditional commit to the follower that completes the majority', () => {
       const harness = CoreHarness.leader({ size: 4 });
       const proposed = harness.propose();
       harness.receive(accept(only(proposed, 'appendEntries', 1)));
@@ -98,7 +98,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       expect(again).to.include({ leaderCommit: 1, commitOnceStored: 2 });
     });
 
-    it('promises nothing for entries of earlier terms (5.4.2, figure 8)', () => {
+    it('sends no conditional commit for entries of earlier terms (5.4.2, figure 8)', () => {
       const harness = new CoreHarness({ term: 1, log: [1] });
       const opening = only(harness.elect(), 'appendEntries', 1);
       const rejection = accept(opening, { success: false, matchIndex: 0, conflict: { term: 0, index: 1 } });
@@ -142,7 +142,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       messages.map((message) => [message.type, message.to, (message as Heartbeat).commitOnceStored]);
 
     for (const size of [2, 3])
-      it(`of ${size} servers sends an entry at once, and the promise when it has stored it`, () => {
+      it(`of ${size} servers sends an entry at once, and the conditional commit when it has stored it`, () => {
         const { harness, sent } = early(size);
         const peers = size === 2 ? [1] : [1, 2];
         expect(sent.map(({ to }) => to)).to.deep.equal(peers);
@@ -151,7 +151,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
         expect(promisesIn(harness.persist().messages)).to.deep.equal(expected);
       });
 
-    it('promises nothing to a follower that has answered, but tells it of the commit', () => {
+    it('sends no conditional commit to a follower that has answered, but tells it of the commit', () => {
       const { harness, sent } = early(3);
       const [first] = sent;
       if (first === undefined) throw new Error('nothing was sent');
@@ -180,7 +180,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       }
     });
 
-    it('answers no read before it knows what the promise may have shown already', () => {
+    it('answers no read before it has committed what a conditional commit may already have exposed', () => {
       const { harness } = early(3);
       harness.persist();
       harness.read(7);
@@ -247,7 +247,7 @@ describe('5.3 and 5.4 a follower finds out by itself that an entry is on a major
       expect(harness.status.commitIndex).to.equal(2);
     });
 
-    it('forgets the promise of a leader whose term has ended', () => {
+    it('drops the conditional commit of a leader whose term has ended', () => {
       const harness = new CoreHarness({ term: 1, isDiskFast: false });
       harness.receive(append(harness.status, 1, promised));
       const next = harness.receive(append(harness.status, 2, { term: 2 }));

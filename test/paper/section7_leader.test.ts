@@ -290,7 +290,7 @@ describe('7 and figure 13 InstallSnapshot: the leader', () => {
     expect(harness.status.firstIndex).to.equal(14);
   });
 
-  it('takes the newest one when its disk has no room for what it keeps for the old one', () => {
+  it('switches to the newest one when its disk has no space for the entries kept for the old one', () => {
     const { harness, first, won } = lagging({ size: 5, config: { tailEntriesMax: 0 } });
     harness.replicate(won, [2, 3, 4]);
     harness.staged(snapshotOf(5, 13, 2));

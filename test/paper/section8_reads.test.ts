@@ -77,7 +77,7 @@ describe('8 and dissertation 6.4 reads without writing the log', () => {
     expect(harness.receive(accept(own)).readable).to.have.length(1);
   });
 
-  it('t33 a read that comes while a round is under way waits for the next', () => {
+  it('t33 a read that arrives while a round is in flight waits for the next', () => {
     const harness = CoreHarness.leader();
     const first = harness.read(1);
     harness.read(2);

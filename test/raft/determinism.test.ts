@@ -56,7 +56,7 @@ function record(seed: number): Recorded {
 
 describe('determinism of the core', () => {
   for (const seed of [1, 2, 3]) {
-    it(`the same inputs and draws give the same outputs (seed ${seed})`, () => {
+    it(`the same inputs and random values give the same outputs (seed ${seed})`, () => {
       const { inputs, draws, outputs } = record(seed);
       const committed = outputs.flatMap((output) => output.committed);
       expect(committed, 'the run must have been worth recording').to.have.length.above(20);

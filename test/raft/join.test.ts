@@ -48,7 +48,7 @@ describe('a server that may only join a cluster', () => {
     expect(server.core.status).to.include({ cluster: 'X', standing: 'learner', isWaiting: false });
   });
 
-  it('draws a new id when it is a learner on an older copy, whose life its peers would refuse', () => {
+  it('generates a new id when it is a learner on a rolled-back directory, whose incarnation its peers would reject', () => {
     const server = joining(1, member('X', 'mine', 'learner'));
     const met = { directory: 'mine', starts: 2, run: 'forgotten' };
     for (let times = 0; times < 2; times += 1)
@@ -56,7 +56,7 @@ describe('a server that may only join a cluster', () => {
     expect(server.identity).to.include({ directory: 'drawn2', standing: 'learner' });
   });
 
-  it('elects a recovered server, but does not campaign before it has the founding entry', () => {
+  it('elects a recovered server, but does not campaign before it has the bootstrap entry', () => {
     const server = joining();
     expect(ballots(server, recovered)).to.deep.equal([true, true]);
     const old = [{ term: 1, index: 1, kind: 'noop', command: '' }] as const;

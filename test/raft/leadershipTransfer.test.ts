@@ -67,8 +67,8 @@ function runOut(leader: CoreHarness, ...peers: NodeId[]): { end: Outcome; ticks:
   throw new Error('the handover never ends');
 }
 
-describe('a leader that hands over before it stops', () => {
-  it('makes no offer until a majority without it has answered', () => {
+describe('a leader that transfers leadership before it stops', () => {
+  it('requests no transfer until a majority without it has answered', () => {
     const leader = CoreHarness.leader();
     const asked = leader.step({ type: 'handOver', isLeaving: true });
     expect(answer(leader, asked, 1)).to.deep.equal([]);
@@ -87,7 +87,7 @@ describe('a leader that hands over before it stops', () => {
   });
 });
 
-describe('a leader that hands over', () => {
+describe('a leader that transfers leadership', () => {
   it('names its last entry in a heartbeat to one voter', () => {
     const leader = CoreHarness.leader();
     const { trace, messages } = leader.receive(
@@ -99,7 +99,7 @@ describe('a leader that hands over', () => {
     expect(trace.map((record) => traceText(record, 10))).to.deep.equal(['transfers leadership to server 2']);
   });
 
-  it('offers nothing before a majority has answered anew: servers that have just ended look alive', () => {
+  it('requests no transfer before a majority has answered again: servers that have just stopped look alive', () => {
     const leader = CoreHarness.leader({ size: 5 });
     const asked = leader.step({ type: 'handOver' });
     expect(answer(leader, asked, 3)).to.deep.equal([]);
@@ -162,7 +162,7 @@ describe('a leader that hands over', () => {
     expect(confirmed.readable).to.deep.equal([{ request: 8, index: 1 }]);
   });
 
-  it('votes for its successor, and refuses what waits only when it can name the new leader', () => {
+  it('votes for the target, and refuses the held calls only when it can name the new leader', () => {
     const { leader } = offering();
     leader.propose(7);
     leader.read(8);
@@ -175,7 +175,7 @@ describe('a leader that hands over', () => {
     expect(leadershipTransferResult).to.deep.equal({ leader: 1, successor: 1, failure: null });
   });
 
-  it('refuses what waits after the shortest election timeout if the successor is not heard', () => {
+  it('refuses the held calls after the minimum election timeout if the target is not heard from', () => {
     const { leader } = offering();
     leader.propose(7);
     leader.receive(requestVote(leader.status, 1, { lastLogTerm: 1, lastLogIndex: 1, isHandedOver: true }));
@@ -184,7 +184,7 @@ describe('a leader that hands over', () => {
     expect(end.dropped).to.deep.equal([{ request: 7, reason: 'notLeader', leader: null }]);
   });
 
-  it('leads on after the shortest election timeout: the held proposals follow an entry that voids the offer', () => {
+  it('aborts the transfer after the minimum election timeout: the held proposals follow an entry that invalidates the request', () => {
     const { leader } = offering();
     leader.propose(7);
     const { end, ticks } = runOut(leader, 1, 2);
@@ -196,7 +196,7 @@ describe('a leader that hands over', () => {
     expect(leader.propose(8).accepted).to.have.length(1);
   });
 
-  it('gives up on the server that was asked for when it does not catch up, and takes no other', () => {
+  it('aborts when the requested target does not catch up, and picks no other', () => {
     const leader = CoreHarness.leader();
     answer(leader, leader.propose(), 2);
     expect(answer(leader, leader.step({ type: 'handOver', to: 1 }), 2)).to.deep.equal([]);
@@ -205,12 +205,12 @@ describe('a leader that hands over', () => {
     expect(leader.status.lastIndex).to.equal(2);
   });
 
-  it('repeats its offer, which may have been lost', () => {
+  it('repeats the transfer request, which may have been lost', () => {
     const { leader } = offering();
     expect(offersIn(leader.tick(heartbeatTicks)).map(({ to }) => to)).to.deep.equal([1]);
   });
 
-  it('turns to the next server when one answers the offer without standing, as older versions do', () => {
+  it('tries the next server when the target answers but starts no election, as older versions do', () => {
     const { leader, offer } = offering();
     const next = only(offersIn(leader.receive(responseTo(offer, false))), 'heartbeat', 2);
     expect(leader.receive(responseTo(next, false)).leadershipTransferResult).to.include({
@@ -251,7 +251,7 @@ describe('a leader that hands over', () => {
   });
 });
 
-describe('a follower that is asked to take over', () => {
+describe('the target of a leadership transfer', () => {
   const last = { term: 1, index: 2 };
 
   function follower(setup: CoreSetup = {}): CoreHarness {
@@ -265,7 +265,7 @@ describe('a follower that is asked to take over', () => {
     return harness.receive(message).messages.map(overTheWire);
   }
 
-  it('says that it does, and asks for pre-votes and votes as the chosen successor', () => {
+  it('accepts, and marks its pre-vote and vote requests as part of the transfer', () => {
     const harness = follower();
     const sent = offer(harness);
     expect(only(sent, 'heartbeatResponse').takesOver).to.equal(true);
@@ -274,7 +274,7 @@ describe('a follower that is asked to take over', () => {
     expect(overTheWire(only(standing, 'requestVote', 1))).to.include({ term: 2, isHandedOver: true });
   });
 
-  it('no longer protects the leader, which may end before the election does', () => {
+  it('drops leader stickiness, because the leader may stop before the election ends', () => {
     const harness = follower();
     offer(harness);
     const request = preVote(harness.status, 2, { lastLogTerm: 1, lastLogIndex: 2 });
@@ -317,7 +317,7 @@ describe('a follower that is asked to take over', () => {
     expect(sentOf(offer(harness), 'preVote')).to.deep.equal([]);
   });
 
-  it('does not depose the next leader because of a late offer', () => {
+  it('does not depose the next leader because of a late transfer request', () => {
     const harness = follower();
     harness.receive(heartbeat(harness.status, 2, { term: 2 }));
     expect(sentOf(offer(harness, { term: 1 }), 'preVote')).to.deep.equal([]);
@@ -336,7 +336,7 @@ describe('a voter that has just heard its leader', () => {
     ];
   }
 
-  it('does not protect it from its successor', () => {
+  it('does not apply leader stickiness to the transfer target', () => {
     expect(grants(2)).to.deep.equal([true, true]);
   });
 

@@ -3,8 +3,8 @@ import { RejectedPeers } from '../../src/raft/identity/rejectedPeers.js';
 
 const HOUR = 360_000;
 
-describe('strangers', () => {
-  it('a foreign server with the number of a good one is told of once, however long both take turns', () => {
+describe('rejected peers', () => {
+  it('a foreign server with the id of a member is reported once, however long their messages alternate', () => {
     const strangers = new RejectedPeers();
     const told: string[] = [];
     for (let tick = 0; tick < HOUR; tick += 50) {

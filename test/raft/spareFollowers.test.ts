@@ -46,7 +46,7 @@ describe('a follower without which the leader has a majority', () => {
     });
   }
 
-  it('is not the one whose turn is next when the leader is lost', () => {
+  it('is not the follower with the first election slot when the leader is lost', () => {
     for (const [id, next] of [
       [0, 1],
       [1, 2],

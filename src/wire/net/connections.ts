@@ -18,7 +18,7 @@ export function connectionFailureText(error: unknown): string {
   return error.message === '' ? String(error) : error.message;
 }
 
-/** For events that need a listener and no action, such as the error of a connection, which is noticed by its closing. */
+/** A no-op listener, for events such as a connection's `error`, which is handled when the connection closes. */
 export function ignore(): void {
   // Deliberately nothing.
 }

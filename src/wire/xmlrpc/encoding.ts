@@ -27,8 +27,8 @@ const CHARSET = /;\s*charset\s*=\s*"?([^\s";]+)/i;
  * The text of an XML document. The encoding is that of a byte order mark, else of the `charset` of the Content-Type
  * header, else of the XML declaration, else UTF-8 (RFC 7303, section 3.2). A byte order mark is not part of the text.
  *
- * @throws XmlRpcParseError -32701 when the encoding is none of UTF-8, US-ASCII and ISO-8859-1, -32700 when the bytes are
- * not valid in it.
+ * @throws XmlRpcParseError -32701 when the encoding is none of UTF-8, US-ASCII and ISO-8859-1, -32700 when the bytes
+ * are not valid in it.
  */
 export function decodeBody(bytes: Buffer, contentTypeHeader?: string): string {
   return completed(decodeLongBody(bytes, contentTypeHeader));

@@ -43,7 +43,7 @@ describe('http: a budget of bytes', () => {
     expect(budget.bytes).to.equal(60);
   });
 
-  it('leaves a holder alone that is alone', () => {
+  it('never evicts a sole holder', () => {
     open('one').hold(500);
     expect(evicted).to.deep.equal([]);
     expect(budget.bytes).to.equal(500);

@@ -132,7 +132,7 @@ describe('the HTTP client', () => {
     for (const answer of await Promise.all(answers)) expect(answer).to.have.property('status', 200);
   });
 
-  it('never sends a request that was given up while it waited for a connection', async () => {
+  it('never sends a request that was aborted while it waited for a connection', async () => {
     const waiting: Socket[] = [];
     const { port, requests } = await newServer((socket) => waiting.push(socket));
     const client = newClient({ maxSockets: 1 });

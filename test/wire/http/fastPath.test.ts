@@ -76,7 +76,7 @@ describe('the fast path of HTTP', () => {
     });
   }
 
-  it('serves what is usual itself, and leaves the rest to node:http', async () => {
+  it('serves simple requests itself, and leaves the rest to node:http', async () => {
     const { port, handedOver } = await fast(echo);
     const usual = [
       'GET /a?b HTTP/1.1\r\nHost: h\r\n\r\n',

@@ -27,7 +27,7 @@ describe('http: compressed request bodies', () => {
     expect(served, 'the one that was given up is skipped').to.deep.equal([0, 1, 3]);
   });
 
-  it('hold no memory when they are too large, corrupt or given up', async () => {
+  it('hold no memory when they are too large, corrupt or cancelled', async () => {
     const inflater = new Inflater(1);
     inflater.inflate(large, MIB, () => expect.fail('it was given up'))();
     expect(await inflated(inflater, large, MIB - 1)).to.equal('too large');

@@ -34,17 +34,17 @@ describe('http: long work in slices', () => {
     return turns;
   }
 
-  it('finishes small work in the turn in which it begins', () => {
+  it('finishes a small job in the event-loop iteration in which it starts', () => {
     queue.begin(work(3, 0.25));
     expect(done).to.deep.equal([3]);
   });
 
-  it('gives one piece of work a millisecond of the turn in which it begins', () => {
+  it('gives a job one millisecond of the iteration in which it starts', () => {
     queue.begin(work(100, 0.5));
     expect(nowMs).to.equal(1);
   });
 
-  it('gives all the work that begins in one turn 5 ms of it, and of each turn after it', async () => {
+  it('gives all jobs that start in one iteration 5 ms of it, and of each later iteration', async () => {
     for (let piece = 0; piece < 10_000; piece += 1) queue.begin(work(2, 0.25));
     expect(nowMs).to.equal(5);
     const turns = await turnsUntil(10_000);
@@ -53,12 +53,12 @@ describe('http: long work in slices', () => {
     expect(turns.length).to.be.at.least(500);
   });
 
-  it('does many small pieces in one turn', async () => {
+  it('runs many small jobs in one iteration', async () => {
     for (let piece = 0; piece < 20; piece += 1) queue.add(work(1, 0.125));
     expect((await turnsUntil(20)).length).to.be.at.most(2);
   });
 
-  it('lets small work pass beside long work', async () => {
+  it('does not block small jobs behind long ones', async () => {
     queue.add(work(1_000, 0.5));
     queue.add(work(2, 0.5));
     await turnsUntil(2);

@@ -33,7 +33,7 @@ describe('net: why a connection failed', () => {
   });
 });
 
-describe('what is under way', () => {
+describe('the items in flight', () => {
   it('has numbers that are never used again, though its places are', () => {
     const open = new SlotMap<string>();
     const numbers = new Set<number>();

@@ -26,7 +26,7 @@ describe('work in slices', () => {
     expect(failed).to.have.nested.property('reason.message', 'late');
   });
 
-  it('is done at once while too much else is under way', async () => {
+  it('runs synchronously while too many other jobs are in progress', async () => {
     let isHeld = true;
     const held = Array.from({ length: 16 }, async () => inSlices(pausing(() => isHeld)));
     let slices = 3;

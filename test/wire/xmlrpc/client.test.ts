@@ -299,7 +299,7 @@ describe('XML-RPC client', () => {
       expect(outcome).to.deep.equal([null, 5]);
     });
 
-    it('is called once whatever the server does and whenever the call is given up', async () => {
+    it('is called once whatever the server does and whenever the call is aborted', async () => {
       let turn = 0;
       const answers = [
         httpOf('<a'),

@@ -118,7 +118,7 @@ describe('XML-RPC server: large answers', () => {
     });
   });
 
-  it('an answer is given up as soon as there is no room for it beside those that clients have not read', async () => {
+  it('a response is abandoned as soon as it would exceed the limit on unread responses', async () => {
     let made = 0;
     const pieces = function* (): Generator<Buffer, void, undefined> {
       for (let piece = 0; piece < 40; piece += 1) {
