@@ -20,10 +20,10 @@ const DOWN_KINDS: readonly (ErrorKind | undefined)[] = [
   'stoppedWhileWaiting',
 ];
 
-/** The last failure of one operation at each server. The last one overall often comes from an uninvolved server. */
+/** The last failure of one operation at each server. The last failure overall often comes from an irrelevant server. */
 export class ServerFailures {
   private readonly failures = new Map<number, Failure>();
-  /** The leader that was named last. */
+  /** The leader in the most recent leader hint. */
   private named: number | undefined;
 
   constructor(private readonly servers: readonly ServerInfo[]) {}
@@ -33,7 +33,7 @@ export class ServerFailures {
     if (failure.leader !== undefined) this.named = failure.leader;
   }
 
-  /** Undefined when the failures show no more than the last one does. */
+  /** Undefined if the failures together say no more than the last one does. */
   diagnosis(): Diagnosis | undefined {
     const [leader, majority] = [this.leaderProblem(), this.majorityProblem()];
     if (leader === undefined)
@@ -51,7 +51,7 @@ export class ServerFailures {
     for (const [id, { kind, error }] of failures) {
       // A leader without a majority says `noLeader` to a read, and so does a server that knows no leader.
       if (kind === 'timedOut' || (kind === 'noLeader' && error.message.includes('no majority has confirmed')))
-        return `server ${id} leads, but no majority confirms what it does`;
+        return `server ${id} leads, but a majority does not confirm the call`;
       if (kind === 'overloaded' && (id === named || !isStillNamed || named === undefined))
         return `server ${id} ${id === named ? 'leads, but ' : ''}refuses the call: ${error.message}`;
     }

@@ -8,26 +8,26 @@ const OTHER_SERVERS =
   'the files must differ';
 
 /**
- * A message for the operator: a server that is not on this one's list, or that mistakes this one for another server,
- * sends messages.
+ * The operator message about a misconfigured peer: a server that is not in this server's peer list, or that addresses
+ * this server by the wrong id.
  */
 export function misconfiguredPeerText(stranger: NodeId): string {
   return `a server that calls itself server ${stranger} ${OTHER_SERVERS}`;
 }
 
-/** A message for the operator: why this server and another one ignore each other, and what to do about it. */
+/** The operator message about a peer mismatch: why the two servers reject each other, and how to fix it. */
 export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
   switch (reason) {
     case 'roster':
       return `server ${peer} ${OTHER_SERVERS}`;
     case 'cluster':
       return (
-        `server ${peer} belongs to another cluster, which came into being when a majority of the directories was empty: stop ` +
-        'the servers of the wrong one, remove their directories, and start them again, or restore all of them together'
+        `server ${peer} belongs to another cluster, bootstrapped while a majority of the data directories were empty: stop ` +
+        'the servers of the wrong cluster, remove their directories, and start them again, or restore all of them together'
       );
     case 'history':
       return (
-        `server ${peer} leads with a log that lacks what is committed here: a majority has lost its data; keep this ` +
+        `server ${peer} leads with a log that lacks entries committed here: a majority has lost its data; keep this ` +
         "server's data"
       );
     case 'peerDiskless':
@@ -38,11 +38,11 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
         `votes nor stores entries: ${DISKLESS_FIX}`
       );
     case 'replaced':
-      return `server ${peer} runs twice: its old process, whose directory was replaced, counts no more; stop that process`;
+      return `server ${peer} runs twice: its old process, whose data directory was replaced, is no longer a voter; stop that process`;
   }
 }
 
-/** The servers that this one ignores, and those that mistake it for another one, each with a readable reason. */
+/** The rejected peers and the misconfigured peers, each with a human-readable reason. */
 export function mismatchesOf(
   { estranged }: Pick<CoreStatus, 'estranged'>,
   strangers: ReadonlySet<NodeId>,

@@ -4,9 +4,9 @@ import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 
 /**
- * Why a server cannot serve clients, beginning with a stable word; undefined when it can.
+ * The readiness check: why a server cannot serve clients, starting with a stable keyword; undefined if it can.
  *
- * @param deniedCalls the peers that it cannot call because of a certificate or a token, with the reason
+ * @param deniedCalls the peers that this server cannot call because of a certificate or a token, with the reason
  */
 export function whyNotReady(
   { lifecycle, core, lastApplied, unreachableFrom }: NodeStatus,
@@ -16,19 +16,19 @@ export function whyNotReady(
     return 'crashed: this server is held down by its crash hook until restore is called';
   if (lifecycle === 'replaced') return `replaced: ${REPLACED}`;
   if (lifecycle !== 'running') return `${lifecycle}: this server takes no part in the cluster`;
-  // While this server has a leader, a peer that it ignores is the odd one out.
+  // While this server has a leader, a mismatch is the peer's problem, unless the leader's own history diverges.
   for (const [peer, reason] of core.estranged)
     if (core.leader === null || (reason === 'history' && peer === core.leader))
       return `estranged: ${mismatchText(peer, reason)}`;
   if (core.isWaiting)
     return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files?';
   if (core.standing === 'learner')
-    return 'learner: the directory of this server is new to its cluster; it neither votes nor counts until the leader has admitted it';
+    return 'learner: the data directory of this server is new to its cluster; it does not vote or count towards a quorum until the leader has promoted it';
   const cutOff = unreachableFrom.length === 0 ? undefined : `; it is ${cutOffText(unreachableFrom)}`;
   if (core.role === 'leader' && !core.hasQuorum)
     return `no majority: this server leads, but hears from no majority of the servers${cutOff ?? ''}`;
   if (core.leader === null)
-    return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election under way'}`;
+    return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election in progress'}`;
   const denial = deniedCalls?.get(core.leader);
   if (denial !== undefined) return `no leader: this server cannot call server ${core.leader}: ${denial}`;
   if (lastApplied < core.leaderCommit)
