@@ -114,7 +114,7 @@ describe('the command line', function () {
       const why = await output('status', '--trace', String(next));
       expect(why)
         .to.match(/^\d{4}-\d\d-\d\dT[\d:.]+Z {2}\S/)
-        .and.contain('asks whether it would win term')
+        .and.contain('requests pre-votes for term')
         .and.contain(`leader in term `);
       const steps = JSON.parse(await output('status', '--trace', String(leader), '-o', 'json')) as object[];
       expect(steps.at(-1)).to.include({ kind: 'lifecycle', text: 'crashed' });

@@ -54,7 +54,7 @@ describe('handing over between real servers', function () {
         const leader = await cluster.heal(PATIENCE_MS);
         const offers = async (): Promise<number> => {
           const traces = await Promise.all(cluster.others(leader).map(traceOf));
-          return traces.join().split('the leader hands over to it').length;
+          return traces.join().split('the leader requested a leadership transfer').length;
         };
         const before = await offers();
         cluster.process(leader).signal('SIGTERM');
