@@ -7,7 +7,7 @@ import { corrected } from './film.js';
 import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
-import { recipeFor } from './recipes.js';
+import { recipeFor } from './bugDemos.js';
 import type { BrokenRule, Scene } from './view.js';
 
 /** The run of correct servers is played once for each violation. */

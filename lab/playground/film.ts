@@ -1,9 +1,9 @@
 import { History, type PlacedAction } from './history.js';
-import { recipeFor } from './recipes.js';
+import { recipeFor } from './bugDemos.js';
 import { Script, type Caption } from './script.js';
 import { withoutBug, type WorldSetup } from './setup.js';
 import type { Scene } from './view.js';
-import { lineAt, NOTABLE, TURN } from './voice.js';
+import { lineAt, NOTABLE, TURN } from './narration.js';
 
 /** A stretch of a run that is known in advance, and played for its viewer. */
 export interface Film {

@@ -3,7 +3,7 @@ import type { Entry } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { termColour } from '../../src/dashboard/roleShape.js';
 import type { ServerPicture } from './view.js';
-import type { VoiceLine } from './voice.js';
+import type { VoiceLine } from './narration.js';
 
 const CELL = 54;
 const ROW = 46;

@@ -4,7 +4,7 @@ import { Address } from './address.js';
 import { BugPanel, Comparison, isCompared } from './bugPanel.js';
 import { Clients } from './clients.js';
 import { settings, Transport } from './controls.js';
-import { Doors } from './doors.js';
+import { Doors } from './startMenu.js';
 import { onKey } from './keys.js';
 import { Legend } from './legend.js';
 import { Menu } from './menu.js';

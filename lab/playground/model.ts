@@ -6,7 +6,7 @@ import type { Action } from './actions.js';
 import { corrected, filmOf, paceOf, readingMs, type Film } from './film.js';
 import { type Branch, History } from './history.js';
 import { linkTo, MOMENT_PREFIX, type LinkedMoment, type Selection, type Topic } from './permalink.js';
-import { recipeFor } from './recipes.js';
+import { recipeFor } from './bugDemos.js';
 import { recordRun } from './recorder.js';
 import { Recording } from './recording.js';
 import { recordingOf } from './replayed.js';
@@ -17,7 +17,7 @@ import type { Story } from './storyParts.js';
 import { NO_GUESS, StoryRun } from './storyRun.js';
 import { challenge, tour } from './tour.js';
 import { isElection, type Scene } from './view.js';
-import { lineAt, type VoiceLine } from './voice.js';
+import { lineAt, type VoiceLine } from './narration.js';
 
 /** Free play begins with the rules that lectures teach. */
 export const FREE_PLAY: WorldSetup = { seed: 1, servers: 5, mode: 'paper' };

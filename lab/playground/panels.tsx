@@ -7,7 +7,7 @@ import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
 import type { ServerState } from './view.js';
-import { linesOf, TURN, type VoiceLine } from './voice.js';
+import { linesOf, TURN, type VoiceLine } from './narration.js';
 
 const EVENTS_SHOWN = 60;
 /** The position at which “Why?” was opened: it closes when time moves. */

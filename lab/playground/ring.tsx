@@ -7,7 +7,7 @@ import { onActivation } from './controls.js';
 import type { PageModel } from './model.js';
 import type { Selection } from './permalink.js';
 import type { Flight, ServerPicture } from './view.js';
-import type { VoiceLine } from './voice.js';
+import type { VoiceLine } from './narration.js';
 
 const SIZE = 600;
 const CENTRE = SIZE / 2;

@@ -13,7 +13,7 @@ import {
   type Story,
   type StoryStep,
 } from './storyParts.js';
-import { tales } from './tales.js';
+import { tales } from './lessons.js';
 import { isElection } from './view.js';
 
 /** Stops three of five; shared by the two stories that differ in their rules only. */

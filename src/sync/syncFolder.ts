@@ -11,7 +11,7 @@ import {
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';
-import { followForgetting, noteForgetting } from './forgottenNames.js';
+import { followForgetting, noteForgetting } from './purgedNames.js';
 import { followIgnoreRules } from './ignoredPaths.js';
 import type { IgnoreRules } from './ignoreRules.js';
 import { IncomingRules } from './incomingRules.js';

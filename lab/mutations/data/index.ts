@@ -1,4 +1,4 @@
-import { membershipMutations } from './membership.js';
+import { membershipMutations } from './identity.js';
 import type { Mutation } from '../mutation.js';
 import { accessMutations } from './access.js';
 import { backupMutations } from './backups.js';
@@ -9,7 +9,7 @@ import { crashes } from './crashes.js';
 import { earlyCommits } from './earlyCommits.js';
 import { elections } from './elections.js';
 import { healthMutations } from './health.js';
-import { handOverMutations } from './handOver.js';
+import { handOverMutations } from './leadershipTransfer.js';
 import { httpMutations } from './http.js';
 import { levelMutations } from './levels.js';
 import { memoryMutations } from './memory.js';

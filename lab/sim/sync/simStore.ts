@@ -14,7 +14,7 @@ import {
   type StoredBlocks,
   type UpdateResult,
 } from '../../../src/sync/store.js';
-import type { ClientLife } from './clientLife.js';
+import type { ClientLife } from './clientProcess.js';
 import type { Ledger } from './ledger.js';
 import type { SimAnswer, SimRequest } from './servedHttp.js';
 import type { SimBlocks } from './simBlocks.js';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { bugs } from '../../../lab/sim/bugs.js';
 import { History } from '../../../lab/playground/history.js';
 import { filmOf } from '../../../lab/playground/film.js';
-import { recipeFor, recipes } from '../../../lab/playground/recipes.js';
+import { recipeFor, recipes } from '../../../lab/playground/bugDemos.js';
 import { Script } from '../../../lab/playground/script.js';
 
 describe('bugs that are planted in the servers', () => {

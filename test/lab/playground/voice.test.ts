@@ -8,7 +8,7 @@ import { Script } from '../../../lab/playground/script.js';
 import { StoryRun } from '../../../lab/playground/storyRun.js';
 import { tour } from '../../../lab/playground/tour.js';
 import { verdictOn } from '../../../lab/playground/verdict.js';
-import { lineAt, linesOf, TURN } from '../../../lab/playground/voice.js';
+import { lineAt, linesOf, TURN } from '../../../lab/playground/narration.js';
 
 /** Five servers, of which server 0 leads. */
 function led(): Script {

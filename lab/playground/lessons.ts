@@ -1,4 +1,4 @@
-import { logTales } from './logTales.js';
+import { logTales } from './logLessons.js';
 import { linksOf, partition } from './actions.js';
 import { leaderIn } from './script.js';
 import {
