@@ -20,23 +20,23 @@ import type { Replica } from './replica.js';
 import type { ServerSetup } from './setup.js';
 import { storageErrorOf } from './storage/storage.js';
 
-/** How long a server that looks for missing blocks waits for a majority. */
+/** Timeout of the linearizable read that precedes a backfill of missing blocks. */
 const BACKFILL_MS = 10_000;
 
-/** In the data directory. */
+/** The name of the block folder inside the data directory. */
 const BLOCKS = 'blocks';
 
-/** The blocks of the cluster as one server serves them. */
+/** One server's access to the cluster's blocks, and the HTTP routes that expose it. */
 export interface BlockService {
   readonly blocks: ClusterBlocks;
   readonly routes: readonly Route[];
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
-  /** Tries the store, and updates `blockStoreProblem`. Never rejects. */
+  /** Probes the block store and updates `blockStoreProblem`. Never rejects. */
   checkStore(): Promise<void>;
   close(): void;
 }
 
-/** Opens the store of a server, and joins it with those of its peers. */
+/** Opens this server's block store and connects it to the stores of its peers. */
 export async function openBlockService(
   setup: ServerSetup,
   replica: Replica,
@@ -69,7 +69,8 @@ export async function openBlockService(
     own,
     blocks,
     needed: async () => {
-      // It may simply not have them yet. Asking the leader would disturb it for nothing if there are none.
+      // The server may not have received the file metadata yet. If there are no files, a read would load the leader for
+      // nothing.
       if (state.files.size === 0) {
         // A server that has caught up and finds no files has missed no blocks.
         if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
@@ -122,9 +123,9 @@ interface OpenStore {
 }
 
 /**
- * In an object store if one is named, otherwise beside the log where there is a data directory, or in memory.
+ * Opens the S3 store if one is configured; otherwise a folder in the data directory, or else an in-memory store.
  * @param onFailure called when a request to the object store has failed
- * @throws StorageError when the directory cannot be made
+ * @throws StorageError when the directory cannot be created
  */
 async function openStore({ options, log }: ServerSetup, onFailure: () => void): Promise<OpenStore> {
   const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;

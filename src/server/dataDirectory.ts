@@ -10,15 +10,14 @@ import { WriteAheadLog } from './storage/writeAheadLog.js';
 
 const ID_BYTES = 9;
 
-/** Draws an id for a cluster, a directory or a run: no two are ever the same. */
+/** Generates a random, unique id for a cluster, a data directory or an incarnation. */
 export function drawId(): string {
   return randomBytes(ID_BYTES).toString('base64url');
 }
 
 /**
- * Opens the data directory of a server of a cluster, or makes one. `isEmpty`: nothing was ever written to it.
- *
- * @param clusterName where the cluster has a name, its servers may have moved to other addresses
+ * Opens or creates a server's data directory. `isEmpty` is true if nothing was ever written to it.
+ * @param clusterName if the cluster has a name, all of its servers may have changed their addresses
  * @throws StorageError
  */
 export async function openDirectory(
@@ -32,7 +31,10 @@ export async function openDirectory(
   return { storage, isEmpty: storage.isFresh };
 }
 
-/** The server to which a directory must belong. A minority of the servers may have moved; where the cluster has a name, all. */
+/**
+ * Describes the server that a data directory must belong to. A minority of the addresses may differ from the stored
+ * ones, or all of them if the cluster has a name.
+ */
 export function ownerOf(
   cluster: ClusterConfig,
   server: ServerAddress,

@@ -5,11 +5,11 @@ import type { RaftNode } from '../node/raftNode.js';
 import type { LeadershipTransferResult } from '../raft/output.js';
 import { handOverText } from './api/transfer.js';
 
-/** How long the calls that a stopping server has accepted may still take. */
+/** How long a graceful shutdown waits for in-flight calls. */
 const FINISH_MS = 500;
 const FINISH_STEP_MS = 2;
 
-/** The parts of a replica that hold calls. */
+/** The parts of a replica that hold in-flight calls. */
 interface DrainingReplica {
   readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginLeaving' | 'knownLeader'> & {
     readonly status: { readonly waitingCalls: number };
@@ -18,8 +18,8 @@ interface DrainingReplica {
 }
 
 /**
- * Prepares a stop that leaves no client in doubt: hands the leadership over, refuses new calls, and lets the accepted
- * ones finish. It does not wait for calls that cannot finish, because they lack a leader or a majority.
+ * Graceful shutdown: transfers leadership, rejects new calls and drains the in-flight ones, so that no client is left
+ * with an unknown outcome. Does not wait for calls that cannot finish because there is no leader or no quorum.
  */
 export async function leave(
   { options, log }: { readonly options: { readonly electionMinMs: number }; readonly log: Logger },

@@ -26,17 +26,17 @@ import type { ServiceState } from './stateMachine/serviceState.js';
 import type { DiskWatch } from './storage/diskSpace.js';
 import type { StateAndStorage } from './storedState.js';
 
-/** This server's copy of the replicated state, and the node that keeps it in step: all that a surface works with. */
+/** This server's copy of the replicated state and the Raft node that maintains it. The APIs are built on this. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
   readonly levels: Pick<Levels, 'canDowngrade' | 'heldBackBy' | 'risesInMs' | 'fencedPeers'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;
-  /** Takes a call to the leader, whichever server that is. */
+  /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
   readonly state: ServiceState;
   readonly proposals: Proposals;
-  /** For the ids of the sessions that are opened here: see `encodeOpenSession`. */
+  /** Random digits for the ids of sessions opened on this server: see `encodeOpenSession`. */
   readonly salt: string;
   readonly receiver: Pick<RaftReceiver, 'answer'>;
   readonly hooks: ChaosHooks;
@@ -44,44 +44,41 @@ export interface Replica {
   readonly trace: TraceRing;
   readonly elections: ElectionLog;
   readonly checksums: Pick<ChecksumComparison, 'differing'>;
-  /** Undefined: the state is kept in memory. */
+  /** Undefined when the server has no data directory. */
   readonly disk: DiskWatch | undefined;
-  /** Adds a function that is called whenever the role, the known leader or the lifecycle has changed. */
+  /** Registers a callback for changes of the role, the known leader or the lifecycle state. */
   onChange(follow: () => void): void;
 }
 
-/** The tail of the log that is kept for a snapshot, as a divisor of the limits that trigger one. */
+/** After a snapshot, the log keeps a tail whose size is the snapshot threshold divided by this. */
 const TAIL_SHARE = 4;
 
-/**
- * The transport has reported what became of a request after this long, however large it is and however slow the link.
- */
+/** Upper bound on how long the transport takes to report a request's outcome, for any size and link speed. */
 const REPORT_MS_MAX = 10 * 60 * 1000;
 
-/** When a leader is lost, its followers campaign one after another: an election takes less than this. */
+/** When the leader is lost, followers campaign in consecutive slots of this length. An election takes less than one. */
 const TURN_MS = 40;
 
-/** A chunk of a snapshot, in UTF-16 units: less than a millisecond's work. */
+/** The size of a snapshot chunk in UTF-16 code units. Processing one takes less than a millisecond. */
 const SNAPSHOT_CHUNK_CHARS = 32_768;
 
-/** Trace events that a server keeps: hours of normal operation, minutes of elections. */
+/** Capacity of the trace buffer: enough for hours of normal operation, or minutes of elections. */
 const TRACED_EVENTS_MAX = 1_000;
 
-/** A peer that is silent for this many of the longest election timeouts begins its wait for a new level again. */
+/** If a peer is silent for this many maximum election timeouts, the delay before raising the feature level restarts. */
 const SILENT_TIMEOUTS = 5;
 
 /** The smallest number of ten digits. */
 const TEN_DIGITS = 1_000_000_000;
 
-/** Ten random digits for the ids of sessions. */
+/** Generates ten random digits for session ids. */
 export function drawDigits(): string {
   return String(randomInt(TEN_DIGITS, TEN_DIGITS * 10));
 }
 
 /**
- * Builds the node and its closest parts; nothing runs before `node.start`.
- *
- * @param metrics receives every event first
+ * Builds the Raft node and the components attached to it. Nothing runs until `node.start` is called.
+ * @param metrics receives every event before the other listeners
  */
 export function buildReplica(
   setup: ServerSetup,
@@ -225,7 +222,10 @@ function statusSource(
   };
 }
 
-/** The protocol's settings in ticks. A server that may have forgotten a vote must not vote at once. */
+/**
+ * The Raft configuration, with times in ticks. A server without stored state delays voting, because it may have lost
+ * the record of an earlier vote.
+ */
 function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndStorage): RaftConfig {
   const ticks = (ms: number): number => ms / options.tickMs;
   const electionMaxTicks = ticks(options.electionMaxMs);
@@ -238,8 +238,8 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
     hasDirectory: options.dataDir !== undefined,
     joins: options.join,
     heartbeatTicks: ticks(options.heartbeatMs),
-    // Slightly below the shortest election timeout: the peers heard from the leader at about the same time as the
-    // first server to time out, and must be free to vote for it.
+    // Leader stickiness ends slightly before the minimum election timeout. The peers last heard from the leader at
+    // about the same time as the first server to time out, and must be free to vote for that server.
     stickyTicks: Math.ceil((ticks(options.electionMinMs) * 5) / 6),
     electionMinTicks: ticks(options.electionMinMs),
     electionMaxTicks,

@@ -29,13 +29,13 @@ import { RestartCheck } from './health/restartCheck.js';
 import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
 
-/** All that a server offers on its port: files, keys, blocks, pages, and the methods for its peers. */
+/** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface Services {
   readonly surfaces: Apis;
   close(): void;
 }
 
-/** @throws StorageError when the directory of blocks cannot be created */
+/** @throws StorageError when the block directory cannot be created */
 export async function buildServices(
   setup: ServerSetup,
   replica: Replica,
@@ -71,7 +71,7 @@ export async function buildServices(
   const surfaces: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
-      // The log of a peer may hold what was accepted under a higher limit.
+      // A peer's log may hold entries that were accepted under a higher limit.
       bodyBytesMax: (headers) => (headers[PEER_HEADER] === undefined ? bodyBytesMax : BODY_BYTES_LIMIT),
       tooMuchUnreadCode: errorTable.overloaded.code,
     },

@@ -7,16 +7,16 @@ import type { Tokens } from '../config/tokensFile.js';
 import type { WatchedFiles } from '../config/watchedFiles.js';
 import type { NodeListener } from '../node/listener.js';
 
-/** The configuration and the surroundings of a server. */
+/** A server's configuration and environment. */
 export interface ServerSetup {
   readonly cluster: ClusterConfig;
-  /** The path of the cluster file, which the next start would read again. */
+  /** The path of the cluster file, which a restart would read again. */
   readonly clusterFile?: string;
   readonly server: ServerAddress;
   readonly options: ServerOptions;
-  /** Without them every caller may do everything. */
+  /** Access tokens. If undefined, every caller has every permission. */
   readonly tokens?: WatchedFiles<Tokens> | undefined;
-  /** Without them all connections are plain. */
+  /** TLS certificates. If undefined, all connections are plaintext. */
   readonly tls?: WatchedFiles<TlsFiles> | undefined;
   readonly log: Logger;
   readonly listener: NodeListener;

@@ -14,13 +14,13 @@ import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */
 export interface RunningServer {
-  /** To be awaited before a planned `stop`: hands the leadership over, and lets the accepted calls finish. */
+  /** Begins a graceful shutdown: transfers leadership and drains in-flight calls. Await it before a planned `stop`. */
   leave(): Promise<void>;
-  /** Answers the waiting calls with a fault, closes the sockets, and resolves when all is closed. */
+  /** Fails pending calls, closes the sockets and the storage, and resolves when everything is closed. */
   stop(): Promise<void>;
 }
 
-/** The results of the steps before the last one. */
+/** The components of a server that is built but not yet started. */
 interface BuiltServer {
   readonly stored: StateAndStorage;
   readonly shares: DescriptorShares;
@@ -30,13 +30,12 @@ interface BuiltServer {
   readonly services: Services;
 }
 
-/** Fewer client connections than this are worth a warning. */
+/** A warning is logged if the client connection limit is below this. */
 const FEW_CONNECTIONS = 500;
 
 /**
- * Puts a server together and starts it: it listens once it has read its storage.
- *
- * @throws ListenError when its port cannot be listened on; StorageError when its data directory is not usable
+ * Assembles and starts a server. The server begins to listen after it has loaded its storage.
+ * @throws ListenError when it cannot listen on its port; StorageError when its data directory is unusable
  */
 export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   const stored = await openStorage(setup);
@@ -47,11 +46,11 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   return serve(setup, { stored, shares, peers, metrics, replica, services });
 }
 
-/** Shares out the file descriptors between peers and clients, and creates the client for each peer. */
+/** Divides the file descriptors between peers and clients, and creates a client for each peer. */
 function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'> {
   const shares = sharesOf(descriptorLimit(), setup.cluster.servers.length - 1);
   const { clientsMax, passedOnMax } = shares;
-  // With few connections even an idle server answers `overloaded`, which would surprise its operator.
+  // With a low limit even an idle server may answer `overloaded`, which would surprise the operator.
   setup.log[clientsMax < FEW_CONNECTIONS ? 'warn' : 'debug'](
     { connectionsMax: clientsMax, passedOnMax },
     'connections are limited by the number of files that a process may open (ulimit -n)',
@@ -90,7 +89,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     if (error !== undefined) log.error({ reason: error.message }, 'the data directory was not closed');
   };
   try {
-    // A server with stored state may have a leader, which it must not help to replace at once.
+    // A restarted server's cluster may still have a leader, so it must not vote for another candidate at once.
     const presumeLeader = !stored.isEmpty;
     await new Promise<void>((resolve, reject) =>
       replica.node.start(presumeLeader, (error) => (error === null ? resolve() : reject(error))),

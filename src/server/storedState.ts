@@ -12,7 +12,7 @@ import { addressOf } from '../wire/net/connections.js';
 import { openDirectory, ownerOf } from './dataDirectory.js';
 import type { ServerSetup } from './setup.js';
 
-/** A state that tells when a snapshot of it begins. */
+/** A `ServiceState` that reports when a snapshot begins. */
 class WatchedState extends ServiceState {
   onSnapshot: (() => void) | undefined;
 
@@ -24,19 +24,19 @@ class WatchedState extends ServiceState {
 
 /** The state of a server, its storage, and the limits that keep it within memory and disk. */
 export interface StateAndStorage {
-  /** When the opening began, by `performance.now`: the uptime counts from here. */
+  /** When the storage began to open, by `performance.now`. Uptime is measured from here. */
   readonly openedAt: number;
   readonly state: ServiceState;
   readonly storage: Storage;
-  /** The directory is new, or there is none: the server has lost any earlier state. */
+  /** True if the data directory is new or there is none, so any earlier state is lost. */
   readonly isEmpty: boolean;
   readonly stateLimit: Pick<StateLimit, 'roomFor'>;
   /** Both are undefined where the state is kept in memory. */
   readonly disk: DiskWatch | undefined;
   readonly diskLimit: DiskLimit | undefined;
-  /** `--snapshot-bytes`, or less while the disk has little room. */
+  /** `--snapshot-bytes`, or less while disk space is low. */
   readonly snapshotBytes: () => number;
-  /** Tells the limit of the disk how large snapshots are. */
+  /** Reports snapshot sizes to `diskLimit`. */
   readonly listener: NodeListener;
 }
 

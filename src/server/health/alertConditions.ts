@@ -6,7 +6,10 @@ import type { Replica } from '../replica.js';
 import type { RestartCheck } from './restartCheck.js';
 import type { ServerSetup } from '../setup.js';
 
-/** Looks at what may need an operator's attention; tokens and certificates change while the server runs. */
+/**
+ * Collects the conditions that may need an operator's attention. Evaluated on each call, because tokens and
+ * certificates can change at run time.
+ */
 export function alertConditionsOf(
   setup: ServerSetup,
   { state, levels, elections, checksums }: Replica,
@@ -38,7 +41,7 @@ export function isOpenToWrites(setup: ServerSetup): boolean {
   return mayAnybody(setup, 'write');
 }
 
-/** Whether another machine has this level without a token. */
+/** Whether remote callers have this permission without a token. */
 function mayAnybody(setup: ServerSetup, level: AccessLevel): boolean {
   return isAtLeast(setup.tokens?.current.everybody.level ?? 'peer', level) && isOnNetwork(setup);
 }

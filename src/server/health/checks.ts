@@ -6,7 +6,10 @@ import type { StateAndStorage } from '../storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
 import { comparePeerDisks } from './peerDisks.js';
 
-/** Measures the disk, compares it with those of the peers, and logs what is wrong; returns the function that ends this. */
+/**
+ * Starts the periodic checks, which measure disk space, compare it with the peers' and log problems. Returns a function
+ * that stops them.
+ */
 export function checkRegularly(
   { cluster, options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,

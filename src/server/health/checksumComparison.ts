@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 import type { NodeId } from '../../raft/types.js';
 import type { ResultChecksum } from './sample.js';
 
-/** A difference expires unless it is seen again: followers do not hear from each other, so they miss a repair. */
+/** A mismatch expires unless it is seen again, because followers do not hear from each other and would miss a fix. */
 const EXPIRY_MS = 5 * 60_000;
 
 /** Compares the checksums that peers report with this server's own at the same index. */
@@ -20,7 +20,7 @@ export class ChecksumComparison {
     return [...this.differedAt].flatMap(([peer, atMs]) => (now - atMs < EXPIRY_MS ? peer : []));
   }
 
-  /** Of two servers, the one that is ahead can compare: it keeps its earlier checksums. */
+  /** Only the server that is ahead can compare, because it still has its checksum for the earlier index. */
   compare(peer: NodeId, { index, crc }: ResultChecksum): void {
     const own = this.own.sums.find((sum) => sum.index === index);
     if (own === undefined) return;

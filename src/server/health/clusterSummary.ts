@@ -1,27 +1,27 @@
 import type { ServerView } from './sample.js';
 
-/** A disk counts as nearly full from here on. */
+/** A disk with less free space than this is nearly full. */
 export const LOW_DISK_BYTES = 512 * 1024 * 1024;
-/** A disk counts as full below both of these: the next file of the log may not fit, which ends the server. */
+/** A disk is full when its free space is below both limits: the next log segment may not fit, which is fatal. */
 const FULL_DISK_BYTES = 16 * 1024 * 1024;
 const FULL_DISK_SHARE = 0.05;
-/** A leader hears from its followers more often, unless its timers were set to be slower. */
+/** A follower that is silent for this long is out of contact, unless the election timeout is longer. */
 export const LOST_MS = 1_500;
 
 export type Sample = NonNullable<ServerView['sample']>;
 
-/** The servers by what they are good for. */
+/** Servers grouped by availability. */
 export interface ClusterSummary {
   readonly all: readonly ServerView[];
-  /** They run, whether or not anybody hears them. */
+  /** Running, whether or not they can reach other servers. */
   readonly up: readonly Sample[];
-  /** They run, and the leader (or, without one, anybody) hears them and is heard. */
+  /** Running and connected to the leader in both directions; if there is no leader, running and not isolated. */
   readonly inTouch: readonly Sample[];
-  /** Held down by the crash hook. */
+  /** Stopped by the `crash` hook. */
   readonly crashed: readonly number[];
-  /** They do not answer, or have failed. */
+  /** Unreachable or failed. */
   readonly gone: readonly ServerView[];
-  /** They were told to ignore all other servers, whether or not they run. */
+  /** Partitioned from all other servers by fault injection, whether or not they are running. */
   readonly isolated: readonly number[];
   readonly majority: number;
   readonly leader: Sample | undefined;
@@ -71,7 +71,7 @@ export function isFull(sample: Sample | null): boolean {
   );
 }
 
-/** The servers that this one ignores, apart from those that are cut off from all others. */
+/** The servers to which this server's links are cut, excluding those that are isolated from all others. */
 export function ignoredBy({ id, unreachableFrom }: Sample, isolated: readonly number[]): number[] {
   return isolated.includes(id) ? [] : unreachableFrom.filter((other) => !isolated.includes(other));
 }

@@ -1,18 +1,18 @@
 import type { RoleChange, CampaignCause, TraceRecord } from '../../raft/output.js';
 import type { ClusterElection, Election, RecentElection } from './sample.js';
 
-/** Elections that a server remembers, and those that the page lists. */
+/** Limit on the elections that a server remembers and that the dashboard lists. */
 export const ELECTIONS_MAX = 50;
 
-/** Lost leaders are counted over this time. */
+/** The window over which leader losses are counted. */
 export const RECENT_MINUTES = 10;
 /** The recent elections travel in every heartbeat, so their number is limited. */
 const RECENT_MAX = 20;
 
-/** A server that learns of a leader this much later than the first one was away, and has not seen the election. */
+/** A server that learns of a leader this much later than the first server did was absent during the election. */
 const LATE_MS = 2_000;
 
-/** A change of leader, as one server knows of it. */
+/** A leader change as seen by one server. */
 interface LeaderChange {
   readonly term: number;
   readonly leader: number;
@@ -20,7 +20,7 @@ interface LeaderChange {
   readonly isHandedOver: boolean;
 }
 
-/** Why there was an election, as far as a server can tell from what it knew before and after. */
+/** Infers the reason for an election from what the server knew before and after it. */
 function reasonOf({ term, leader, previous, isHandedOver }: LeaderChange): string {
   if (previous === null) return 'no leader was known before';
   if (isHandedOver) return 'the leader handed over';
@@ -33,7 +33,7 @@ function reasonOf({ term, leader, previous, isHandedOver }: LeaderChange): strin
   return `${lost}; ${between === 1 ? 'one term' : `${between} terms`} in between elected nobody`;
 }
 
-/** Why the winner asked for votes, as its core says. */
+/** Why the winner campaigned, as reported by its Raft core. */
 const causes: Readonly<Record<CampaignCause, string>> = {
   electionTimeout: 'its election timeout had passed',
   leaderLost: 'the connections of the leader had closed, and it did not answer',
@@ -41,9 +41,9 @@ const causes: Readonly<Record<CampaignCause, string>> = {
   handOver: 'the leader had handed over to it',
 };
 
-/** Remembers the elections that one server has seen: a part of its observer. They are rare, so it always listens. */
+/** A node listener that records the elections that this server has seen. Elections are rare, so it is always on. */
 export class ElectionLog {
-  /** The elections since the start that replaced a leader which had not handed over. */
+  /** The number of leader changes since startup that were not leadership transfers. */
   leadersLost = 0;
   private readonly elections: Election[] = [];
   /** By term: the changes of leader that this server has seen or heard of, with their time by `clockMs`. */
@@ -51,22 +51,22 @@ export class ElectionLog {
   private known: number | null = null;
   private previous: LeaderChange['previous'] = null;
   private lostAt: number | null = null;
-  /** Why this server has campaigned last, and the term that it has won last. */
+  /** The cause of this server's latest campaign, and the latest term that it won. */
   private cause: CampaignCause | null = null;
   private wonTerm = -1;
-  /** The last term whose candidate asked for this server's vote at the leader's request. */
+  /** The latest term in which a candidate requested this server's vote as part of a leadership transfer. */
   private handedOverTerm = -1;
 
   /**
-   * @param clockMs a clock that only goes forward
-   * @param nowMs the time, in milliseconds since 1970
+   * @param clockMs a monotonic clock
+   * @param nowMs the wall clock, in milliseconds since 1970
    */
   constructor(
     private readonly clockMs: () => number = performance.now.bind(performance),
     private readonly nowMs: () => number = Date.now,
   ) {}
 
-  /** The core gives its reasons before its role changes. */
+  /** The core emits these trace records before it reports the role change. */
   readonly traced = (records: readonly TraceRecord[]): void => {
     for (const record of records) {
       if (record.kind === 'campaign') this.cause = record.cause;
@@ -85,7 +85,9 @@ export class ElectionLog {
     this.previous = { leader, term };
   };
 
-  /** A server that goes down forgets who led, and a leader that it finds afterwards is not a new one. */
+  /**
+   * Resets the known leader when the server goes down, so that rediscovering the same leader is not a leader change.
+   */
   readonly lifecycleChanged = (): void => {
     this.known = null;
     this.lostAt = null;
@@ -104,7 +106,7 @@ export class ElectionLog {
       .filter(({ agoMs }) => agoMs <= RECENT_MINUTES * 60_000);
   }
 
-  /** Merges the recent elections of a peer. An election is a handover if any server knows that it was. */
+  /** Merges a peer's recent elections. An election counts as a leadership transfer if any server reports it as one. */
   merge(elections: readonly RecentElection[]): void {
     const { changes } = this;
     for (const { term, agoMs, isHandedOver } of elections) {
@@ -117,7 +119,7 @@ export class ElectionLog {
     }
   }
 
-  /** Known to the winner alone. */
+  /** The cause of the campaign, which only the winner knows. */
   private causeOf(term: number): string {
     return term === this.wonTerm && this.cause !== null
       ? `; the winner campaigned because ${causes[this.cause]}`
@@ -143,8 +145,9 @@ export class ElectionLog {
 }
 
 /**
- * The elections that several servers tell of, one for each term, the newest first. Its time is the earliest, and the account of
- * why is that of a server that knows of a handover, else the winner's. The time without a leader is the longest among the servers that saw the election.
+ * Merges the elections reported by several servers into one per term, newest first. The time is the earliest one
+ * reported. The reason comes from a server that knows of a leadership transfer, or else from the winner. The leaderless
+ * time is the longest among the servers that saw the election.
  */
 export function mergedElections(
   told: readonly { readonly id: number; readonly elections: readonly Election[] }[],

@@ -11,11 +11,11 @@ export type SampleAnswer = { readonly id: number; readonly address: string } & (
 );
 
 /**
- * Judges a cluster from outside, from rounds of samples that were taken at the same time.
+ * The cluster health check. It evaluates a cluster from outside, using rounds of samples taken at the same time.
  *
- * One round cannot tell a follower that is a few entries behind from one that is stuck. So a healthy verdict is held back
- * until the followers have stored and applied all that the leader had in the first healthy round. A stuck one never does,
- * and the verdict soon finds it behind.
+ * A single round cannot distinguish a follower that is a few entries behind from one that is stuck. So `healthy` is
+ * reported only once the followers have stored and applied every entry that the leader had in the first healthy round.
+ * A stuck follower never gets there, and is soon reported as lagging.
  */
 export class HealthCheck {
   private readonly history = new CommitHistory();
@@ -24,12 +24,12 @@ export class HealthCheck {
   private goal: number | undefined;
   private leaderlessSince: number | undefined;
 
-  /** @param only the one server to judge */
+  /** @param only restricts the health check to this server */
   constructor(private readonly only?: number) {}
 
   /**
-   * @param nowMs by a clock that only goes forward
-   * @returns undefined when it takes another round
+   * @param nowMs the time on a monotonic clock
+   * @returns undefined if another round is needed
    */
   judge(answers: readonly SampleAnswer[], nowMs: number): HealthStatus | undefined {
     const misdirected = healthOfOtherCluster(answers);
@@ -66,7 +66,7 @@ export class HealthCheck {
     );
   }
 
-  /** Null in the first round without a leader: how long that has lasted is not known. */
+  /** Null in the first round without a leader, because the duration is not known yet. */
   private leaderlessMs(leader: Sample | undefined, nowMs: number): number | null {
     const since = this.leaderlessSince;
     this.leaderlessSince = leader === undefined ? (since ?? nowMs) : undefined;
@@ -74,7 +74,7 @@ export class HealthCheck {
   }
 }
 
-/** The verdict when the only servers that answer belong to a cluster of another size; otherwise undefined. */
+/** The status to report if the only servers that answer belong to a cluster of another size; otherwise undefined. */
 function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | undefined {
   const [other] = answers.flatMap((answer) =>
     'failure' in answer && answer.isOfOtherCluster === true ? answer : [],
@@ -89,7 +89,7 @@ function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | 
   };
 }
 
-/** The last entry that a follower has both applied and, as the leader knows, stored. */
+/** The last entry that a follower has applied and that the leader also knows it has stored. */
 function progressOf({ id, lastApplied }: Sample, leader: Sample): number {
   return Math.min(lastApplied, leader.peers.find((peer) => peer.id === id)?.matchIndex ?? lastApplied);
 }

@@ -8,16 +8,16 @@ import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
 import type { DiskWatch } from '../storage/diskSpace.js';
 
-/** The time between two checks. Durations are counted in checks, so that a pause of the process is not an outage. */
+/** The interval between checks. Durations are counted in checks, so that a process pause is not taken for an outage. */
 export const CHECK_MS = 1_000;
 
-/** Seconds for which something must be wrong before it is logged: elections, and machines that start, take time. */
+/** How long a problem must persist before it is logged, because elections and machine startups take time. */
 const NO_MAJORITY_SECONDS = 2;
 const NO_LEADER_SECONDS = 5;
 const UNKNOWN_NAME_SECONDS = 3;
-/** A name that was not found is looked up again after this time. */
+/** The interval between lookups of a host name that does not resolve. */
 const LOOK_UP_SECONDS = 10;
-/** Refusals are over when there has been none for this time. */
+/** A period of rejections is considered over after this long without one. */
 const REFUSALS_SECONDS = 30;
 
 const MIB = 1024 * 1024;
@@ -29,18 +29,18 @@ interface HealthParts {
   readonly electionMaxMs: number;
   readonly lookup: LookupFunction;
   readonly front: { readonly connectionCounts: { readonly max: number; readonly refused: number } };
-  /** Undefined: the state is kept in memory. */
+  /** Undefined when the server has no data directory. */
   readonly disk: Pick<DiskWatch, 'directory' | 'space' | 'isGone'> | undefined;
   readonly diskLimit: Pick<DiskLimit, 'refusals'> | undefined;
 }
 
-/** Logs the conditions that no single event shows: one warning when each begins, and one line when it is over. */
+/** Logs ongoing conditions that no single event reveals: a warning when each begins, and a line when it ends. */
 export class HealthLog {
   private readonly outages = new Set<string>();
   private readonly unknownHosts: Set<string>;
   private seconds = 0;
   private leaderlessSeconds = 0;
-  /** By what is lacking: the count at the last check, and when it last rose. */
+  /** For each exhausted resource: the rejection count at the last check, and when it last increased. */
   private readonly refusals = new Map<string, { readonly count: number; readonly atSeconds: number }>();
 
   constructor(private readonly parts: HealthParts) {
@@ -107,7 +107,7 @@ export class HealthLog {
           freeBytes,
         },
       );
-    // Snapshots and segments come and go: near the threshold that would be a line each time.
+    // Hysteresis: snapshots and segments come and go, which would log a line each time near the threshold.
     else if (freeBytes >= 2 * LOW_DISK_BYTES) this.end('disk', `there is room again: ${left}`);
   }
 
@@ -120,7 +120,10 @@ export class HealthLog {
       this.end(lacking, `nothing has been refused for lack of ${lacking} for ${REFUSALS_SECONDS} s`);
   }
 
-  /** A follower never calls another follower, and a slow look-up ends a call before it fails: so calls would not show it. */
+  /**
+   * Resolves a peer's host name explicitly. Failed calls would not reveal a bad name, because followers do not call
+   * each other and a call times out before a slow lookup fails.
+   */
   private checkName(host: string): void {
     const ids = this.parts.servers.filter((server) => server.host === host).map(({ id }) => id);
     const name = `the name ${host} of ${ids.length === 1 ? 'server' : 'servers'} ${ids.join(', ')}`;

@@ -14,7 +14,7 @@ import type { ClusterElection, HealthStatus, ServerView } from './sample.js';
 /** An election takes less than this, unless something is wrong. */
 const ELECTION_MS = 5_000;
 
-/** The part of a `ClusterSample` that a verdict is made from. */
+/** The part of a `ClusterSample` from which the health status is computed. */
 export interface Evidence {
   readonly servers: readonly ServerView[];
   readonly elections: readonly ClusterElection[];
@@ -24,7 +24,7 @@ export interface Evidence {
 
 type Summary = Pick<HealthStatus, 'level' | 'headline' | 'next'>;
 
-/** How the cluster is and what to do next, in words. */
+/** Computes the cluster's health status and the recommended next step. */
 export function verdictOf({ servers, elections, leaderlessMs }: Evidence): HealthStatus {
   const census = summarize(servers);
   const notes = notesOf(census).map(({ text }) => text);
@@ -35,7 +35,7 @@ export function verdictOf({ servers, elections, leaderlessMs }: Evidence): Healt
   return { ...summary, next, notes, warnings: warningsOf(census, elections) };
 }
 
-/** The verdict on one server: while the cluster has a leader, the troubles of the others do not count. */
+/** The health status of one server. While the cluster has a leader, problems of other servers are ignored. */
 export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
   const whole = verdictOf(evidence);
   const census = summarize(evidence.servers);
@@ -60,7 +60,7 @@ function summaryOf(census: ClusterSummary, leaderlessMs: number | null, hasNotes
   return noMajority(census);
 }
 
-/** Whether there is a leader, and a majority has answered it a short while ago. */
+/** Whether there is a leader that has recently heard from a majority. */
 export function isLed(servers: readonly ServerView[]): boolean {
   return summarize(servers).leader !== undefined;
 }
@@ -76,7 +76,7 @@ function led(
   if (unasked.length > 0) return { level: 'unknown', headline: `${leads}; ${asking(unasked)}`, next: null };
   const present = inTouch.length;
   const verb = present < up.length ? 'in touch' : present === 1 ? 'answers' : 'answer';
-  // A server whose disk is full is as good as lost.
+  // A server with a full disk does not count towards fault tolerance.
   const full = inTouch.filter(isFull).length;
   const fullText = full === 0 ? '' : `${numberWord(full)} with a full disk, `;
   const counting = inTouch.filter((one) => !isFull(one) && mayVote(one) && !hasLost(leader, one.id));
@@ -88,7 +88,7 @@ function led(
   return { level, headline, next: sentence(repairs(census)) };
 }
 
-/** No server that can be asked leads, but one that cannot may. */
+/** The status when no accessible server is the leader, but a server that denies access might be. */
 function notJudged(census: ClusterSummary, denied: readonly ServerView[]): Summary {
   const named = denied.find(({ id }) => census.up.some(({ leader }) => leader === id));
   const headline =
@@ -135,7 +135,7 @@ function noLeader(census: ClusterSummary, leaderlessMs: number | null): Summary 
   return { level: 'down', headline, next: isLong ? (sentence(repairs(census)) ?? stuck) : wait };
 }
 
-/** The advice for when so many directories are new that all others together are no majority; otherwise undefined. */
+/** The advice for when so many data directories are new that the others cannot form a majority; otherwise undefined. */
 function afterLoss(census: ClusterSummary): string | undefined {
   const { all, up, majority } = census;
   const fresh = up.filter((sample) => !mayVote(sample));
@@ -153,7 +153,7 @@ function mayVote({ isLearner, isJoining }: Sample): boolean {
   return !isLearner && isJoining !== true;
 }
 
-/** The servers that do not count, and what brings any of them back. */
+/** The unavailable servers, and the actions that would bring them back. */
 function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
   readonly ids: readonly number[];
   readonly verb: string;
@@ -168,7 +168,7 @@ function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
   return { ids, verb: verbs.join(' or ') };
 }
 
-/** All that would make the cluster whole. */
+/** All steps needed to make the cluster fully healthy. */
 function repairs(census: ClusterSummary): string[] {
   const { up, crashed } = census;
   const steps: string[] = [];
@@ -207,7 +207,10 @@ function repairs(census: ClusterSummary): string[] {
   return steps;
 }
 
-/** The servers that are cut off or have a cut link of their own. Those that only ignore an isolated one are healed with it. */
+/**
+ * The servers that are isolated or have a cut link of their own. Healing an isolated server also heals the other
+ * servers' links to it.
+ */
 export function serversToHeal(servers: readonly ServerView[]): number[] {
   const { up, isolated } = summarize(servers);
   return [...isolated, ...up.filter((sample) => ignoredBy(sample, isolated).length > 0).map(({ id }) => id)];

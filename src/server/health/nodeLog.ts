@@ -8,9 +8,9 @@ import { NewerVersionError } from '../stateMachine/stateMachine.js';
 import { StorageError } from '../storage/storage.js';
 
 /**
- * Logs the events of a node. As information: each change of leader. An outage of a peer is a warning at its
- * beginning, and information at its end; a peer that has not been seen yet (the cluster is starting) or that was
- * crashed on purpose is neither. All other events are for debugging.
+ * Logs the events of a node. Leader changes are logged at `info`. A peer outage is logged at `warn` when it begins and
+ * at `info` when it ends, except for a peer that has not been seen yet (the cluster is starting) or that was crashed on
+ * purpose. Routine events are logged at `debug`.
  */
 export class NodeLog implements NodeListener {
   /** Called after a failure has been logged. */
@@ -28,7 +28,7 @@ export class NodeLog implements NodeListener {
     private readonly tickMs: number,
   ) {}
 
-  /** Says nothing of leaders until the server is ready: until then it may still fail to start. */
+  /** Suppresses messages about leaders until `ready` is called, because the server may still fail to start. */
   holdBack(): void {
     this.isHeldBack = true;
   }

@@ -1,11 +1,9 @@
 import { lookup as lookUpName, type LookupAddress, type LookupAllOptions } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 
-/**
- * An address is used without a new lookup for this long; after that it is still used while the name is looked up again.
- */
+/** After this long a cached address is stale: it is still used, but is refreshed in the background. */
 const FRESH_MS = 10_000;
-/** A name that was not found is not looked up again for this long. */
+/** How long a failed lookup is cached. */
 const FAILED_MS = 1_000;
 
 type Answer = (error: NodeJS.ErrnoException | null, addresses: readonly LookupAddress[]) => void;
@@ -21,25 +19,25 @@ interface Name {
   addresses: readonly LookupAddress[];
   error: NodeJS.ErrnoException | null;
   knownAt: number;
-  /** Callers that wait for the look-up under way; null when there is none. */
+  /** Callers waiting for the lookup in flight; null when there is none. */
   waiting: Answer[] | null;
 }
 
 /**
- * Remembers the addresses of the other servers. Looking up a name takes one of the process's few threads, which files
- * and other names need too; so there is one look-up per name at a time, however many connections are tried meanwhile,
- * and a name that was found once is never waited for again.
+ * A DNS cache for peer addresses. A lookup occupies one of the few threads of the libuv pool, which file I/O and other
+ * lookups also need. So at most one lookup per name is in flight, however many connections are attempted, and callers
+ * never wait for a name that has been resolved before.
  */
 export class AddressBook {
   private readonly names = new Map<string, Name>();
 
-  /** @param lookUp for tests, as is `now`, in milliseconds */
+  /** @param lookUp replaceable in tests, as is the millisecond clock `now` */
   constructor(
     private readonly lookUp: NameLookup = lookUpName,
     private readonly now: () => number = () => performance.now(),
   ) {}
 
-  /** In the form that sockets expect. */
+  /** The `lookup` option for sockets. */
   readonly lookup: LookupFunction = (hostname, options, done) => {
     this.find(hostname, (error, addresses) => {
       const [first] = addresses;
@@ -70,7 +68,7 @@ export class AddressBook {
     return name;
   }
 
-  /** Joins the look-up under way, or begins one. A name that can no longer be resolved keeps its addresses. */
+  /** Joins the lookup in flight, or starts one. A name that no longer resolves keeps its cached addresses. */
   private ask(hostname: string, name: Name): Answer[] {
     if (name.waiting !== null) return name.waiting;
     const waiting: Answer[] = [];

@@ -10,30 +10,30 @@ import { membersOf, questionTo, reasonIn } from '../../wire/http/idleTimeoutRequ
 import { sharedPing, travelMsOf } from '../../wire/net/silence.js';
 import { LinkCutError, type PeerClient } from './peerClient.js';
 
-/** The most concurrent requests to one peer: this many that store, and this many that read or ask. */
+/** Limit on concurrent requests to one peer. Writes and reads each have their own limit of this size. */
 const REQUESTS_MAX = 8;
-/** A peer that has not begun to answer a question after this long is skipped for a while. */
+/** A peer that has not begun to answer a read within this time is skipped for `SKIPPED_MS`. */
 const HEAD_MS = 2_000;
-/** The same for one that shows no sign of life while a block travels. */
+/** Idle timeout during a block transfer. A peer that exceeds it is skipped too. */
 const SILENCE_MS = 30_000;
 const SKIPPED_MS = 3_000;
-/** Answers other than blocks. */
+/** Size limit for responses other than blocks. */
 const TEXT_BYTES_MAX = 128 * 1024;
 
-/** The block store of another server, over the same HTTP as clients use, but asked for its own blocks only. */
+/** A peer's block store, accessed through the clients' HTTP API but restricted to the peer's local blocks. */
 export class HttpBlockPeer implements BlockPeer {
   readonly id: number;
   private skippedUntil = 0;
-  /** Separate, so that no read waits behind large blocks that are being sent over a slow link. */
+  /** Writes and reads are queued separately, so that no read waits behind large uploads on a slow link. */
   private readonly writes = new WorkLimit(REQUESTS_MAX);
   private readonly reads = new WorkLimit(REQUESTS_MAX);
-  /** Whether each block was new; undefined when it must be sent individually. */
+  /** Batches small blocks. The result says whether a block was new, or is undefined if it must be sent individually. */
   private readonly small = new Batches<NamedBlock, boolean | undefined>(blockBatches, (blocks) =>
     this.putAll(blocks),
   );
 
   /**
-   * @param self the number of this server, which it gives with each request
+   * @param self this server's id, which is sent with each request
    * @param silenceMs for tests
    */
   constructor(
@@ -80,7 +80,7 @@ export class HttpBlockPeer implements BlockPeer {
     return blocks.map((_block, at) => (isNew[at] === undefined ? undefined : isNew[at] === true));
   }
 
-  /** The time limits start when it is the request's turn. */
+  /** Timeouts start when the request leaves the queue. */
   private request(method: 'GET' | 'POST' | 'PUT', path: string, body?: Buffer): Promise<HttpResponse> {
     const { id, host, port } = this.peer.address;
     const request: HttpRequest = {
@@ -123,7 +123,7 @@ export class HttpBlockPeer implements BlockPeer {
   }
 }
 
-/** Another server of this cluster made it, but perhaps one of another version. */
+/** Reads a list from a peer's response. The list may be absent if the peer runs another version. */
 function listIn(response: HttpResponse, name: string): unknown[] {
   const list = membersOf(response)[name];
   return Array.isArray(list) ? list : [];

@@ -7,14 +7,14 @@ import {
 import type { ServerSample, ShownLog } from '../health/sample.js';
 import type { PeerClients } from './peerClient.js';
 
-/** A server that takes longer counts as not answering. */
+/** Timeout of a call to a peer. */
 export const ANSWER_MS = 1_000;
 
-/** There is no answer; the message says in a few words why. */
+/** A peer did not answer. The message gives the reason in a few words. */
 export class NoAnswerError extends Error {
   override readonly name = 'NoAnswerError';
 
-  /** @param isSilent nothing came back in time, which may be chance; otherwise something says that there will be no answer */
+  /** @param isSilent true for a timeout, which may be transient; false for a definite failure */
   constructor(
     message: string,
     readonly isSilent: boolean,
@@ -24,7 +24,7 @@ export class NoAnswerError extends Error {
   }
 }
 
-/** Calls the other servers for the dashboard, over the same XML-RPC as clients use. */
+/** Calls the other servers on behalf of the dashboard, through the clients' XML-RPC API. */
 export class DashboardCalls {
   constructor(private readonly peers: PeerClients) {}
 
@@ -68,7 +68,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENOTFOUND: 'its name is not known',
 };
 
-/** The address appears beside the reason wherever it is shown. */
+/** A short reason for a failed call. It omits the address, which is always displayed next to it. */
 export function reasonOf(error: unknown, timeoutMs = ANSWER_MS): string {
   if (error instanceof XmlRpcFault) return error.faultString;
   if (error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT')
@@ -82,7 +82,7 @@ const numbers = ['id', 'atMs', 'term', 'lastIndex', 'commitIndex', 'lastApplied'
 const lists = ['unreachableFrom', 'estranged', 'peers', 'elections'] as const;
 const objects = ['waiting', 'readings'] as const;
 
-/** @throws Error when it is not a log of this server */
+/** @throws Error when the value is not the log tail of the given server */
 function readLog(value: ParsedValue, server: number): ShownLog {
   const log: Partial<Record<keyof ShownLog, unknown>> =
     typeof value === 'string' ? (JSON.parse(value) as ShownLog) : {};
@@ -99,8 +99,8 @@ function readLog(value: ParsedValue, server: number): ShownLog {
 }
 
 /**
- * @param server undefined accepts the sample of any server
- * @throws Error when it is not a sample of this server: another program or another version listens there
+ * @param server the expected server id; undefined accepts any
+ * @throws Error when the value is not a sample of that server, because another program or version listens there
  */
 export function readSample(value: ParsedValue, server: number | undefined): ServerSample {
   const sample: Partial<Record<keyof ServerSample, unknown>> =

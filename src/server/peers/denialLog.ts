@@ -1,10 +1,10 @@
 import type { Logger } from 'pino';
 import type { NodeId } from '../../raft/types.js';
 
-/** The same warning is given no more often than this. */
+/** Minimum interval between two identical warnings. */
 const REMINDER_MS = 600_000;
 
-/** The meaning of a call to a peer that fails with these words. */
+/** Maps the error text of a failed peer call to the warning for the operator. */
 const MEANINGS: readonly (readonly [RegExp, string])[] = [
   [
     /certificate is not trusted: .*clock/,
@@ -20,15 +20,18 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Warns of peers with other tokens or certificates. Unlike a peer that is merely unreachable, as at every start of a
- * cluster, they stay so until the operator acts.
+ * Warns about peers whose tokens or certificates do not match. An unreachable peer is normal whenever a cluster starts,
+ * but these failures persist until the operator acts.
  */
 export class DenialLog {
   private readonly warnedAt = new Map<string, number>();
 
   constructor(private readonly log: Pick<Logger, 'warn'>) {}
 
-  /** A message to a peer has had no answer, for this reason. @returns whether that is a denial */
+  /**
+   * Records that a message to a peer failed for the given reason.
+   * @returns whether the cause was a token or TLS mismatch
+   */
   failed(peer: NodeId, reason: string): boolean {
     const [, meaning] = MEANINGS.find(([words]) => words.test(reason)) ?? [];
     if (meaning !== undefined) this.warn(String(peer), { peer, reason }, meaning);

@@ -20,16 +20,18 @@ import type { PeerState } from './peerWatch.js';
 
 const PING_MS = 300;
 
-/** The leader may be cut off from the others without knowing it; after this long the call is routed again. */
+/** Timeout of one attempt, after which the call is routed again: the leader may be partitioned without knowing it. */
 const ATTEMPT_MS = 3_000;
-/** A long command has more time: sent again while a busy leader still works on it, it would double that work. */
+/**
+ * Long commands get a longer timeout, because a retry would double the work of a leader that is still busy with one.
+ */
 const CHARS_PER_MS = 256;
 
-/** Asks other servers, mostly the leader, over the same XML-RPC as clients, on connections that stay open. */
+/** Forwards calls to the leader and pings peers, through XML-RPC. Forwarded calls use keep-alive connections. */
 export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   /**
-   * @param self the number of this server, which it gives with each call
-   * @param pingMs a peer that takes longer to answer a ping counts as absent
+   * @param self this server's id, which is sent with each call
+   * @param pingMs a peer that takes longer to answer a ping is considered unreachable
    */
   constructor(
     private readonly self: number,
@@ -62,10 +64,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     });
   }
 
-  /**
-   * Asks a peer, over a new connection, whether it is there. A number that is not a peer's has an unknown state:
-   * clients may send any number.
-   */
+  /** Probes a peer over a new connection. An unknown id is reported as `silent`, because callers can send any id. */
   async stateOf(peer: number): Promise<PeerState> {
     const client = this.peers.get(peer);
     if (client === undefined) return 'silent';
@@ -78,13 +77,13 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     }
   }
 
-  /** Whether a peer answers, and is not crashed by its hook. */
+  /** Whether a peer answers and has not been stopped by the `crash` hook. */
   pingPeer(peer: number): Promise<boolean> {
     const isUp = (isCrashed: ParsedValue): boolean => isCrashed === false;
     return this.call(peer, 'surfstore.isCrashed', [], this.pingMs, isUp).promise.catch(() => false);
   }
 
-  /** The servers that a peer reaches under the numbers of its cluster file, as JSON. */
+  /** Fetches a peer's `ReachabilityReport` as JSON. */
   reachedBy(peer: number, isInDoubt: boolean): Promise<string> {
     return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
   }
@@ -113,14 +112,14 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   }
 }
 
-/** Whether the peer's system refused the connection, since no process listens there, or reset it. */
+/** Whether the peer's host refused the connection (no process is listening) or reset it. */
 function isRefusal(error: unknown): boolean {
   return error instanceof XmlRpcTransportError && ['ECONNREFUSED', 'ECONNRESET'].includes(error.code);
 }
 
 /**
- * The error of a call that the leader refused or did not answer. A fault outside the table is kept: it would come
- * again.
+ * Translates the error of a call that the leader rejected or did not answer. A fault that is not in the error table is
+ * passed through unchanged, because a retry would fail in the same way.
  */
 function errorOf(leader: number, error: Error): Error {
   if (error instanceof LinkCutError) return new ServiceError('timedOut', error.message);

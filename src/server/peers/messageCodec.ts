@@ -23,12 +23,12 @@ import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { carriedByXml } from '../../wire/xmlrpc/index.js';
 
-/** The error of a text that is not a valid message; its message names the fault. */
+/** Thrown for text that is not a valid Raft message. The error message says what is wrong. */
 export class MessageError extends Error {
   override readonly name = 'MessageError';
 }
 
-/** A message as one line of JSON that XML can carry. */
+/** Encodes a message as one line of JSON that is safe to embed in XML. */
 export function encodeMessage(message: Message): string {
   return carriedByXml(JSON.stringify(message));
 }
@@ -38,7 +38,7 @@ export function decodeRequest(text: string): RequestMessage {
   return requestOf(parseFields(text));
 }
 
-/** {@link decodeRequest} in slices. */
+/** Like {@link decodeRequest}, but yields to the event loop between slices. */
 export function* decodeLongRequest(text: string): Sliced<RequestMessage> {
   let value: unknown;
   try {
@@ -135,7 +135,7 @@ function flag(fields: Fields, name: string): boolean {
   return value;
 }
 
-/** A flag that is left out unless it is true. */
+/** Reads an optional flag, which is omitted when false. */
 function isSet(fields: Fields, name: string): boolean {
   return fields[name] !== undefined && flag(fields, name);
 }
@@ -172,9 +172,9 @@ function address(fields: Fields): Address {
   };
 }
 
-/** What a server tells its peers for monitoring: see `peerReports.ts`. */
+/** Monitoring data that a server sends to its peers: see `peerReports.ts`. */
 export interface PeerReport {
-  /** The newest checksum of its results. */
+  /** The sender's latest state checksum. */
   readonly checksum?: ResultChecksum | undefined;
   readonly elections: readonly RecentElection[];
 }
@@ -233,7 +233,7 @@ function admissionOf(fields: Fields): Promotion {
   return { directory, index: count(fields, 'index') };
 }
 
-/** Ids are short, so that no message makes a server store much for them. */
+/** The length of ids is limited, so that a message cannot make a server store large ones. */
 function isId(value: unknown): value is string {
   return typeof value === 'string' && value.length <= ID_LENGTH_MAX;
 }
@@ -289,12 +289,13 @@ function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T):
 const SERVERS_MAX = 1000;
 
 /**
- * The kind under which the command that raises the level travels. Version a12e4b1 skips a command that it does not know,
- * and would continue with another state; an unknown kind makes it refuse the append, so its log ends before that entry.
+ * The entry kind used on the wire for the command that raises the feature level. Release 0.2 skips unknown commands, so
+ * its state would diverge. An unknown entry kind instead makes it reject the append, and its log ends before that
+ * entry.
  */
 const LEVEL_KIND = 'level';
 
-/** An entry as it appears in a message. */
+/** The wire form of an entry. */
 export function sentEntry(entry: Entry): object {
   return levelIn(entry.command) === 0 ? entry : { ...entry, kind: LEVEL_KIND };
 }
@@ -303,7 +304,7 @@ function isEntryKind(value: unknown): value is Entry['kind'] {
   return value === 'noop' || value === 'cluster' || value === 'admit' || value === 'command';
 }
 
-/** Entries must continue the log: indexes without a gap, terms that never fall and never pass the sender's. */
+/** Entries must continue the log: indexes are consecutive, and terms never decrease or exceed the sender's term. */
 function entriesAfter(value: unknown, prevIndex: number, prevTerm: number, termMax: number): Entry[] {
   if (!Array.isArray(value)) throw new MessageError('entries is not an array');
   let lastTerm = prevTerm;

@@ -11,24 +11,24 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import { encodeMessage, sentEntry } from './messageCodec.js';
 
-/** Encoded entries are kept for the other peers this many milliseconds; short ones up to this many UTF-16 code units. */
+/** Encoded entries are cached for the other peers: for this long, and short ones up to this many UTF-16 code units. */
 const KEPT_MS = 2_000;
 const KEPT_CHARS_MAX = 256 * 1024;
-/** The number of long entries that are kept: as many as one message can hold. */
+/** Capacity of the cache of long entries: as many as one message can hold. */
 const KEPT_LONG_MAX = 16;
 
-/** The short entries that were sent last, as they appear in a message. */
+/** The cache of recently sent short entries, in encoded form. */
 let kept = new Map<Entry, string>();
 let keptChars = 0;
 let forgetting: NodeJS.Timeout | undefined;
 
-/** Separate from the short ones, which would push a long entry out before the last peer has asked for it. */
+/** Long entries are cached separately, or short ones would evict them before they were sent to the last peer. */
 const keptLong = new Map<Entry, Promise<readonly Buffer[]>>();
 
 /**
- * A message as the parameter of a call; a promise when it holds a long entry or chunk, which is encoded in slices. An
- * entry is encoded once for all peers: quoting and escaping it takes most of the time that a leader spends on a
- * message.
+ * Encodes a message as an XML-RPC parameter. Returns a promise if the message holds a long entry or chunk, which is
+ * encoded in slices. Each entry is encoded once for all peers, because quoting and escaping account for most of the
+ * time that a leader spends on a message.
  */
 export function messageXml(message: Message): string | PrebuiltXml | Promise<PrebuiltXml> {
   if (message.type === 'installSnapshot' && message.data.length > SLICE_CHARS)

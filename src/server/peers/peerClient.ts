@@ -9,13 +9,13 @@ import type { SilenceLimit } from '../../wire/net/silence.js';
 import { XmlRpcClient, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import type { CutLinks } from '../../node/cutLinks.js';
 
-/** By this header a server that has too many connections knows that one comes from a peer. It opens nothing else. */
+/** Identifies a connection as a peer's to a server that is at its connection limit. It grants no permission. */
 export const PEER_HEADER = 'surfstore-peer';
 export const peerHeaders = { [PEER_HEADER]: '1' };
 
-/** One for the page, one for a button, one for the comparison of disks. */
+/** One each for the dashboard page, a button action, and the comparison of disk space. */
 const DASHBOARD_CONNECTIONS_MAX = 3;
-/** Far more than a sample takes. */
+/** Far larger than any sample. */
 const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
 
 /** Where a peer listens. */
@@ -27,9 +27,9 @@ export interface PeerAddress {
 
 interface PeerClientOptions {
   readonly cutLinks: CutLinks;
-  /** The number of connections for calls that are passed on; further calls wait for one. */
+  /** Size of the connection pool for forwarded calls. Further calls wait for a free connection. */
   readonly passedOnMax: number;
-  /** Finds the address of the peer. @default the system's look-up */
+  /** Resolves the peer's host name. @default the system resolver */
   readonly lookup?: LookupFunction;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
@@ -37,7 +37,7 @@ interface PeerClientOptions {
   readonly failed?: (peer: NodeId, error: Error) => void;
 }
 
-/** The link to the peer is cut, so its answer counts as lost. */
+/** The link to the peer is cut by fault injection, so its response is treated as lost. */
 export class LinkCutError extends Error {
   override readonly name = 'LinkCutError';
 
@@ -47,16 +47,16 @@ export class LinkCutError extends Error {
 }
 
 /**
- * All connections to one peer. Each kind of traffic has a pool of its own, so that votes, heartbeats and appends never
- * wait for a block, a call that is passed on, or the dashboard. Connections are made when they are needed.
+ * All connections to one peer. Each kind of traffic has its own pool, so that votes, heartbeats and appends never wait
+ * behind blocks, forwarded calls or the dashboard. Connections are opened on demand.
  */
 export class PeerClient {
   readonly id: NodeId;
-  /** For the messages of Raft. The driver bounds their number, and takes their answers through the cut links. */
+  /** For Raft messages. The driver limits how many are in flight, and applies `CutLinks` to the responses. */
   readonly raft: XmlRpcClient;
-  /** For the dashboard, which also reaches a peer that is cut off. */
+  /** For the dashboard, which ignores `CutLinks` so that it can still reach a partitioned peer. */
   readonly dashboard: XmlRpcClient;
-  /** A probe takes a new connection each time: a refused one shows that the process is gone. */
+  /** Each probe opens a new connection, because a refused connection shows that the process has exited. */
   private readonly pools: Readonly<Record<'passedOn' | 'probe', XmlRpcClient>>;
   private readonly blocks: HttpClient;
   private readonly cutLinks: CutLinks;
@@ -102,7 +102,10 @@ export class PeerClient {
     return { promise, cancel };
   }
 
-  /** Sends a request about blocks, which may take any time while the peer is alive; rejects with HttpError or LinkCutError. */
+  /**
+   * Sends a block request. It has only an idle timeout, so it may take any time while the peer is responsive. Rejects
+   * with HttpError or LinkCutError.
+   */
   async requestBlocks(request: HttpRequest, limit: SilenceLimit): Promise<HttpResponse> {
     const outcome = await requestWithIdleTimeout(this.blocks, asPeer(request), limit);
     return new Promise((resolve, reject) =>
@@ -110,7 +113,7 @@ export class PeerClient {
     );
   }
 
-  /** Whether the peer answers a question about blocks at all: a sign of life while a block travels. */
+  /** Whether the peer answers a block query at all. Used as a liveness check during a transfer. */
   answersBlocks(question: HttpRequest, limit: SilenceLimit): Promise<boolean> {
     return isAnswered(this.blocks, asPeer(question), limit);
   }
@@ -125,7 +128,7 @@ export class PeerClient {
   }
 }
 
-/** The clients of all peers, by their numbers. */
+/** The clients of all peers, by server id. */
 export type PeerClients = ReadonlyMap<NodeId, PeerClient>;
 
 function asPeer(request: HttpRequest): HttpRequest {

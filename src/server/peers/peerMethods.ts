@@ -7,13 +7,13 @@ import { whenReady } from '../../wire/http/inSlices.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import type { PeerResolver } from './peerResolver.js';
 
-/** This server as the dashboards of other servers see it, in JSON. */
+/** The JSON that this server provides to the dashboards of other servers. */
 interface OwnDashboard {
   sampleText(checksRestart: boolean): Promise<string>;
   logTailText(): string;
 }
 
-/** The XML-RPC methods that only other servers call: the other end of `PeerNetwork`. */
+/** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
 export function peerMethods(
   replica: Replica,
   dashboard: OwnDashboard,
@@ -99,8 +99,8 @@ function requestMethods({ node, proposals, receiver, status }: Replica): Method[
 }
 
 /**
- * A crashed server that answers reports that it is crashed, even when the arguments are invalid: a grader that calls
- * these methods gives them arguments of its own.
+ * Makes a crashed server answer with `isCrashed` even when the arguments are invalid, because an autograder calls these
+ * methods with arguments of its own.
  */
 function sayingCrashed(node: Replica['node'], strict: Method): Method {
   const invokeCrashed: Method['invoke'] = async (params, call): Promise<XmlRpcValue> => {

@@ -13,7 +13,7 @@ import { PeerProbes } from './peerProbes.js';
 import { nameOfServer, PeerResolver } from './peerResolver.js';
 import { RpcTransport } from './rpcTransport.js';
 
-/** Everything that one server asks of the others, over one client for each peer. `peerMethods.ts` is the other end. */
+/** All outgoing calls to peers, with one client per peer. `peerMethods.ts` is the server side. */
 export class PeerNetwork {
   readonly cutLinks = new CutLinks();
   readonly lookup = new AddressBook().lookup;
@@ -26,7 +26,7 @@ export class PeerNetwork {
   readonly probes: PeerProbes;
   private readonly clients: PeerClients;
 
-  /** @param passedOnMax the number of connections to each peer for calls that are passed on */
+  /** @param passedOnMax the number of connections to each peer for forwarded calls */
   constructor(
     { cluster, server, options, log }: ServerSetup,
     passedOnMax: number,

@@ -9,11 +9,11 @@ import { readSample, reasonOf } from './dashboardCalls.js';
 import type { DenialLog } from './denialLog.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 
-/** For a name lookup, a handshake and a call, while all servers probe each other. */
+/** Timeout of a probe. It covers a DNS lookup, a TLS handshake and a call while all servers probe each other. */
 const PROBE_MS = 3_000;
-/** Probes run one after another, so that handshakes do not delay heartbeats; a slow one holds up the next for this long. */
+/** Probes run in sequence so that handshakes do not delay heartbeats. A slow probe delays the next by at most this. */
 const TURN_MS = 200;
-/** How often a peer that has denied a call is tried again. */
+/** Interval between probes of a peer that has denied a call. */
 const RETRY_MS = 2_000;
 
 /**
@@ -32,7 +32,7 @@ export class PeerProbes {
     private readonly log: DenialLog,
   ) {}
 
-  /** Notes a failed call of any kind. A denial lasts until a probe has another result. */
+  /** Records a failed call of any kind. A peer stays in `denied` until a probe gives a different result. */
   readonly failed = (peer: NodeId, cause: string | Error): void => {
     // Other faults may quote what a client has sent.
     if (cause instanceof XmlRpcFault && cause.faultCode !== errorTable.notAllowed.code) return;
@@ -78,7 +78,7 @@ export class PeerProbes {
     return reason;
   }
 
-  /** Undefined when the server with this id answers at this address, and accepts the peer token. */
+  /** Returns the reason for a failure, or undefined if the expected server answers and accepts the peer token. */
   private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
     const { credentials } = this;
     const client = new XmlRpcClient({ host, port, credentials, headers: peerHeaders, keepAlive: false });

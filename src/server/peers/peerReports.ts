@@ -2,12 +2,12 @@ import type { Message, NodeId } from '../../raft/types.js';
 import type { PeerReport } from './messageCodec.js';
 import type { PeerRequestHandler, Transport } from '../../node/transport.js';
 
-/** A server that is too busy to send heartbeats attaches its report to one message in this time. */
+/** When heartbeats are replaced by other traffic, a report is attached to one message per this interval. */
 const REPORT_MS = 1_000;
 
-/** What a server tells its peers for monitoring, and what it does with their reports. */
+/** Produces this server's monitoring report and consumes the reports of its peers. */
 interface Reporter {
-  /** Undefined when there is nothing to tell. */
+  /** Undefined when there is nothing to report. */
   own(): PeerReport | undefined;
   heard(peer: NodeId, report: PeerReport): void;
 }
@@ -21,7 +21,7 @@ export class PeerReports {
 
   constructor(private readonly reporter: Reporter) {}
 
-  /** The transport, with reports in its requests and from its responses. */
+  /** Wraps the transport to attach reports to requests and read them from responses. */
   sending(transport: Transport): Transport {
     return {
       send: (request, done, late) =>
@@ -38,7 +38,10 @@ export class PeerReports {
     };
   }
 
-  /** The handler, with reports in its responses. A request that it refuses may come from another cluster. */
+  /**
+   * Wraps the handler to read reports from requests and attach them to responses. Rejected requests are skipped,
+   * because they may come from another cluster.
+   */
   receiving(handler: PeerRequestHandler): PeerRequestHandler['receive'] {
     return (request, reply) =>
       handler.receive(request, (response) => {

@@ -4,57 +4,58 @@ import type { Message, NodeId, Sender } from '../../raft/types.js';
 
 /** A server's answer to peers whose cluster file differs from its own. */
 interface ReachabilityReport {
-  /** The server itself: no other one has this name. */
+  /** The unique name of the reporting server: see {@link nameOfServer}. */
   readonly name: string;
   readonly roster: string;
-  /** For each number of its list, its own included, the names of the servers that it has reached there. */
+  /** For each server id, including its own, the names of the servers that it has reached at that id's address. */
   readonly reached: readonly (readonly string[])[];
-  /** The lists that it has found to name the same servers as its own, as `NUMBER ROSTER`. */
+  /** The peer lists that it has found to be equivalent to its own, each as `SERVER_ID PEER_LIST_HASH`. */
   readonly sameLists: readonly string[];
 }
 
-/** A server that has not been judged within this time is judged by its list. */
+/** If probing has not identified a peer within this time, the peer-list hashes are compared instead. */
 const JUDGED_WITHIN_MS = 2_000;
-/** Pause between two rounds of questions, at first and later. */
+/** The interval between probe rounds: short at first, long later. */
 const SOON_MS = 200;
 const LATER_MS = 5_000;
-/** The pause between rounds on behalf of peers in doubt, once this server has reached every server. */
+/** The interval between rounds requested by undecided peers, once this server has reached every server. */
 const REFRESH_MS = 1_000;
 /** A peer that answers this much later than the first one counts as unreachable until its answer arrives. */
 const GRACE_MS = 300;
-/** Any caller can send any list; beyond this many no more are looked into. */
+/** Limit on the distinct peer lists that are investigated, because any caller can send any list. */
 const LISTS_MAX = 100;
-/** The number of names that are remembered of a server that moves from machine to machine. */
+/** How many names are remembered for a server that moves between machines. */
 const NAMES_MAX = 8;
 
 /**
- * Tells servers apart, and stays the same after a restart. Neither part is enough alone: cloned machines share a host
- * name, and every container may call itself `localhost`. It is hashed because any caller can ask for it.
- *
- * @param address of the server in its own cluster file
- * @param bind the interface that it listens on, where the user has chosen one
+ * A name that is unique to a server and stable across restarts. It combines host name and address because neither is
+ * unique alone: cloned machines share a host name, and every container may call itself `localhost`. It is hashed
+ * because any caller can ask for it.
+ * @param address the server's address in its own cluster file
+ * @param bind the interface that it listens on, if one is configured
  */
 export function nameOfServer(address: string, bind = '', machine = hostname()): string {
   return createHash('sha256').update(`${machine} ${address} ${bind}`).digest('base64url').slice(0, 16);
 }
 
 /**
- * Finds out whether a server with another cluster file still belongs to this cluster. Behind proxies, in containers and
- * where addresses are translated, each server may know the others by addresses of its own. So what counts is which
- * servers are reached: servers of one cluster reach the same ones under the same numbers. Two clusters that share a
- * server through a mistake in a file do not, and must never mix. Comparing the pair in question is not enough: with the
- * lists {0, 1, 2} and {0, 1, 2'} the first two servers reach each other.
+ * Determines whether a peer with a different cluster file belongs to this cluster.
  *
- * A server that is down keeps its name here, and one that has moved keeps its earlier names, since its peers do not all
- * notice at once. One that neither side has reached yet is no evidence against them; one that only one side has reached
- * leaves the decision to the lists, unless the other side has belonged to the cluster before.
+ * Behind proxies, in containers and with NAT, each server may know the others by different addresses. So the resolver
+ * compares which servers are actually reached: members of one cluster reach the same servers under the same ids. Two
+ * clusters that share a server because of a mistake in a file do not, and must never mix. Comparing only the two
+ * servers in question is not enough: with the lists {0, 1, 2} and {0, 1, 2'}, servers 0 and 1 reach each other.
+ *
+ * The name of a server that is down is remembered, and so are the earlier names of a server that has moved, because its
+ * peers do not all notice the move at once. A server that neither side has reached yet is ignored. If only one side has
+ * reached it, the peer-list hashes decide, unless the other side is already known to belong to the cluster.
  */
 export class PeerResolver {
-  /** Whether the core accepts a sender whatever its list: then its messages need not wait for a verdict. */
+  /** Whether the core accepts a sender regardless of its peer list. If so, its messages need not wait for probing. */
   isKnownById: (sender: Sender) => boolean = () => false;
   private readonly accounts = new Map<NodeId, ReachabilityReport>();
   private readonly reached: (readonly string[])[];
-  /** When each list that differs was first seen. */
+  /** When each differing peer list was first seen. */
   private readonly seenAt = new Map<string, number>();
   private readonly sameLists = new Set<string>();
   private askedAt = Number.NEGATIVE_INFINITY;
@@ -67,9 +68,9 @@ export class PeerResolver {
   private isComplete = false;
 
   /**
-   * @param own `isNamed`: the user has said by a name which servers belong together
-   * @param ask gets the account of a peer as JSON, which is a fresh one while this server is in doubt; rejects when the peer
-   *   cannot be reached
+   * @param own `isNamed`: the operator has set a cluster name, which decides which servers belong together
+   * @param ask fetches a peer's report as JSON, and asks the peer to refresh it if `isInDoubt`; rejects when the peer
+   * is unreachable
    */
   constructor(
     private readonly own: {
@@ -87,7 +88,7 @@ export class PeerResolver {
     );
   }
 
-  /** This server's account, as JSON; a peer in doubt asks again, and then learns of the servers that are reached now. */
+  /** This server's report as JSON. If the caller is undecided, a new probe round refreshes it for the next call. */
   tell(isInDoubt: boolean): string {
     const { name, roster, isNamed } = this.own;
     this.endRound();
@@ -102,8 +103,8 @@ export class PeerResolver {
   }
 
   /**
-   * The message as the core should judge it: with this server's own list when its sender belongs to the cluster.
-   * Undefined while that is being found out.
+   * Prepares a message for the core: if its sender belongs to this cluster, the sender's peer-list hash is replaced by
+   * this server's. Returns undefined while that is still being determined.
    */
   judged<T extends Message>(message: T): T | undefined {
     const { sender, from } = message;
@@ -139,7 +140,7 @@ export class PeerResolver {
     this.endRound();
   }
 
-  /** Only a whole round counts: a peer that has yet to answer would pass for one that cannot be reached. */
+  /** Evaluates only complete rounds, because a peer that has yet to answer would be mistaken for an unreachable one. */
   private endRound(): void {
     const [first] = this.answers;
     if (first === undefined || (this.asking.size > 0 && this.nowMs() - first.atMs < GRACE_MS)) return;
@@ -164,9 +165,9 @@ export class PeerResolver {
       isWhole(this.reached) && [...this.accounts.values()].every((each) => isWhole(each.reached));
   }
 
-  /** Undefined: the servers that were reached do not settle it. */
+  /** Undefined if the servers reached so far are not enough to decide. */
   private isSameCluster({ reached, sameLists }: ReachabilityReport): boolean | undefined {
-    // Two of three servers and three of five need not share one.
+    // Clusters of different sizes never match: a quorum of three servers and a quorum of five need not overlap.
     if (reached.length !== this.reached.length) return false;
     let areEqual = true;
     for (const id of [this.own.id, ...this.peers]) {

@@ -8,8 +8,9 @@ import type { Connection } from '../../wire/xmlrpc/index.js';
 export type PeerState = 'down' | 'up' | 'silent';
 
 /**
- * Learns early that a leader is down. The system closes the connections of a process that ends; its peers notice at
- * once, and try a new connection. A connection alone proves nothing: networks and peers close them for many reasons.
+ * Detects a dead leader before the election timeout. The operating system closes the connections of a process that
+ * exits, so its peers notice at once and probe it over a new connection. A closed connection alone proves nothing,
+ * because networks and peers close connections for many reasons.
  */
 export class PeerWatch {
   private readonly known = new WeakSet<Connection>();
@@ -26,7 +27,7 @@ export class PeerWatch {
     private readonly down: (peer: NodeId) => void,
   ) {}
 
-  /** A message of this peer has come over this connection. */
+  /** Records that a message from the peer arrived on this connection. */
   heard(peer: NodeId, connection: Connection): void {
     if (this.known.has(connection)) return;
     this.known.add(connection);

@@ -9,7 +9,7 @@ import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
 import type { PeerRequestHandler } from '../../node/transport.js';
 
-/** The receiving end of `RpcTransport`: hands requests to the node, and tells it when the leader's connections are gone. */
+/** The receiving end of `RpcTransport`: passes requests to the node, and notifies it when the leader is found dead. */
 export class RaftReceiver {
   private readonly misconfiguredPeerCheck: MisconfiguredPeerCheck;
   private readonly watch: PeerWatch;
@@ -41,7 +41,7 @@ export class RaftReceiver {
     );
   }
 
-  /** The numbers that servers of other clusters give themselves. */
+  /** The ids claimed by misconfigured peers, which belong to other clusters. */
   get strangers(): ReadonlySet<NodeId> {
     return this.misconfiguredPeerCheck.strangers;
   }
@@ -56,13 +56,12 @@ export class RaftReceiver {
 }
 
 /**
- * Decodes a request of a peer, and encodes the handler's answer.
- *
+ * Decodes a peer's request, and encodes the handler's response.
  * @param text a request as JSON
- * @param heard called with the request before it is handed over
- * @param state decodes long commands before the request is handed over, so that the step which applies them is short
- * @returns the answer as JSON; rejected with fault -32602 for a text that is not a request and -32600 for a request
- *   that deserves no answer, or with the handler's own error
+ * @param heard called with the request before it is passed to the handler
+ * @param state decodes long commands in advance, so that applying them later blocks the event loop only briefly
+ * @returns the response as JSON. Rejects with fault -32602 if the text is not a request, with -32600 if the handler has
+ * no response, or with the handler's own error
  */
 export async function answerPeer(
   handler: PeerRequestHandler,
@@ -96,21 +95,22 @@ function* readLong(text: string, state?: CommandDecoder): Sliced<RequestMessage>
   return request;
 }
 
-/** The number of strangers that are remembered: any caller can send any number. */
+/** Limit on the misconfigured peers that are remembered, because any caller can claim any id. */
 const MISCONFIGURED_PEERS_MAX = 10;
 
 /**
- * Answers servers whose list has another number for this one, or that this one's list does not name. The core ignores
- * what is not addressed to it by a peer, and their operators would wait for a leader forever without knowing why. Any
- * other message goes to the node.
+ * Sends an explicit rejection to servers whose cluster file gives this server another id, or that are not in this
+ * server's cluster file. The core silently ignores such messages, so their operators would wait for a leader forever
+ * without knowing why. All other messages go to the node.
  */
 export class MisconfiguredPeerCheck implements PeerRequestHandler {
-  /** The numbers that strangers give themselves. */
+  /** The ids claimed by misconfigured peers. */
   readonly strangers = new Set<NodeId>();
 
   /**
-   * @param found called once for each number
-   * @param judged a request as the core should judge it; undefined is not answered
+   * @param found called once for each id
+   * @param judged prepares a request for the core (see `PeerResolver.judged`); if it returns undefined, the request
+   * gets no response
    */
   constructor(
     private readonly node: PeerRequestHandler & { requireRunning(): void },

@@ -22,11 +22,11 @@ export const methodOfRequest = {
   installSnapshot: 'surfstore.installSnapshot',
 } as const satisfies Record<RequestMessage['type'], string>;
 
-/** How long an answer may come late, and how many requests of a peer may be late at the same time. */
+/** How long a response is still accepted after its timeout, and how many such requests may stay open per peer. */
 const LATE_MS = 10_000;
 const LATE_MAX = 4;
 
-/** Requests whose late answer still has a meaning. */
+/** Requests whose response is still useful after the timeout. */
 const lateTypes: ReadonlySet<RequestMessage['type']> = new Set([
   'requestVote',
   'appendEntries',
@@ -34,9 +34,9 @@ const lateTypes: ReadonlySet<RequestMessage['type']> = new Set([
 ]);
 
 /**
- * Requests that are sent once more, immediately, when their connection breaks: networks and peers end connections for
- * many reasons, and a follower that misses two heartbeats may let another server become leader. Receiving them twice
- * changes nothing (section 5.3).
+ * Requests that are retried once, immediately, when their connection breaks. Networks and peers close connections for
+ * many reasons, and a follower that misses two heartbeats may let another server become leader. These requests are
+ * idempotent (Raft paper, section 5.3).
  */
 const repeatedTypes: ReadonlySet<RequestMessage['type']> = new Set([
   'preVote',
@@ -46,16 +46,16 @@ const repeatedTypes: ReadonlySet<RequestMessage['type']> = new Set([
 ]);
 
 /**
- * Talks to peers over the same XML-RPC as clients do, on connections that stay open. A peer that answers with a fault,
- * or with anything that is not an answer to the request, counts as not reached.
+ * Sends Raft messages to peers through XML-RPC, on keep-alive connections. A peer that returns a fault, or anything
+ * other than a response to the request, is considered unreachable.
  */
 export class RpcTransport implements Transport {
   private readonly links: ReadonlyMap<NodeId, Link>;
 
   /**
-   * @param timeoutMs how long a small request may take; a large one has more, by the speed of the link
-   * @param judged an answer as the core should judge it; undefined counts as none
-   * @param failed told why a request has had no answer
+   * @param timeoutMs the timeout of a small request; large requests get more time, according to the link's speed
+   * @param judged prepares a response for the core (see `PeerResolver.judged`); undefined discards it
+   * @param failed called with the reason when a request fails
    */
   constructor(
     peers: PeerClients,
@@ -103,7 +103,7 @@ export class RpcTransport implements Transport {
 /** The link to one peer, and its speed. */
 class Link {
   private readonly speed = new LinkSpeed();
-  /** Ends the requests that are late, the oldest first. */
+  /** Abort functions of the requests that have timed out but are still open, oldest first. */
   private readonly late = new Set<() => void>();
 
   constructor(private readonly client: XmlRpcClient) {}
@@ -153,7 +153,7 @@ class Link {
     const allowedMs = timeoutMs + this.speed.allowanceMs(bytes);
     let timer = setTimeout(() => {
       this.speed.timedOut(bytes);
-      // The rest of the upload would only delay the next attempt.
+      // A large request is aborted, because the rest of its upload would only delay the next attempt.
       if (lateTypes.has(request.type) && !LinkSpeed.isLarge(bytes)) {
         state = 'late';
         this.addLate(giveUp);
@@ -190,12 +190,12 @@ class Link {
   }
 }
 
-/** Whether the connection ended before the answer, other than by a refusal or a timeout. */
+/** Whether an established connection broke before the response arrived. */
 function isBroken(error: Error | null): boolean {
   return error instanceof XmlRpcTransportError && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
 }
 
-/** Its approximate size in bytes. */
+/** The approximate size of a message in bytes. */
 function sizeOf(message: string | PrebuiltXml): number {
   return typeof message === 'string' ? message.length : message.bytes;
 }

@@ -18,24 +18,24 @@ import { PRIVATE_DIRECTORY, PRIVATE_FILE, syncDirectory } from './fileSystem.js'
 import { Corruption, unusable } from './storage.js';
 
 /**
- * The format at feature level 0; the two before it were LevelDB databases. Each level adds one, so that a program which
- * would misread the directory refuses it.
+ * The data format at feature level 0; formats 1 and 2 were LevelDB databases. Each feature level adds one, so that a
+ * version that would misread the directory refuses to open it.
  */
 const FORMAT = 3;
 
-/** Whose directory it is: the server's number, and "host:port" of every server of the cluster in order. */
+/** The owner of a data directory: the server's id, and the "host:port" of every server in the cluster, in order. */
 export interface DirectoryOwner {
   readonly server: number;
   readonly servers: readonly string[];
   /** Whether two lists name the same servers; by default they are compared as strings. */
   readonly areSame?: (stored: readonly string[], own: readonly string[]) => boolean;
-  /** Whether the list has changed by a move, so that it is stored in place of the old one; by default never. */
+  /** Whether the lists differ only because servers have moved, so that the new list is stored. By default never. */
   readonly isMove?: (stored: readonly string[], own: readonly string[]) => boolean;
   /** Whether the server's state machine knows the command of an entry; by default it knows all. */
   readonly isKnown?: (entry: Entry) => boolean;
-  /** The feature level of the server's program. @default 0 */
+  /** The highest feature level that this version supports. @default 0 */
   readonly level?: number;
-  /** The level that a command needs, or the snapshot that begins with this chunk; by default 0. */
+  /** The feature level required by a command, or by the snapshot that begins with this chunk. By default 0. */
   readonly levelIn?: (text: string) => number;
 }
 
@@ -54,9 +54,9 @@ const OLDER = ['level', 'migrating'];
 const LOG_ID_BYTES = 12;
 
 /**
- * Creates the directory when it is missing, and refuses one that is not for this storage. A directory with an `owner`
- * file is a data directory whatever else it contains; any other must hold nothing that could be overwritten.
- * @throws StorageError, Damage, or an error of the file system
+ * Creates the directory if it is missing, and rejects one that does not belong to this storage. A directory with an
+ * `owner` file is a data directory whatever else it contains; any other must hold nothing that could be overwritten.
+ * @throws StorageError, Corruption, or a file system error
  */
 export async function prepareDirectory(path: string, own: DirectoryOwner): Promise<void> {
   await makeDirectory(resolve(path));
@@ -107,9 +107,9 @@ export function acknowledgedPathOf(directory: string): string {
 }
 
 /**
- * Reads the file that says whose directory it is; null when there is none. In that case nothing was ever acknowledged
- * from here, because writing that file is the last step of creating a directory.
- * @throws Damage
+ * Reads the `owner` file; null if there is none. In that case no write was ever acknowledged from this directory,
+ * because writing that file is the last step of creating it.
+ * @throws Corruption
  */
 export async function readOwner(path: string): Promise<StoredOwner | null> {
   const bytes = await readIfExists(join(path, OWNER));
@@ -125,8 +125,8 @@ export async function readOwner(path: string): Promise<StoredOwner | null> {
 }
 
 /**
- * Verifies that a directory which belongs to `stored` is this server's.
- * @param isUnused whether it never joined a cluster and holds no entry; used only to choose the advice
+ * Verifies that the stored owner of a directory is this server.
+ * @param isUnused whether the directory never joined a cluster and holds no entry; used only to choose the advice
  * @throws StorageError
  */
 export async function requireOwner(
@@ -154,7 +154,7 @@ export async function requireOwner(
     );
 }
 
-/** A server accepts blocks even without a cluster, and may have the only copy. */
+/** The advice spares `blocks`: a server accepts blocks even without a cluster, and may have the only copy. */
 const NEVER_JOINED =
   'it never joined a cluster, and its log is empty: if this cluster file is the right one, remove everything in the ' +
   'directory but the folder blocks, and start again';
@@ -170,14 +170,14 @@ export function newLogId(): string {
   return randomBytes(LOG_ID_BYTES).toString('base64url');
 }
 
-/** Stores the new list if servers have moved, so that the next move is judged from there; returns whether they have. */
+/** If servers have moved, stores the new list as the baseline for the next move. Returns whether they have. */
 export async function storeMove(path: string, stored: StoredOwner, own: DirectoryOwner): Promise<boolean> {
   if (own.isMove?.(stored.servers, own.servers) !== true) return false;
   await writeOwner(path, own, stored.log, stored.format);
   return true;
 }
 
-/** The last step of creating a directory. */
+/** Writes the `owner` file atomically. This is the last step of creating a directory. */
 export async function writeOwner(
   path: string,
   { server, servers }: DirectoryOwner,
@@ -197,7 +197,7 @@ export async function writeOwner(
   await syncDirectory(path);
 }
 
-/** Makes the directory unusable for programs below this feature level, durably. */
+/** Durably raises the format number, so that versions below this feature level refuse to open the directory. */
 export async function raiseFormat(path: string, level: number): Promise<void> {
   const stored = await readOwner(path);
   if (stored === null) throw new Corruption(`the file ${OWNER} is missing`);

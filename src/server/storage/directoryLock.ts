@@ -16,12 +16,12 @@ const HOLDER_MS = 1_000;
 const PATH_BYTES_MAX = 100;
 
 /**
- * Keeps a second process out of a directory. Node.js has no file locks, so the owner listens on a socket in the
- * directory: the system closes it when the process ends, however it ends.
+ * An exclusive lock on a data directory. Node.js has no file locks, so the holder listens on a Unix socket in the
+ * directory, which the operating system closes however the process exits.
  *
- * Each process creates its own socket and then tries all the others. One that answers belongs to an earlier owner, or
- * to a process that tries at the same time: then both may give up, but they never both continue, because each looks
- * only after it has become visible itself.
+ * Each process creates its own socket and then connects to all the others. A socket that accepts belongs to an earlier
+ * holder or to a concurrent contender. Two contenders may both give up, but they never both succeed, because each
+ * checks only after its own socket is visible.
  */
 export class DirectoryLock {
   private constructor(
@@ -51,8 +51,8 @@ export class DirectoryLock {
 }
 
 /**
- * Refuses when a process listens on the socket. A socket without a listener was left behind by a killed process, and
- * some programs turn it into an empty file when they copy the directory.
+ * Throws if a process listens on the socket, and otherwise deletes it. A socket without a listener was left behind by a
+ * killed process; some programs turn it into an empty file when they copy the directory.
  */
 async function refuseOwner(directory: string, name: string): Promise<void> {
   const path = join(directory, name);
@@ -94,7 +94,9 @@ function listen(directory: string, path: string): Promise<Server> {
   });
 }
 
-/** Errors that any file would hit. Node's own message begins with "listen", which makes people check their ports. */
+/**
+ * Errors that are not specific to sockets. Node's message begins with "listen", which wrongly suggests a port problem.
+ */
 const REFUSALS: Readonly<Record<string, string>> = {
   EROFS: 'read-only file system',
   ENOSPC: 'no space left on device',

@@ -5,13 +5,13 @@ import { segmentNameOf, segmentsAmong, snapshotNameOf, snapshotsAmong } from './
 import { diskSpaceOf } from './fileSystem.js';
 import { SEGMENT_SIZES, type SegmentSizes } from './logFiles.js';
 
-/** The disk of a data directory at one time, in bytes. */
+/** One measurement of the disk that holds a data directory, in bytes. */
 export interface DiskReading {
   readonly totalBytes: number;
   readonly freeBytes: number;
   /** The segments and snapshots in the directory. */
   readonly usedBytes: number;
-  /** Of these, the snapshot that is being written. */
+  /** The part of `usedBytes` taken by the snapshot that is being written. */
   readonly stagedBytes: number;
   /** The size of the next segment. */
   readonly segmentBytes: number;
@@ -24,13 +24,15 @@ const SEGMENT_BYTES_MIN = 64 * 1024;
 /** The most attempts at a measurement while files are being added and removed. */
 const ATTEMPTS = 4;
 
-/** Measures the disk of a data directory. No reader waits for it: a disk that hangs must not hold up anything else. */
+/**
+ * Measures the disk of a data directory in the background, so that a hung disk does not block readers of the result.
+ */
 export class DiskWatch {
   /** Null until it is measured, and where the system does not report it. */
   space: DiskReading | null = null;
   /** Whether the directory was moved or removed. */
   isGone = false;
-  /** The bytes that were announced and that `space` may not show yet. */
+  /** Bytes passed to `announce` that `space` may not reflect yet. */
   announcedBytes = 0;
   /** The storage in the directory, once it is open. */
   storage: { readonly deletion: Promise<void> } | undefined;
@@ -50,13 +52,16 @@ export class DiskWatch {
     };
   }
 
-  /** This many bytes are about to be written: clients can fill a small disk between two regular measurements. */
+  /**
+   * Reports bytes that are about to be written, and measures early if needed: clients can fill a small disk between two
+   * periodic measurements.
+   */
   announce(bytes: number): void {
     this.announcedBytes += bytes;
     if (this.space !== null && this.announcedBytes > this.space.segmentBytes) void this.measure();
   }
 
-  /** Joins the measurement that is under way, or begins one. Never rejects. */
+  /** Joins the measurement in progress, or starts one. Never rejects. */
   measure(): Promise<void> {
     this.measuring ??= this.measureNow().finally(() => (this.measuring = undefined));
     return this.measuring;

@@ -69,7 +69,7 @@ const SYSTEM_NAMES: ReadonlySet<string> = new Set([
 /** Attributes that macOS keeps beside a file, trash folders, and deleted files that are still open. */
 const SYSTEM_PREFIXES = /^\.(?:_|Trash|nfs|fuse_hidden)/;
 
-/** Whether a user would still call a folder empty if it held only this name. */
+/** Whether this is a system file that a user would ignore when calling a folder empty. */
 export function isSystemName(name: string): boolean {
   return SYSTEM_NAMES.has(name.toLowerCase()) || SYSTEM_PREFIXES.test(name);
 }

@@ -10,7 +10,7 @@ export const PRIVATE_DIRECTORY = 0o700;
 /** How network and FUSE file systems report that they do not implement a call. */
 const UNSUPPORTED: ReadonlySet<string | undefined> = new Set(['EINVAL', 'ENOTSUP', 'ENOSYS']);
 
-/** The disk under a directory, in bytes. */
+/** The size and free space of a file system, in bytes. */
 export interface DiskSpace {
   readonly size: number;
   readonly free: number;
@@ -25,7 +25,7 @@ export async function diskSpaceOf(path: string): Promise<DiskSpace | null> {
   return { size: stats.blocks * unit, free: stats.bavail * unit };
 }
 
-/** Makes the names in a directory durable, which syncing the files alone does not, if the file system can. */
+/** Fsyncs a directory, if the file system supports it. Syncing files alone does not make their names durable. */
 export async function syncDirectory(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {

@@ -15,7 +15,7 @@ import { segmentNameOf, segmentsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
 import { Corruption } from './storage.js';
 
-/** The zeros for one write. */
+/** A buffer of zeros for preallocating segments. */
 const ZEROS = Buffer.alloc(256 * 1024);
 
 /** A full segment keeps at most this many zeros at its end. */
@@ -43,21 +43,21 @@ export function deleteSegment(directory: string, number: number): Promise<void> 
   return unlink(segmentPathOf(directory, number));
 }
 
-/** A disk is quick when most of its writes take less than this; the others may have waited for a core. */
+/** A disk is fast if most of its writes take less than this. The slower ones may have waited for a CPU core. */
 const QUICK_MS = 2;
 /** A write that takes longer than this is a stall. */
 const STALL_MS = 50;
 /** The number of writes without a stall before the event loop writes synchronously: initially, and at most. */
 const PROBATION_MIN = 32;
 const PROBATION_MAX = 65_536;
-/** Larger groups keep any disk busy for a while. */
+/** Larger groups are slow on any disk, so they are never written synchronously. */
 const SMALL_BYTES = 256 * 1024;
 
 /**
- * Decides which thread writes. A worker thread keeps the event loop free for heartbeats and reads while the disk works.
- * But handing a write over and back takes longer than a quick disk needs for the write itself, especially when several
- * servers share a few cores. So the event loop writes synchronously to a disk that has proved to be quick. A stall
- * blocks it once; after each stall the disk has to prove itself for four times as long.
+ * Decides whether a log write runs on the event loop or on a worker thread. A worker keeps the event loop free for
+ * heartbeats and reads, but on a fast disk the two thread switches take longer than the write itself, especially when
+ * several servers share a few cores. So writes are synchronous once the disk has proved to be fast. A stall then blocks
+ * the event loop once, and each stall quadruples the probation period.
  */
 export class DiskPace {
   /** The moving average of the share of quick writes. */
@@ -95,8 +95,8 @@ export function isDsyncDurable(): boolean {
 }
 
 /**
- * A log file that is open for writing; each write is durable when it completes. It is filled with zeros before use, so
- * a sync has no metadata to write, which halves its time.
+ * A write-ahead log segment that is open for writing. Each write is durable when it completes. The file is preallocated
+ * with zeros, so a sync has no metadata to write, which halves its latency.
  */
 export class Segment {
   private constructor(
@@ -119,7 +119,7 @@ export class Segment {
     return Segment.open(directory, number);
   }
 
-  /** Whether nothing was ever written to it. */
+  /** Whether nothing was ever written to the segment. */
   static async isEmpty(directory: string, number: number): Promise<boolean> {
     return isZero(await readFile(segmentPathOf(directory, number)));
   }
@@ -134,20 +134,22 @@ export class Segment {
     if (!isDsyncDurable()) await this.handle.datasync();
   }
 
-  /** The same, on the event loop. */
+  /** Like `write`, but blocks the event loop. */
   writeSync(bytes: Buffer, position: number): void {
     for (let done = 0; done < bytes.length;)
       done += writeSync(this.handle.fd, bytes, done, bytes.length - done, position + done);
     if (!isDsyncDurable()) fdatasyncSync(this.handle.fd);
   }
 
-  /** Erases the remains of an incomplete write. */
+  /** Erases the remains of a torn write. */
   async zero(from: number): Promise<void> {
     await writeZeros(this.handle, from, this.size);
     if (!isDsyncDurable()) await this.handle.datasync();
   }
 
-  /** Frees the zeros after the last group: with large groups they can be half of the log. Need not be durable. */
+  /**
+   * Truncates the zeros after the last group, which can be half of the log when groups are large. Need not be durable.
+   */
   async trim(end: number): Promise<void> {
     if (this.size - end > UNUSED_BYTES_MAX) await this.handle.truncate(end);
   }
@@ -157,7 +159,7 @@ export class Segment {
   }
 }
 
-/** The segment that is written to, and the one after it, which is prepared while this one fills up. */
+/** Writes to the current segment, and preallocates the next one while the current one fills up. */
 export class SegmentWriter {
   private next: Promise<Segment> | null = null;
   private readonly pace = new DiskPace();
@@ -178,7 +180,7 @@ export class SegmentWriter {
     return this.current.number;
   }
 
-  /** The segment has nothing in it yet. */
+  /** Whether the current segment is still empty. */
   get isAtStart(): boolean {
     return this.position === 0;
   }
@@ -193,7 +195,7 @@ export class SegmentWriter {
     return this.isAtStart || this.position + bytes <= this.current.size;
   }
 
-  /** Continues in the next segment. */
+  /** Switches to the next segment. */
   async advance(): Promise<void> {
     const next = await (this.next ?? this.prepare());
     this.next = null;
@@ -212,7 +214,7 @@ export class SegmentWriter {
     this.position += group.length;
     if (this.next === null && this.position > this.current.size / 2) {
       this.next = this.prepare();
-      // The next user of the segment receives the error.
+      // `advance` reports the error when it needs the segment.
       this.next.catch(() => undefined);
     }
   }
@@ -253,11 +255,10 @@ const SLOT_BYTES = 16;
 const NUMBER_BYTES = 8;
 
 /**
- * A small file beside the log with the number of the newest acknowledged group. It distinguishes a lost end of the log
- * from a write that was never completed. It is not synced with each group, which would double the syncs: after a power
- * failure the number may be older, which is still a valid lower bound.
- *
- * Two slots are written in turn, so that one is intact whatever happens to the other.
+ * The durable high-water mark: a small file beside the log that holds the number of the newest acknowledged group. It
+ * distinguishes a lost log tail from a torn write. It is not synced with each group, which would double the number of
+ * syncs; after a power failure the number may be older, but is still a valid lower bound. Two slots are written
+ * alternately, so that one is intact whatever happens to the other.
  */
 export class AcknowledgedFile {
   private readonly slot = Buffer.alloc(SLOT_BYTES);
@@ -277,7 +278,7 @@ export class AcknowledgedFile {
     return file;
   }
 
-  /** @throws Damage when the file is missing, or no slot is readable */
+  /** @throws Corruption when the file is missing, or no slot is readable */
   static open(path: string, logId: string): AcknowledgedFile {
     if (!existsSync(path)) throw new Corruption('the file acknowledged is missing');
     const fd = openSync(path, 'r+');

@@ -14,22 +14,22 @@ export interface LogMeta {
   readonly snapshot: SnapshotRecord | null;
 }
 
-/** A batch, and its meaning for the log. */
+/** A batch and its effect on the log. */
 export interface LogChange {
   readonly batch: StorageBatch;
-  /** The snapshot that the batch names. */
+  /** The snapshot that the batch refers to. */
   readonly snapshot: SnapshotRecord | null;
   /** The last entry of the log after the batch's truncation and before its appends. */
   readonly truncatedTo: EntryId | null;
   /** The metadata once the batch is durable. */
   readonly meta: LogMeta;
-  /** Snapshots that were staged before the named one, and are now obsolete. */
+  /** Snapshots that were staged before `snapshot`, and are now obsolete. */
   readonly outdated: readonly SnapshotRecord[];
 }
 
-/** Computes, from the batches handed over, the metadata that will be valid once they are durable. */
+/** Tracks the metadata that will be valid once all submitted batches are durable. */
 export class MetaTracker {
-  /** Durable, but not named by any batch yet. */
+  /** Snapshots that are durable, but that no batch refers to yet. */
   private staged: SnapshotRecord[] = [];
 
   constructor(
@@ -41,10 +41,7 @@ export class MetaTracker {
     this.staged.push(snapshot);
   }
 
-  /**
-   * @throws when the batch does not fit what was handed over before, which is a bug in the caller; nothing is changed
-   *   in that case
-   */
+  /** @throws when the batch is inconsistent with earlier ones, which is a bug in the caller; nothing is changed then */
   apply(batch: StorageBatch): LogChange {
     const { current } = this;
     const truncated = batch.truncateFrom === null ? null : this.terms.truncateFrom(batch.truncateFrom);
@@ -90,10 +87,10 @@ function describe({ term, index }: EntryId): string {
   return `${index} of term ${term}`;
 }
 
-/** The term of every entry of a log, kept as the first entry of each run of equal terms. */
+/** The term of every log entry, run-length encoded as the first entry of each term. */
 export class TermRuns {
   private constructor(
-    /** The first of them is the entry before the log. */
+    /** The first element is the entry that precedes the log. */
     private readonly starts: readonly EntryId[],
     private readonly lastIndex: number,
   ) {}
@@ -136,7 +133,7 @@ export class TermRuns {
     );
   }
 
-  /** A copy without the entries up to `to`, which the log may not have held. */
+  /** A copy without the entries up to `to`, which may lie beyond the end of the log. */
   compactTo(to: EntryId): TermRuns {
     if (to.index > this.lastIndex) return TermRuns.after(to);
     if (this.termAt(to.index) !== to.term)

@@ -1,4 +1,4 @@
-// The calls of a storage as promises, for programs that work on a directory while no server runs on it.
+// Promise wrappers for `Storage`, for offline tools that work on the directory of a stopped server.
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
 import type { Storage, StoredState } from '../../node/storage.js';
@@ -21,7 +21,7 @@ export function persist(storage: Storage, batch: StorageBatch): Promise<void> {
   );
 }
 
-/** Never rejects: what was persisted is durable, whatever happens here. */
+/** Never rejects: everything persisted is already durable, even if closing fails. */
 export function close(storage: Storage): Promise<void> {
   return new Promise((resolve) => storage.close(() => resolve()));
 }

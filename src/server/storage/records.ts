@@ -5,7 +5,7 @@ import { NewerData } from './storage.js';
 import type { SnapshotRecord } from './snapshotFiles.js';
 
 /**
- * The bytes of the log. A segment is a sequence of groups, each written in one piece and synced before the next one:
+ * The write-ahead log format. A segment is a sequence of groups, each written at once and synced before the next:
  *
  *     group   magic u32, length of the records u32, number f64, CRC-32 u32, records, zeros up to a multiple of 8 bytes
  *     record  kind u8, then the fields of that kind
@@ -48,20 +48,20 @@ export type LogRecord =
   | { readonly kind: 'snapshot'; readonly snapshot: SnapshotRecord }
   /** The log ends with this entry; all after it are dropped. */
   | { readonly kind: 'truncate'; readonly last: EntryId }
-  /** The log begins after this entry, which it may not have held. */
+  /** The log begins after this entry, which may lie beyond its previous end. */
   | { readonly kind: 'compact'; readonly base: EntryId }
   | { readonly kind: 'entry'; readonly entry: Entry };
 
 /**
- * {@link LogMeta} as JSON in a `start` record. The names of members in records and files belong to the directory's
- * format: a new name in the code must not change them.
+ * {@link LogMeta} as JSON in a `start` record. Property names in records and files are part of the on-disk format, and
+ * must not change when the code is renamed.
  */
 type StoredMeta = Omit<LogMeta, 'base'> & { readonly before: EntryId };
 
 /** An intact group. */
 export interface Group {
   readonly number: number;
-  /** Where the records are. */
+  /** The byte range of the records. */
   readonly from: number;
   readonly to: number;
   /** Where the next group begins. */

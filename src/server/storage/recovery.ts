@@ -9,7 +9,7 @@ import { isZero, segmentPathOf, segmentsOf } from './logFiles.js';
 import { isSame, Corruption, NewerData } from './storage.js';
 import { nothingStored } from '../../node/storage.js';
 
-/** The number of bytes that are read before the event loop gets a turn. */
+/** The number of bytes to read before yielding to the event loop. */
 const SLICE_BYTES = 256 * 1024;
 
 /** A position in the log. */
@@ -28,22 +28,21 @@ export interface RecoveredLog {
   readonly end: LogPosition;
   /** All groups of the segment in which the log ends, as they were verified. */
   readonly lastGroups: Buffer;
-  /** There are bytes after the end: the remains of an incomplete write. */
+  /** Whether the log has a torn tail: the remains of an incomplete write after its end. */
   readonly isTorn: boolean;
   /** The segments, in order, and the highest index of an entry that was ever written to each. */
   readonly segments: readonly { readonly number: number; readonly highestIndex: number }[];
 }
 
 /**
- * Reads a log and verifies it.
+ * Crash recovery: reads and verifies the write-ahead log.
  *
- * A group is written only once the one before it is durable. So invalid bytes that are followed by a valid group are
- * damage. Invalid bytes with no group after them are either an incomplete write, or an acknowledged group that is
- * damaged: the latter if its number is not above `acknowledged`.
- *
+ * A group is written only after the previous one is durable, so invalid bytes followed by a valid group are corruption.
+ * Invalid bytes with no group after them are a torn write, unless the number of the expected group is at most
+ * `acknowledged`: then an acknowledged group is corrupt.
  * @param acknowledged the newest group that was acknowledged
- * @param until where to stop; without it, reading continues to the end of the log
- * @throws Damage, NewerData, or an error of the file system
+ * @param until where to stop; by default the end of the log
+ * @throws Corruption, NewerData, or a file system error
  */
 export async function readLog(
   directory: string,
@@ -100,7 +99,7 @@ async function readSegment(bytes: Buffer, number: number, logId: string, replay:
   replay.isTorn = true;
 }
 
-/** The number of the first group that is found, wherever it begins. */
+/** Scans for a valid group at any offset, and returns the number of the first one found. */
 function groupAnywhere(bytes: Buffer, seed: number): number | null {
   for (let at = 0; at < bytes.length; at += ALIGNMENT) {
     const group = groupAt(bytes, at, seed);
@@ -147,7 +146,7 @@ class Replay implements RecoveredLog {
     this.end = { segment, position: group.end };
   }
 
-  /** @throws Damage when required parts are missing, or do not fit together */
+  /** @throws Corruption when required parts are missing or inconsistent */
   verify(): void {
     const { base, last, snapshot } = this.meta;
     if (last.index > base.index && this.deletedUpTo > base.index)

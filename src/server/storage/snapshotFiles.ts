@@ -17,10 +17,10 @@ import { Corruption } from './storage.js';
  */
 const HEADER_BYTES = 12;
 
-/** The size of one write, unless a single chunk is longer: a larger sync would delay the log's syncs. */
+/** The size of one write, unless a single chunk is longer. Larger writes would delay the syncs of the log. */
 const SLICE_BYTES = 128 * 1024;
 
-/** A snapshot, as the log names it. `chars` is the length of all its chunks in UTF-16 units. */
+/** The log's reference to a snapshot file. `chars` is the total length of its chunks in UTF-16 code units. */
 export interface SnapshotRecord {
   readonly last: EntryId;
   readonly id: number;
@@ -38,7 +38,7 @@ class StoredChunks implements SnapshotChunks {
     readonly chars: number,
   ) {}
 
-  /** @throws Damage, or an error of the file system */
+  /** @throws Corruption, or a file system error */
   at(index: number): string | undefined {
     return index < 0 || index >= this.length ? undefined : this.file.read(index);
   }
@@ -75,7 +75,7 @@ export class SnapshotFile {
     return chunk.text();
   }
 
-  /** Nothing can be read from it afterwards. */
+  /** Closes the file. Later reads throw. */
   close(): void {
     if (this.fd !== null) closeSync(this.fd);
     this.fd = null;
@@ -161,8 +161,8 @@ function encodeChunk(text: string, id: number, index: number): Buffer {
 }
 
 /**
- * Opens the snapshot that the log names, and verifies all of it.
- * @throws Damage, or an error of the file system
+ * Opens the snapshot that the log refers to, and verifies all of it.
+ * @throws Corruption, or a file system error
  */
 export async function openSnapshot(directory: string, record: SnapshotRecord): Promise<SnapshotFile> {
   const path = pathOf(directory, record.id);
@@ -183,7 +183,7 @@ async function openExisting(path: string, { id }: SnapshotRecord): Promise<FileH
   }
 }
 
-/** Where each chunk begins. */
+/** Verifies every chunk, and returns their offsets. */
 async function verify(handle: FileHandle, path: string, record: SnapshotRecord): Promise<number[]> {
   const offsets: number[] = [];
   let digest = 0;

@@ -3,18 +3,18 @@ import type { Entry, EntryId, Snapshot } from '../../raft/types.js';
 import { messageOf } from '../../util/errors.js';
 import { type StoredState, nothingStored, type Storage } from '../../node/storage.js';
 
-/** Whether both name the same entry. */
+/** Whether two ids refer to the same entry. */
 export function isSame(a: EntryId, b: EntryId): boolean {
   return a.term === b.term && a.index === b.index;
 }
 
 /**
- * The kind of a storage's failure.
- * - `unusable`: the directory is the wrong one: another server's, another cluster's, in use, not a directory, or not of
- *   this storage.
- * - `newer`: the directory is the right one, and holds something that only a newer version can read.
- * - `damaged`: the contents of the directory cannot be trusted.
- * - `io`: the system failed: no space, no permission, a broken disk.
+ * The kind of a storage failure.
+ * - `unusable`: the wrong directory. It belongs to another server or cluster, is in use, is not a directory, or holds
+ *   other files.
+ * - `newer`: the right directory, but it holds data that only a newer version can read.
+ * - `damaged`: the contents of the directory are corrupt.
+ * - `io`: a system error, such as a full disk, a missing permission or a disk failure.
  */
 export type StorageErrorKind = 'unusable' | 'newer' | 'damaged' | 'io';
 
@@ -35,23 +35,20 @@ export class StorageError extends Error {
   }
 }
 
-/** Thrown where damage is found, by code that does not know the directory; its message continues "it is damaged: ". */
+/** Thrown on corrupt data by code that does not know the directory. `storageErrorOf` adds the path and advice. */
 export class Corruption extends Error {}
 
-/**
- * Thrown where data is intact but not understood, by code that does not know the directory; its message continues "a
- * newer version wrote to it: ".
- */
+/** Thrown on data that is intact but was written by a newer version. `storageErrorOf` adds the path and advice. */
 export class NewerData extends Error {}
 
-/** The error for a directory that is the wrong one. */
+/** Creates an `unusable` error. */
 export function unusable(directory: string, what: string, whatToDo: string, cause?: unknown): StorageError {
   return new StorageError('unusable', `Cannot use the data directory ${directory}: ${what}; ${whatToDo}.`, {
     cause,
   });
 }
 
-/** Anything that was thrown while `doing` something with the directory, as a `StorageError`. */
+/** Converts any error thrown while `doing` something with the directory into a `StorageError`. */
 export function storageErrorOf(directory: string, doing: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error;
   const what = messageOf(error);
@@ -77,8 +74,8 @@ export function storageErrorOf(directory: string, doing: string, error: unknown)
 }
 
 /**
- * Keeps everything in memory: survives `crash` and `restore`, not the end of the process. That is what the
- * assignment asks for ("you do not need to persist your replicated log").
+ * In-memory storage: survives the `crash` and `restore` hooks, but not a process exit. The course assignment asks for
+ * no more ("you do not need to persist your replicated log").
  */
 export class MemoryStorage implements Storage {
   private hardState = nothingStored.hardState;
@@ -118,7 +115,7 @@ export class MemoryStorage implements Storage {
   }
 }
 
-/** Snapshots that are staged but not yet named by a batch, for storages that keep them as they are. */
+/** Staged snapshots that no batch refers to yet, for storages that keep snapshots in memory. */
 export class StagedSnapshots {
   private snapshots: Snapshot[] = [];
 
@@ -127,8 +124,7 @@ export class StagedSnapshots {
   }
 
   /**
-   * The snapshot that ends with `last`. Those that end no later are dropped with it.
-   *
+   * Removes and returns the snapshot that ends with `last`, and drops all that end at or before it.
    * @throws Error when none was staged
    */
   take(last: EntryId): Snapshot {

@@ -41,7 +41,7 @@ type Done = (error: Error | null) => void;
 type LoadDone = (error: Error | null, stored: StoredState) => void;
 type StageDone = (error: Error | null, staged: Snapshot) => void;
 
-/** A batch or a load that was handed over, and is waiting for its turn. */
+/** A queued batch or load. */
 type QueuedRequest =
   | { readonly change: LogChange; readonly done: Done }
   | { readonly load: LoadDone; readonly verifyFor?: DirectoryOwner };
@@ -59,16 +59,16 @@ interface OpenDirectory {
 }
 
 /**
- * Keeps everything in a directory: survives a crash of the process or the machine.
+ * The write-ahead log (WAL): durable storage in a data directory, which survives a crash of the process or the machine.
  *
- * While one group of batches is synced, new batches accumulate for the next group, which takes one write and one sync.
- * Snapshots are files of their own, written at the same time. Obsolete segments and snapshots are deleted between
- * groups.
+ * It uses group commit: while one group of batches is being synced, new batches accumulate for the next group, which
+ * takes one write and one sync. Snapshots are separate files, written concurrently with the log. Obsolete segments and
+ * snapshots are deleted between groups.
  */
 export class WriteAheadLog implements Storage {
-  /** Whether nothing was ever written to the directory: the server has lost any earlier state. */
+  /** Whether nothing was ever written to the directory, so any earlier state of this server is lost. */
   readonly isFresh: boolean;
-  /** The addresses that the directory had stored, if servers have moved since it was last opened. */
+  /** The previously stored addresses, if servers have moved since the directory was last opened. */
   readonly formerServers: readonly string[] | null;
   /** The most recent deletion of a file, which may already be complete. */
   deletion: Promise<void> = Promise.resolve();
@@ -88,13 +88,13 @@ export class WriteAheadLog implements Storage {
   private nextSnapshotId: number;
   private waiting: QueuedRequest[] = [];
   private readonly loads = new Set<Promise<void>>();
-  /** The state that was read when it was opened, until it is loaded or written to. */
+  /** The state read by `open`, cached until the first load or write. */
   private asOpened: StoredState | null;
   private failure: StorageError | null = null;
   private running: Promise<void> = Promise.resolve();
   private isRunning = false;
   private staging: Promise<void> = Promise.resolve();
-  /** The newest change of the format; groups and snapshots may both ask for one. */
+  /** The latest format upgrade. Chained, because both log writes and snapshots can trigger one. */
   private raising: Promise<void> = Promise.resolve();
   private closing: Promise<void> | null = null;
 
@@ -155,7 +155,7 @@ export class WriteAheadLog implements Storage {
     return [...this.snapshots.values()].at(-1)?.record.bytes ?? 0;
   }
 
-  /** @throws when the batch does not fit what was handed over before: a bug in the caller */
+  /** @throws when the batch is inconsistent with earlier ones, which is a bug in the caller */
   persist(batch: StorageBatch, done: Done): void {
     if (this.refuses(done)) return;
     this.asOpened = null;
@@ -181,7 +181,7 @@ export class WriteAheadLog implements Storage {
   }
 
   /**
-   * Reads the directory as a start of this owner would, without changing it. A failure does not stop the storage.
+   * Reads the directory as a restart with this owner would, without changing it. A failure does not stop the storage.
    * @throws StorageError
    */
   verify(owner: DirectoryOwner): Promise<void> {
@@ -201,7 +201,9 @@ export class WriteAheadLog implements Storage {
     );
   }
 
-  /** A failure is final; `done` receives it after all batches that waited at the time. */
+  /**
+   * Failures are permanent. After one, `done` is called with it, later than all batches that were queued at the time.
+   */
   private refuses(done: Done): boolean {
     const { failure } = this;
     if (failure !== null) queueMicrotask(() => done(failure));
@@ -214,9 +216,9 @@ export class WriteAheadLog implements Storage {
     this.running = this.run();
   }
 
-  /** Works until there is nothing left to do. */
+  /** Processes the queue until it is empty. */
   private async run(): Promise<void> {
-    // All batches handed over in this turn go into one group.
+    // Yield first, so that all batches submitted synchronously go into one group.
     await Promise.resolve();
     for (;;) {
       const group = this.takeGroup();
@@ -226,7 +228,7 @@ export class WriteAheadLog implements Storage {
     this.isRunning = false;
   }
 
-  /** All batches up to the next load; loads at the head of the queue are started. */
+  /** Dequeues all batches up to the next load. Loads at the head of the queue are started. */
   private takeGroup(): { readonly change: LogChange; readonly done: Done }[] {
     const group: { readonly change: LogChange; readonly done: Done }[] = [];
     let taken = 0;
@@ -267,7 +269,7 @@ export class WriteAheadLog implements Storage {
     this.noteEntries(changes);
   }
 
-  /** Raises the format before a command or a snapshot is written that an older program must not find here. */
+  /** Raises the data format before writing a command or snapshot that an older version must not read. */
   private makeFitFor(text: string): Promise<void> {
     const level = this.levelIn(text);
     if (level > 0) this.raising = this.raising.then(() => raiseFormat(this.directory, level));
@@ -298,7 +300,7 @@ export class WriteAheadLog implements Storage {
       segment.highestIndex = Math.max(segment.highestIndex, batch.appended.at(-1)?.index ?? 0);
   }
 
-  /** Deletes obsolete files, unless a load under way may need them. */
+  /** Deletes obsolete files, unless a load in progress may need them. */
   private async deleteOutdated(changes: readonly LogChange[]): Promise<void> {
     for (const { outdated } of changes) for (const record of outdated) await this.deleteSnapshot(record);
     if (this.loads.size > 0) return;
@@ -337,7 +339,7 @@ export class WriteAheadLog implements Storage {
     if (!this.isRunning) this.refuseWaiting();
   }
 
-  /** Reads while later groups are written: the load returns the log as it is now. */
+  /** Loads the log up to its current end, while later groups continue to be written. */
   private startLoad(done: LoadDone): void {
     const snapshot = this.meta.snapshot === null ? null : (this.snapshots.get(this.meta.snapshot.id) ?? null);
     let stored = nothingStored;
@@ -363,7 +365,7 @@ export class WriteAheadLog implements Storage {
     this.loads.add(load);
   }
 
-  /** Runs an action on the directory; an error is final. */
+  /** Runs an action on the directory. An error fails the storage permanently. */
   private async attempt(doing: string, action: () => Promise<void>): Promise<void> {
     try {
       await action();
@@ -426,7 +428,7 @@ async function openDirectory(
   }
 }
 
-/** The reading steps of {@link openDirectory}, up to the end of what a running storage has written. */
+/** The read-only steps of {@link openDirectory}, limited to what the running storage has written so far. */
 async function verifyDirectory(
   directory: string,
   owner: DirectoryOwner,
@@ -461,7 +463,9 @@ async function create(directory: string, owner: DirectoryOwner, sizes: SegmentSi
   return logId;
 }
 
-/** The log of a directory that is being created is one segment of zeros. */
+/**
+ * Throws if a directory without an `owner` file has a log. An interrupted creation leaves only one segment of zeros.
+ */
 async function refuseUnowned(directory: string): Promise<void> {
   const [first, ...others] = await segmentsOf(directory);
   const isBegun = first === undefined || (first === 1 && others.length === 0);
@@ -469,7 +473,7 @@ async function refuseUnowned(directory: string): Promise<void> {
     throw new Corruption('the file owner is missing');
 }
 
-/** Erases the remains of an incomplete write, and deletes the segments before and after those that hold groups. */
+/** Erases a torn tail, and deletes the segments before and after those that hold groups. */
 async function openWriter(
   directory: string,
   { end, isTorn, lastGroups, segments }: RecoveredLog,
@@ -480,7 +484,8 @@ async function openWriter(
     if (number < first || number > end.segment) await deleteSegment(directory, number);
   await syncDirectory(directory);
   const segment = await Segment.open(directory, end.segment);
-  // After a failed write Linux keeps the pages readable but marks them clean, so no sync would flush them.
+  // Rewrite the groups: after a failed write Linux keeps the pages readable but marks them clean, so no sync would
+  // flush them.
   await segment.write(lastGroups, 0);
   if (isTorn) await segment.zero(end.position);
   return new SegmentWriter(directory, sizes, segment, end.position);

@@ -9,11 +9,14 @@ import type { Levels } from './levels.js';
 
 const RAISE = encodeCommand({ type: 'raiseLevel', level: LEVEL });
 
-/** A node that can share a cluster with older programs. Raft itself knows nothing of levels. */
+/**
+ * A Raft node that supports rolling upgrades: it can share a cluster with older versions. The Raft core itself does not
+ * act on feature levels.
+ */
 export class LevelledNode extends RaftNode<CommandResult> {
   private isRaising = false;
 
-  /** @param raised called when an entry that this server has proposed has raised the level */
+  /** @param raised called when an entry proposed by this server has raised the feature level */
   constructor(
     options: RaftNodeOptions<CommandResult>,
     private readonly levels: Levels,
@@ -32,9 +35,10 @@ export class LevelledNode extends RaftNode<CommandResult> {
   }
 
   /**
-   * A program of level 0 may refuse a request that opens its own session, where this one applies it. So while the way
-   * back is open, no such request enters the log. Without `opens` all programs refuse it, and a server then opens a
-   * session by an entry. A client that has named itself cannot do that: for it the level rises at once.
+   * A level-0 version may reject a request that opens its own session, whereas this version applies it. So no such
+   * request may enter the log while a downgrade is possible. With `opens` removed, all versions reject the request, and
+   * the server then opens a session with a separate entry. That does not work for a client that chose its own name, so
+   * its request raises the feature level at once, unless a peer runs an older version.
    */
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
@@ -45,7 +49,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
     return super.propose(command, replyAfter);
   }
 
-  /** Raises the level if this server leads and it is time. To be called about once a second. */
+  /** Raises the feature level if this server is the leader and the delay has passed. Call about once a second. */
   raiseIfDue(): void {
     if (this.isRaising || !this.isLeader || this.levels.risesInMs !== 0) return;
     this.isRaising = true;
@@ -58,7 +62,10 @@ export class LevelledNode extends RaftNode<CommandResult> {
     }
   }
 
-  /** Resolves however the entry ends: a later leader tries again. @throws ServiceError when it is refused at once */
+  /**
+   * Proposes the new feature level. Resolves even if the entry is lost, because a later leader tries again.
+   * @throws ServiceError when the proposal is rejected immediately
+   */
   private raise(): Promise<void> {
     return super.propose(RAISE, 'commit').promise.then(
       (result) => (result === 'applied' ? this.raised() : undefined),

@@ -8,21 +8,21 @@ import { PeerLevels } from './peerLevels.js';
 interface LevelOptions {
   readonly raft: Pick<RaftConfig, 'id' | 'servers' | 'hasDirectory'>;
   readonly level: Pick<ClusterLevel, 'current'>;
-  /** How long all servers must have run a program of a higher level before the cluster's level rises. */
+  /** How long all servers must have supported a higher feature level before the cluster raises its level. */
   readonly afterMs: number;
-  /** The longest time between two answers of a peer that is up. */
+  /** The longest expected interval between two responses from a healthy peer. */
   readonly silenceMs: number;
   readonly nowMs: () => number;
-  /** Called when a peer begins to be shut out, with the reason. */
+  /** Called with the reason when a peer becomes fenced. */
   readonly shutOut?: (peer: NodeId, reason: string) => void;
 }
 
-/** A server's part in an upgrade: it learns the levels of its peers, and shuts out older ones. */
+/** Coordinates a rolling upgrade: tracks the peers' feature levels, and fences peers below the cluster's level. */
 export class Levels {
   private readonly peers: PeerLevels;
   private readonly startedMs: number;
   private readonly excluded = new Set<NodeId>();
-  /** Whether this server, or one that it has heard from, has met an older program. */
+  /** Whether this server, or a peer that it has heard from, has seen an older version in the cluster. */
   private isUpgrading = false;
 
   constructor(private readonly options: LevelOptions) {
@@ -33,14 +33,14 @@ export class Levels {
   }
 
   /**
-   * Whether a program of level 0 may yet have to apply this log. A cluster in memory that has never met one has nothing
-   * to go back to.
+   * Whether the log must stay readable by level-0 versions, for a downgrade. This is unnecessary in an in-memory
+   * cluster that has never included such a version.
    */
   get canDowngrade(): boolean {
     return this.options.level.current === 0 && (this.options.raft.hasDirectory || this.isUpgrading);
   }
 
-  /** On a leader: the peers whose answers it ignores, because their program is below the cluster's level. */
+  /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
   get fencedPeers(): readonly NodeId[] {
     return [...this.excluded];
   }
@@ -49,12 +49,12 @@ export class Levels {
     return this.peers.hasOlder;
   }
 
-  /** On a leader: the servers that the level waits for, because they are silent or run an older program. */
+  /** On a leader: the servers that block raising the feature level, because they are silent or run an older version. */
   get heldBackBy(): readonly NodeId[] {
     return this.options.level.current < LEVEL ? this.peers.holdingBack(this.options.nowMs()) : [];
   }
 
-  /** On a leader: the time until the level rises; undefined when it has risen, or is held back. */
+  /** On a leader: the time until the feature level is raised; undefined if it is already raised or is blocked. */
   get risesInMs(): number | undefined {
     const { level, afterMs, nowMs } = this.options;
     const now = nowMs();
@@ -63,13 +63,13 @@ export class Levels {
     return Math.max(0, Math.max(sinceMs, this.startedMs) + afterMs - now);
   }
 
-  /** Whether an operator waits for the level: a cluster that was just started has no upgrade to report. */
+  /** Whether a pending feature level is worth reporting. A newly started cluster has no upgrade to report. */
   get isAwaited(): boolean {
     const { level, afterMs, nowMs } = this.options;
     return level.current < LEVEL && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
   }
 
-  /** The message, marked while an upgrade is under way. */
+  /** Sets `isUpgrading` on the message during a rolling upgrade. */
   marked<M extends Message>(message: M): M {
     const { sender } = message;
     if (sender === undefined || !this.isUpgrading || this.options.level.current >= LEVEL) return message;
@@ -82,8 +82,9 @@ export class Levels {
   }
 
   /**
-   * The transport, with {@link marked} requests. The answers of a program below the cluster's level count as lost, so it
-   * is never admitted, and gets no snapshot, which it could not load.
+   * Wraps the transport to send {@link marked} requests and to fence older peers. Responses from a version below the
+   * cluster's feature level are treated as lost, so that peer is never promoted and is never sent a snapshot, which it
+   * could not load.
    */
   watching(transport: Transport): Transport {
     return {
@@ -104,9 +105,9 @@ export class Levels {
     };
   }
 
-  /** Learns from an answer; returns why it does not count. */
+  /** Records the feature level in a response. Returns the reason if the response must be ignored. */
   private judge(response: ResponseMessage): string | undefined {
-    // It may come from a server of another cluster.
+    // A rejection may come from a server of another cluster.
     if (response.type === 'refusal') return undefined;
     const { from, sender } = response;
     const { level, nowMs, shutOut } = this.options;

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../raft/types.js';
 import { LEVEL } from '../../protocol/command.js';
 
-/** The level of one peer, as its answers have shown it. */
+/** The feature level that one peer reports in its responses. */
 interface PeerLevel {
   level: number;
   /** Since when it has reported this level without a long silence. */
@@ -11,11 +11,11 @@ interface PeerLevel {
   isAnswering: boolean;
 }
 
-/** The levels that the programs of the peers report in their answers. Only a leader hears from all of them. */
+/** The feature levels that the peers report in their responses. Only a leader hears from all of them. */
 export class PeerLevels {
   private readonly known = new Map<NodeId, PeerLevel>();
 
-  /** @param silenceMs a peer that is silent for longer may have run another program meanwhile */
+  /** @param silenceMs a peer that is silent for longer may have run another version in the meantime */
   constructor(
     private readonly peers: readonly NodeId[],
     private readonly silenceMs: number,
@@ -36,12 +36,15 @@ export class PeerLevels {
     if (known !== undefined) known.isAnswering = false;
   }
 
-  /** Whether a peer ran an older program when it last answered. */
+  /** Whether any peer ran an older version when it last answered. */
   get hasOlder(): boolean {
     return [...this.known.values()].some(({ level }) => level < LEVEL);
   }
 
-  /** The peers that are not known to run a program of this level now: a majority is not enough, since the rest would be lost. */
+  /**
+   * The peers that are not known to support this version's feature level right now. A majority is not enough to raise
+   * the level, because the remaining servers would be fenced.
+   */
   holdingBack(nowMs: number): NodeId[] {
     return this.peers.filter((peer) => {
       const known = this.known.get(peer);
@@ -50,7 +53,7 @@ export class PeerLevels {
     });
   }
 
-  /** Since when all peers have reported this program's level; undefined while one holds it back. */
+  /** Since when all peers have reported this version's feature level; undefined while any peer blocks it. */
   readySince(nowMs: number): number | undefined {
     if (this.holdingBack(nowMs).length > 0) return undefined;
     return Math.max(-Infinity, ...[...this.known.values()].map(({ sinceMs }) => sinceMs));

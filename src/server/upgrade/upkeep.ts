@@ -3,10 +3,13 @@ import { encodeCommand } from '../stateMachine/commandText.js';
 
 const CHECK_MS = 1_000;
 
-/** A deletion gets its date at most this much later: it costs an entry. */
+/** Tombstones are timestamped at most once per this interval, because doing so costs a log entry. */
 const DATE_EVERY_MS = 60 * 60 * 1000;
 
-/** Proposes the entries that time makes due, while this server leads; returns the function that ends this. */
+/**
+ * Starts the leader's periodic tasks: raising the feature level and timestamping tombstones. Returns a function that
+ * stops them.
+ */
 export function keepUp({ node, state, raiseIfDue }: Replica): () => void {
   const { level, files } = state;
   let datedAt = Number.NEGATIVE_INFINITY;
@@ -17,7 +20,7 @@ export function keepUp({ node, state, raiseIfDue }: Replica): () => void {
   const timer = setInterval(() => {
     raiseIfDue();
     const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_EVERY_MS;
-    // If it fails, the files get a later date, and are only remembered for longer.
+    // If this fails, the tombstones get a later timestamp and are merely kept for longer.
     if (isDue && node.isLeader && level.current >= 1) date().catch(() => undefined);
   }, CHECK_MS).unref();
   return () => clearInterval(timer);

@@ -18,27 +18,30 @@ import {
   type LevelSnapshot,
 } from './levelRecords.js';
 
-/** The format of 26f7e91. The next one, 2, was in use for a few hours between two releases. */
+/** The data format of release 0.1. Format 2 was never released. */
 const FORMAT = 1;
 
 const SLOT_BYTES = 16;
 const NUMBER_BYTES = 8;
 
-/** The minimum that LevelDB accepts. It maps tables of 2 MB into memory, and keeps them there while they are open. */
+/** The minimum that LevelDB accepts. LevelDB keeps every open 2 MB table mapped in memory. */
 const OPEN_FILES_MAX = 74;
 
 /** The most that is read from the database at once. */
 const SLICE_BYTES = 256 * 1024;
 const SLICE_RECORDS = 1_000;
 
-/** The paths of the files that a server of 26f7e91 has left. */
+/** The paths of the files that a server of release 0.1 left behind. */
 interface LevelPaths {
   readonly level: string;
-  /** The file with the number of the newest acknowledged group. It was created last, so without it there was none. */
+  /**
+   * The file with the number of the newest acknowledged group. It was created last, so if it is missing, no group was
+   * ever acknowledged.
+   */
   readonly highwater: string;
 }
 
-/** The log, snapshot, term and vote in a LevelDB of 26f7e91. Everything that is read is verified. */
+/** Reads and verifies the log, snapshot, term and vote in a LevelDB of release 0.1. */
 export class LevelDatabase {
   private constructor(
     private readonly db: ClassicLevel,
@@ -48,10 +51,9 @@ export class LevelDatabase {
   ) {}
 
   /**
-   * Opens a copy of the database, which is made in the folder `copy`: LevelDB writes to what it opens.
-   *
-   * @param directory the data directory, for messages
-   * @throws StorageError, Damage, or an error of LevelDB or the file system, see {@link meaningOf}
+   * Copies the database to the folder `copy` and opens the copy, because LevelDB writes to any database that it opens.
+   * @param directory the data directory, for error messages
+   * @throws StorageError, Corruption, or a LevelDB or file system error: see {@link meaningOf}
    */
   static async open(directory: string, paths: LevelPaths, copy: string): Promise<LevelDatabase> {
     const Level = loadClassicLevel(directory);
@@ -87,7 +89,7 @@ export class LevelDatabase {
 
   /**
    * The log, in slices of a few hundred entries.
-   * @throws Damage when an entry is missing or damaged, or the log does not fit the snapshot
+   * @throws Corruption when an entry is missing or corrupt, or the log is inconsistent with the snapshot
    */
   async *entries(): AsyncGenerator<readonly Entry[], void, undefined> {
     const { before, last, snapshot } = this.meta;
@@ -116,7 +118,7 @@ export class LevelDatabase {
 
   /**
    * The chunks of the snapshot, each passed through `translate` when it is read.
-   * @throws Damage when one is missing or damaged
+   * @throws Corruption when a chunk is missing or corrupt
    */
   chunksOf({ id, chunkCount, digest }: LevelSnapshot, translate: (chunk: string) => string): SnapshotChunks {
     const get = (key: string): string | undefined => this.db.getSync(key);
@@ -163,7 +165,7 @@ const NOTHING: LevelMeta = {
   snapshot: null,
 };
 
-/** An optional package, which nothing else needs: not every installation has it. */
+/** Loads `classic-level`, an optional dependency that only the migration needs and that may not be installed. */
 function loadClassicLevel(directory: string): typeof ClassicLevel {
   try {
     const loaded = createRequire(import.meta.url)('classic-level') as { ClassicLevel: typeof ClassicLevel };
@@ -179,10 +181,9 @@ function loadClassicLevel(directory: string): typeof ClassicLevel {
 }
 
 /**
- * Makes a copy that LevelDB may write to. Its tables never change, so a hard link to each is enough. The file that a
- * running server locks is linked as well, so that LevelDB finds the copy locked too.
- *
- * Damaged tables are left out: LevelDB says so if it needs one, and a killed process may have left others unfinished.
+ * Makes a copy that LevelDB may write to. Tables are immutable, so hard links are enough for them. The lock file is
+ * linked too, so that the copy is locked if a server is running on the original. Corrupt tables are left out: a killed
+ * process may have left unfinished tables behind, and LevelDB reports an error if it needs a missing one.
  */
 async function copyDatabase(level: string, copy: string, hasData: boolean): Promise<void> {
   await mkdir(copy);
@@ -223,8 +224,8 @@ export function meaningOf(directory: string, error: unknown): unknown {
     return unusable(directory, 'it is in use by another process', 'stop that process', error);
   const message = reason instanceof Error ? reason.message : '';
   if (codeOf(reason) === 'LEVEL_CORRUPTION') return new Corruption(message);
-  // LevelDB reports system errors only as text. A missing or truncated file of its own is damage, and so is anything
-  // that it does not understand.
+  // LevelDB reports system errors only as text. A missing or truncated database file counts as corruption, and so does
+  // anything that LevelDB cannot parse.
   const isDamage =
     /^(Invalid argument|Not implemented|NotFound): /.test(message) ||
     /^IO error: .*(No such file|[Nn]ot a directory|Is a directory|Invalid argument|truncated)/s.test(message);
@@ -232,9 +233,9 @@ export function meaningOf(directory: string, error: unknown): unknown {
 }
 
 /**
- * The number of the newest acknowledged group, null without the file. It has two slots, each with a number and its
- * CRC-32.
- * @throws Damage
+ * The number of the newest acknowledged group, or null if the file is missing. The file has two slots, each with a
+ * number and its CRC-32.
+ * @throws Corruption
  */
 async function acknowledgedIn(path: string): Promise<number | null> {
   let bytes: Buffer;

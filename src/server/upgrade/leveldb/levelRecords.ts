@@ -3,7 +3,7 @@ import type { Entry, EntryId, HardState } from '../../../raft/types.js';
 import { Corruption } from '../../storage/storage.js';
 
 /**
- * The records of 26f7e91 in its LevelDB. Keys and values are text. A value is `CHECKSUM JSON`, and the checksum covers
+ * The LevelDB records of release 0.1. Keys and values are text. A value is `CHECKSUM JSON`, and the checksum covers
  * the key, too.
  *
  *     identity       {format, server, servers}
@@ -16,7 +16,7 @@ import { Corruption } from '../../storage/storage.js';
 const IDENTITY_KEY = 'identity';
 const META_KEY = 'meta';
 
-/** The owner of a directory, as that version wrote it. */
+/** The owner of a directory, as release 0.1 wrote it. */
 export interface LevelIdentity {
   readonly format: number;
   readonly server: number;
@@ -56,7 +56,7 @@ function padded(number: number): string {
 /** Returns the value under a key. */
 type Get = (key: string) => string | undefined;
 
-/** @throws Damage */
+/** @throws Corruption */
 export function identityIn(get: Get): LevelIdentity {
   const content = contentOf(IDENTITY_KEY, get(IDENTITY_KEY), 'the record of identity');
   if (isRecord(content)) {
@@ -66,7 +66,7 @@ export function identityIn(get: Get): LevelIdentity {
   throw new Corruption('the record of identity makes no sense');
 }
 
-/** @throws Damage */
+/** @throws Corruption */
 export function metaIn(get: Get): LevelMeta {
   const content = contentOf(META_KEY, get(META_KEY), 'the record of term, vote and log');
   if (isRecord(content)) {
@@ -79,7 +79,7 @@ export function metaIn(get: Get): LevelMeta {
 
 /**
  * The entry after `previous`.
- * @throws Damage when the record holds a different entry
+ * @throws Corruption when the record holds a different entry
  */
 export function entryAfter(previous: EntryId, key: string, value: string): Entry {
   const index = previous.index + 1;
@@ -94,7 +94,7 @@ export function entryAfter(previous: EntryId, key: string, value: string): Entry
   return { term, index, kind, command };
 }
 
-/** @throws Damage */
+/** @throws Corruption */
 export function chunkIn(get: Get, id: number, chunk: number): string {
   const key = chunkKey(id, chunk);
   const content = contentOf(key, get(key), `chunk ${chunk} of the snapshot`);

@@ -12,10 +12,9 @@ const TRAILER_BYTES = 5;
 const NOT_COMPRESSED = 0;
 
 /**
- * Whether one of LevelDB's table files, written without compression, has only valid checksums. A damaged table can make
- * LevelDB abort the process in an assertion or an allocation, so only intact ones may reach it.
- *
- * The format is described in LevelDB's doc/table_format.md.
+ * Whether all checksums in an uncompressed LevelDB table file are valid. A corrupt table can make LevelDB abort the
+ * process in an assertion or an allocation, so only intact tables may be passed to it. The format is described in
+ * LevelDB's doc/table_format.md.
  */
 export function isWholeTable(table: Buffer): boolean {
   try {
@@ -27,7 +26,7 @@ export function isWholeTable(table: Buffer): boolean {
   }
 }
 
-/** @throws RangeError, as reading beyond the end does */
+/** @throws RangeError for any corruption, which is also what a read beyond the end throws */
 function verifyTable(table: Buffer): void {
   const footer = table.subarray(Math.max(0, table.length - FOOTER_BYTES));
   if (!footer.subarray(-MAGIC.length).equals(MAGIC)) throw new RangeError('no table');

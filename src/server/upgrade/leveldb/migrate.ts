@@ -13,22 +13,21 @@ import { Corruption, storageErrorOf, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
 import { LevelDatabase, meaningOf } from './levelDatabase.js';
 
-/** The log of 26f7e91, and the number of its newest acknowledged group. */
+/** The database folder of release 0.1, and its file with the number of the newest acknowledged group. */
 const LEVEL = 'level';
 const HIGHWATER = 'highwater';
-/** Where both are kept afterwards. */
+/** Where both are kept after the migration. */
 const KEPT = 'level.26f7e91';
 /** Where the new files are built. */
 const WORK = 'migrating';
 
 /**
- * Migrates a data directory of 26f7e91, a LevelDB, to the current format. Returns the path where the old database is
- * kept; null when there is nothing to migrate.
+ * Migrates a data directory of release 0.1, a LevelDB, to the current format. Returns the path where the old database
+ * is kept, or null if there is nothing to migrate.
  *
- * All new files are built in a folder of their own. Then the old database is renamed, which is the commit point. Before
- * it, the old directory is valid and the next start begins again; after it, the new files are valid and the next start
- * finishes moving them into place.
- *
+ * The new files are built in a separate folder. Then the old database is renamed, which is the commit point. After a
+ * crash before that point, the old directory is valid and the next start begins again. After it, the new files are
+ * valid and the next start finishes moving them into place.
  * @throws StorageError
  */
 export async function migrate(directory: string, own: DirectoryOwner): Promise<string | null> {
@@ -132,12 +131,10 @@ const nothingNew = {
 } as const;
 
 /**
- * The clusters of 26f7e91 had no id. All their servers derive the same one, so that each knows the others, and an empty
- * directory beside them is a learner from the beginning. It does not depend on addresses, which may differ between the
- * servers' cluster files.
- *
- * The id of the directory is derived, too, so an old directory that is migrated a second time, after its server has
- * acknowledged more, is recognised as an older copy.
+ * Clusters of release 0.1 had no id. All their servers derive the same id, so that they recognize each other and a
+ * server with an empty directory joins as a learner. The id does not depend on addresses, which may differ between the
+ * servers' cluster files. The directory id is derived too: if an old directory is migrated a second time, after its
+ * server has acknowledged more entries, it is detected as rolled back.
  */
 function identityOf(server: number, serverCount: number): Identity {
   const cluster = `${MIGRATED}${serverCount}`;
@@ -145,9 +142,9 @@ function identityOf(server: number, serverCount: number): Identity {
 }
 
 /**
- * Marks the requests that open a session. In 26f7e91 every client chose its own name, and its request 1 opened its
- * session, even with an all-digit name, which today only servers assign. The mark is part of the command, so that all
- * servers agree, wherever they get the entry from.
+ * Marks the requests that open a session. In release 0.1 every client chose its own name and opened its session with
+ * request 1, even if the name was all digits, a form that only servers assign now. The mark is part of the command, so
+ * that all servers agree regardless of where they get the entry from.
  */
 function translated(entry: Entry): Entry {
   const { command } = entry;
@@ -159,7 +156,7 @@ function translated(entry: Entry): Entry {
 const FIRST = ',"sequence":1}}';
 const OPENING = ',"sequence":1,"opens":true}}';
 
-/** The chunk with single requests as separate `n` records: they used to be sessions with sequence 0. */
+/** Converts single requests in a snapshot chunk to `n` records. Release 0.1 stored them as sessions with sequence 0. */
 function withSingles(chunk: string): string {
   const records = JSON.parse(chunk) as readonly unknown[];
   return JSON.stringify(records.map((record) => (isSingle(record) ? { n: record.s } : record)));
