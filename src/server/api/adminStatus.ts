@@ -16,11 +16,13 @@ const STATES: Readonly<Record<Role, 0 | 1 | 2>> = { follower: 0, preCandidate: 1
 const DISCONNECTED = 0;
 const CONNECTED = 2;
 
-/** `GET /admin/status` (assignment 000): the state of this server under the names that PySyncObj gives it, and more. */
+/**
+ * `GET /admin/status` (course assignment 000): this server's state under PySyncObj's field names, plus extra fields.
+ */
 export class AdminStatus implements Route {
   readonly needs = { 'GET /admin/status': 'read' } as const;
 
-  /** @param pingPeer whether another server answers; followers have no other way to know this of each other */
+  /** @param pingPeer whether another server answers; followers have no other way to know this about each other */
   constructor(
     private readonly source: StatusSource,
     private readonly pingPeer: (server: number) => Promise<boolean>,
@@ -40,7 +42,7 @@ export class AdminStatus implements Route {
   }
 }
 
-/** The ids of the other servers that answer, and that this one was not told to ignore. */
+/** The ids of the other servers that answer, excluding those cut off by `makeUnreachableFrom`. */
 async function connectedOf(
   { id, servers, node }: StatusSource,
   pingPeer: (server: number) => Promise<boolean>,
@@ -55,7 +57,7 @@ async function connectedOf(
   return new Set(answers.flat());
 }
 
-/** The first part as PySyncObj's `getStatus` prints it; `leader` is null when none is known. */
+/** The first fields match PySyncObj's `getStatus`. `leader` is null when none is known. */
 function adminStatus(
   source: StatusSource,
   connected: ReadonlySet<number>,
@@ -121,7 +123,7 @@ function fieldPerServer(
   );
 }
 
-/** Only a leader keeps these, as in PySyncObj. */
+/** Only a leader has per-peer fields, as in PySyncObj. */
 function fieldPerPeer(
   { servers }: StatusSource,
   prefix: string,
@@ -133,7 +135,7 @@ function fieldPerPeer(
   );
 }
 
-/** For a user who asks which server leads, and whether there can be several. */
+/** Explains in prose which server is the leader, and whether there can be several. */
 function explanation(
   { core, lifecycle, unreachableFrom }: NodeStatus,
   leader: string | null,
@@ -168,16 +170,19 @@ export interface StateCounts {
   readonly keys: number;
   /** Clients whose last request is remembered. */
   readonly sessions: number;
-  /** Approximate memory of files and keys, and the limit that this server enforces while it leads; bytes. */
+  /** Approximate memory used by files and keys, and the limit that this server enforces as leader, in bytes. */
   readonly stateBytes: number;
   readonly stateBytesMax: number;
 }
 
-/** The feature levels of a server and its cluster, and the sums by which its state is compared with others. */
+/** The feature levels of a server and its cluster, and the checksums used to compare its state with other servers'. */
 interface LevelStatus {
   readonly programLevel: number;
   readonly clusterLevel: number;
-  /** Only a leader reports these two, during an upgrade or when the level is overdue; otherwise none, and -1. */
+  /**
+   * Only a leader reports these two, during a rolling upgrade or when raising the level is overdue. Otherwise they are
+   * empty and -1.
+   */
   readonly levelHeldBackBy: readonly number[];
   readonly levelRisesInSeconds: number;
   readonly resultSums: readonly StateChecksum[];
@@ -188,7 +193,7 @@ export interface StatusSource {
   readonly id: number;
   readonly servers: readonly LeaderAddress[];
   readonly node: Pick<RaftNode<unknown>, 'status' | 'isCrashed'>;
-  /** The numbers of servers with another cluster file that send messages here. */
+  /** The ids claimed by servers that have another cluster file and send messages to this one. */
   readonly strangers: ReadonlySet<number>;
   /** The peers that this server cannot call because of a certificate or a token, with the reason. */
   readonly deniedCalls?: ReadonlyMap<number, string>;

@@ -11,7 +11,7 @@ import { answerError, queryOf } from './blocksHttp.js';
 import { checkTimeout, TIMEOUT_MS } from './commands.js';
 import type { Route } from './surfaces.js';
 
-/** Each keeps the old value of whatever changes while it is read. */
+/** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
 const UNDER_WAY_MAX = 2;
 
 const HEADERS = { 'Content-Type': 'application/jsonl', 'Cache-Control': 'no-store' };
@@ -26,12 +26,12 @@ interface BackedUpReplica {
   readonly state: ServiceState;
 }
 
-/** Pieces of the answer; undefined stands for a slice of work that has made none yet. */
+/** Pieces of the response. Undefined marks a slice of work that has produced no output yet. */
 type Pieces = Generator<Buffer | undefined, void, undefined>;
 
 /**
- * `GET /admin/backup`: the state after a linearizable read, without the blocks (docs/reference.md). It is read from the
- * frozen view that snapshots use, in slices between other work, and no faster than the client takes it.
+ * `GET /admin/backup`: streams the state after a linearizable read, without the blocks (docs/reference.md). It reads
+ * the same copy-on-write view as snapshots do, in slices between other work, and no faster than the client receives it.
  */
 export class BackupHttp implements Route {
   readonly needs = { 'GET /admin/backup': 'operate' } as const;
@@ -66,7 +66,7 @@ export class BackupHttp implements Route {
       end(call);
       return;
     }
-    // In one turn, so that the header describes exactly this state.
+    // Both are taken synchronously, so that the header describes exactly this state.
     const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS)];
     this.underWay += 1;
     const release = (): void => {

@@ -16,22 +16,21 @@ const PREFIX = '/blocks/';
 const STORED = '/blocks/stored';
 const BATCH = '/blocks/batch';
 const BYTES = 'application/octet-stream';
-/** The number of hashes in one request. */
+/** The maximum number of hashes in one request. */
 export const HASHES_MAX = 1_000;
-/** Room for the longest request. */
+/** Large enough for the longest list of hashes. */
 const QUESTION_BYTES_MAX = 128 * 1024;
 /** A block never changes. */
 const CACHED = 'private, max-age=31536000, immutable';
 
-/** The part of a replica that the routes of blocks use. */
+/** The part of a replica that the block routes use. */
 interface BlockReplica {
   readonly node: Pick<RaftNode<unknown>, 'requireRunning' | 'cutLinks'>;
   readonly state: { readonly epoch: { readonly current: number } };
 }
 
 /**
- * Blocks as they are, at `/blocks/HASH`, and the query for which of them are stored (docs/blocks.md). Every server
- * serves it.
+ * Raw blocks at `/blocks/HASH`, and the query for which blocks are stored (docs/blocks.md). Available on every server.
  */
 export class BlocksHttp implements Route {
   readonly needs = {
@@ -41,7 +40,7 @@ export class BlocksHttp implements Route {
     'PUT /blocks/batch': 'write',
   } as const;
 
-  /** @param own for other servers, each of which asks for this server's own blocks only */
+  /** @param own the local store, for requests from peers, which ask only for this server's own blocks */
   constructor(
     private readonly replica: BlockReplica,
     private readonly blocks: ClusterBlocks,
@@ -58,7 +57,7 @@ export class BlocksHttp implements Route {
 
   handle(call: HttpCall): void {
     const query = queryOf(call);
-    // A client gives no number, and NaN is never cut off.
+    // Clients send no server id, and the link to NaN is never cut.
     const from = Number(query.get('from') ?? NaN);
     this.replica.node.cutLinks.deliver(from, () => this.route(call, query));
   }
@@ -93,7 +92,7 @@ export class BlocksHttp implements Route {
     }
   }
 
-  /** @param begin looks at the request before its body comes, and returns the function that stores it */
+  /** @param begin validates the request before its body arrives, and returns the function that stores the body */
   private receive(call: HttpCall, begin: () => (body: Buffer) => Promise<void>): void {
     const done = async (
       body: Buffer | 'not inflatable',
@@ -123,7 +122,7 @@ export class BlocksHttp implements Route {
     else call.nothing(headers);
   }
 
-  /** When one of the blocks fails, others may be stored: that does no harm. */
+  /** If one block fails, others may still be stored, which is harmless. */
   private async storeAll(call: HttpCall, body: Buffer, isLocal: boolean): Promise<void> {
     const blocks = unpackBlocks(body);
     if (blocks === undefined) throw new InputError('the last block is not complete');
@@ -132,7 +131,7 @@ export class BlocksHttp implements Route {
     sendJson(call, 200, { isNew: placed.map(({ isNew }) => isNew) });
   }
 
-  /** @throws InputError when the bytes are not those of the hash */
+  /** @throws InputError when the bytes do not match the hash */
   private async place(
     hash: string,
     block: Uint8Array,
@@ -186,7 +185,7 @@ export class BlocksHttp implements Route {
     const { own, blocks } = this;
     this.replica.node.requireRunning();
     const hashes = hashesIn(text);
-    // Before the stores are asked: the answer must not be younger than the epoch that vouches for it.
+    // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
     const asked = this.replica.state.epoch.current;
     const stored = await (isLocal ? own : blocks).has(hashes);
     this.replica.node.requireRunning();
@@ -194,7 +193,7 @@ export class BlocksHttp implements Route {
   }
 }
 
-/** Answers with the status for an error of blocks or of the service. */
+/** Sends the HTTP error response for a block store error or a service error. */
 export function answerError(call: HttpCall, error: unknown): void {
   const kind = error instanceof ServiceError ? error.kind : blockErrorOf(error);
   if (error instanceof InputError) call.text(400, error.message);
@@ -246,17 +245,16 @@ function hashesIn(text: string): string[] {
   });
 }
 
-/** A part of a body: its first and its last byte. */
+/** A byte range; both ends are inclusive. */
 interface ByteRange {
   readonly from: number;
   readonly to: number;
 }
 
 /**
- * The single part that a `Range` header asks for (RFC 9110, section 14.2); undefined without one, and for anything that
- * is not such a header or asks for several parts: then the whole body is the answer.
- *
- * @param size of the whole, in bytes
+ * Parses a `Range` header with a single range (RFC 9110, section 14.2). Returns undefined if the header is absent,
+ * malformed or has several ranges; the whole body is sent then.
+ * @param size the size of the whole body, in bytes
  */
 export function rangeOf(header: string | undefined, size: number): ByteRange | 'not satisfiable' | undefined {
   const [, first = '', last = ''] = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(header?.trim() ?? '') ?? [];

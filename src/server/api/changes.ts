@@ -6,11 +6,11 @@ import { checkTimeout, InputError } from './commands.js';
 import { answerError, queryOf } from './blocksHttp.js';
 import type { Route } from './surfaces.js';
 
-/** Clients that may wait at a time. */
+/** Limit on concurrently waiting clients. */
 const WAITING_MAX = 1_000;
-/** How long a request waits unless it says otherwise. */
+/** The default timeout of a request. */
 const TIMEOUT_MS = 30_000;
-/** How much longer it waits for a majority to confirm that nothing has changed. */
+/** Additional time for a majority to confirm that nothing has changed. */
 const CONFIRM_MS = 2_000;
 
 /** The replicated state, as far as it reports changes to files. */
@@ -24,13 +24,13 @@ interface ChangingFiles {
 interface Waiter {
   readonly since: number;
   readonly call: HttpCall;
-  /** Takes it out of the list. */
+  /** Removes the waiter from the set. */
   readonly leave: () => void;
 }
 
 /**
- * `GET /changes?since=INDEX`: waits for a change of a file (docs/blocks.md). An update of a file costs nothing while
- * no client waits, and otherwise one look at the list for all updates of a turn.
+ * `GET /changes?since=INDEX`: a long poll for changes to files (docs/blocks.md). File updates cost nothing extra while
+ * no client is waiting, and otherwise one scan of the waiters per event loop iteration.
  */
 export class Changes implements Route {
   readonly needs = { 'GET /changes': 'read' } as const;
@@ -44,7 +44,7 @@ export class Changes implements Route {
     private readonly read: (timeoutMs: number) => PendingCall<unknown>,
   ) {}
 
-  /** Clients that wait. */
+  /** The number of waiting clients. */
   get waiting(): number {
     return this.waiters.size;
   }
@@ -71,7 +71,7 @@ export class Changes implements Route {
     }
   }
 
-  /** To be called when this server has gone down or come back: no client waits on a server that is down. */
+  /** Call on every lifecycle change. Fails all waiting requests if this server is down. */
   reconsider(): void {
     try {
       this.requireRunning();
@@ -104,7 +104,7 @@ export class Changes implements Route {
     call.onHangUp(leave);
   }
 
-  /** A server that is cut off hears of no change, so only a majority can say that there was none. */
+  /** A partitioned server sees no changes, so only a linearizable read can confirm that there were none. */
   private async confirm(call: HttpCall, since: number): Promise<void> {
     if (!this.isAnswered(since)) await waitFor(this.read(CONFIRM_MS), call);
     this.answer(call, this.isAnswered(since));
@@ -123,7 +123,7 @@ export class Changes implements Route {
     });
   };
 
-  /** An index above this server's own belongs to a log that this server does not have, or not yet. */
+  /** An index above `lastApplied` is answered at once: it comes from another log, or this server is behind. */
   private isAnswered(since: number): boolean {
     return this.state.filesChangedAt > since || since > this.state.lastApplied;
   }

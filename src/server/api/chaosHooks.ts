@@ -1,14 +1,14 @@
 import { cutOffText } from '../../protocol/errors.js';
 import type { RaftNode } from '../../node/raftNode.js';
 
-/** The calls that take a server down on purpose. `caller` is the address that the call came from. */
+/** The fault injection hooks. `caller` is the address that the call came from. */
 export interface ChaosHooks {
   crash(caller?: string): void;
   restore(done: () => void, caller?: string): void;
   makeUnreachableFrom(peers: readonly number[], caller?: string): void;
 }
 
-/** The hooks of a node, with one line for each call that changes something. */
+/** Wraps a node's hooks to log one line for each call that changes something. */
 export function reportingHooks(
   node: Pick<RaftNode<unknown>, keyof ChaosHooks | 'status'>,
   report: (line: string) => void,

@@ -28,15 +28,15 @@ interface CollectingReplica {
   };
 }
 
-/** A step of a collection that came too early, too late, or at the same time as that of another one; nothing was done. */
+/** A garbage collection step came too early, too late, or conflicted with another collection. Nothing was done. */
 class OutOfStepError extends Error {
   override readonly name = 'OutOfStepError';
 }
 
 /**
- * The server's part in garbage collection, which `surfstore blocks gc` leads: `GET /blocks` is the usage of the store,
- * `POST /blocks/collection` a step. The server itself decides what no file needs, from a state that a majority has
- * confirmed; no client can make it remove a block that a file needs.
+ * The server side of block garbage collection, which `surfstore blocks gc` coordinates. `GET /blocks` returns the
+ * store's usage, and `POST /blocks/collection` runs one step. The server itself determines which blocks are
+ * unreferenced, after a linearizable read, so no client can make it delete a block that a file needs.
  */
 export class Collections implements Route {
   readonly needs = { 'GET /blocks': 'read', 'POST /blocks/collection': 'operate' } as const;
@@ -109,7 +109,7 @@ export class Collections implements Route {
     }
   }
 
-  /** Only one of several collections can raise the epoch to the same number, and only that one may go on. */
+  /** Of several concurrent collections, only one can raise the epoch to a given number, and only that one continues. */
   private async raise(call: HttpCall, epoch: number): Promise<void> {
     const { result, repeated } = await waitFor(
       this.replica.router.propose(encodeRaiseEpoch(epoch), TIMEOUT_MS),
@@ -137,7 +137,7 @@ export class Collections implements Route {
     this.swept(call, isDry, await own.sweep({ collection, isReferenced, graceMs, isAbandoned }));
   }
 
-  /** One server does all of it for the others. */
+  /** With a shared store, one server runs the whole collection. */
   private async sweepShared(call: HttpCall, fields: Readonly<Record<string, unknown>>): Promise<void> {
     const { own } = this;
     const { state } = this.replica;
@@ -152,9 +152,8 @@ export class Collections implements Route {
   }
 
   /**
-   * From a state that has every update that was acknowledged before, so every one that carries an earlier epoch.
-   *
-   * @param check looks at this state first
+   * The referenced blocks after a linearizable read, which includes every accepted update from an earlier epoch.
+   * @param check validates the state first
    */
   private async neededBlocks(call: HttpCall, check?: () => void): Promise<ReadonlySet<string>> {
     const { router, state } = this.replica;
@@ -201,16 +200,16 @@ function numberIn(fields: Readonly<Record<string, unknown>>, name: string): numb
   return value as number;
 }
 
-/** Milliseconds of the event loop that marking takes before other work has a turn. */
+/** How long marking runs before yielding to the event loop. */
 const TURN_MS_MAX = 5;
 
-/** Anything in a text that may be a SHA-256: in hex, perhaps without its first zeros, or in base64 of either alphabet. */
+/** Anything that may be a SHA-256: hex, possibly without leading zeros, or base64 in either alphabet. */
 const HEX = /[0-9a-f]{56,64}/gi;
 const BASE64 = /[A-Za-z0-9+/_-]{43}/g;
 
 /**
- * The keys of all blocks that the files need. Hash lists are opaque, so whatever looks like a hash anywhere in one
- * counts: a text that only looks like it keeps a block too many, and never loses one.
+ * The mark phase: the keys of all blocks that files refer to. Hash lists are opaque, so marking is conservative:
+ * anything that looks like a hash counts. A false match keeps an extra block, but never loses one.
  */
 export async function referencedBlocks(files: FileList): Promise<ReadonlySet<string>> {
   const keys = new Set<string>();
@@ -229,7 +228,7 @@ export async function referencedBlocks(files: FileList): Promise<ReadonlySet<str
 
 const KEYS_PER_LOOK = 64;
 
-/** Undefined stands for a part without a key, which has taken time nonetheless. */
+/** Undefined marks a part that had no key but still took time. */
 type Keys = Generator<string | undefined, void, undefined>;
 
 function* keysOfFiles(files: FileList): Keys {
@@ -260,7 +259,7 @@ function* keysInText(text: string): Keys {
   yield undefined;
 }
 
-/** Those of a long text are found one by one; `matchAll` would cost a short one a copy of the expression. */
+/** Matches long text lazily. Short text uses `match`, because `matchAll` copies the regular expression. */
 function* matchesOf(pattern: RegExp, text: string): Generator<string, void, undefined> {
   if (text.length <= SLICE_CHARS) yield* text.match(pattern) ?? [];
   else for (const [match] of text.matchAll(pattern)) yield match;

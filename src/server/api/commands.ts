@@ -11,9 +11,8 @@ import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { namesOf } from '../../wire/slices/values.js';
 
 /**
- * The result of a change that took effect or was refused for what it asks.
- *
- * @throws ServiceError when it was refused for its request id
+ * Returns the result of a command that was applied, or rejected because of its content.
+ * @throws ServiceError when it was rejected because of its request id or its garbage collection epoch
  */
 export function requireKnown(result: CommandResult): CommandResult {
   if (result === 'stale')
@@ -72,7 +71,7 @@ export class TooLargeError extends InputError {
   override readonly name = 'TooLargeError';
 }
 
-/** An explanation of a text that JSON.parse refuses with this error; it names common mistakes. */
+/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
 export function notJson(what: string, text: string, error: unknown): string {
   if (text.trim() === '') return `${what} is empty`;
   const hint = /['\u2018-\u201f]/.test(text) ? '; JSON wants straight double quotes' : '';
@@ -92,9 +91,8 @@ export function checkKey(key: unknown): string {
 }
 
 /**
- * The parameters of a listing; null counts as left out. A name that is not known is refused: with a mistake in
- * `prefix` the client would get all keys, and might delete them.
- *
+ * Validates the parameters of a listing; null counts as omitted. Unknown parameters are rejected, because a client that
+ * misspells `prefix` would get all keys, and might delete them.
  * @throws InputError
  */
 export function checkKeyQuery({
@@ -124,7 +122,10 @@ function checkBound(name: string, text: unknown): string {
   throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
 }
 
-/** A value as JSON.parse returns it, unless it is missing or too deep. @throws InputError */
+/**
+ * Validates a value from JSON.parse: it must be present and not nested too deeply.
+ * @throws InputError
+ */
 export function checkValue(value: unknown): JsonValue {
   if (value === undefined) throw new InputError('the value is missing');
   checkParts(value, DEPTH_MAX);

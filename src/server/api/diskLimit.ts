@@ -4,21 +4,21 @@ import { definitionOf } from '../stateMachine/commandTable.js';
 import { decodeCommand } from '../stateMachine/commandText.js';
 import type { DiskReading, DiskWatch } from '../storage/diskSpace.js';
 
-/** The state is on the disk up to three times: the stored snapshot, a log of that size, and the next snapshot. */
+/** The state is on disk up to three times: the current snapshot, a log of the same size, and the next snapshot. */
 const COPIES = 3;
-/** Beside the copies: a quarter of the room, for the tail of the log and segments that are not full. */
+/** A quarter of the capacity is reserved for the log tail and partly filled segments. */
 const RESERVE_SHARE = 4;
 const RESERVE_BYTES_MAX = 128 * 1024 * 1024;
 const NEAR_BYTES = 128 * 1024 * 1024;
-/** The log asks for a snapshot at the latest when it has grown by this part of the room. */
+/** A snapshot is taken at the latest when the log has grown by the capacity divided by this. */
 const LOG_SHARE = 32;
 
-/** A session in a snapshot, and what the log adds to a command; approximate. */
+/** Approximate size of a session in a snapshot, and the log's overhead per command. */
 const SESSION_BYTES = 100;
 const ENTRY_BYTES = 64;
-/** No text takes more than this many bytes in a snapshot for each byte in memory: JSON writes `\u0000` for one. */
+/** Worst-case snapshot bytes per byte in memory: JSON writes a zero byte as `\u0000`. */
 const EXPANSION_MAX = 6;
-/** No delete is longer than this, with the longest key and the longest name of a client. */
+/** The longest possible delete command, with the longest key and client name. */
 const DELETE_CHARS_MAX = 32_768;
 
 interface DiskLimitParts {
@@ -29,24 +29,24 @@ interface DiskLimitParts {
     readonly sessions: { readonly size: number };
     growthBy(command: string): number;
   };
-  /** The limit of the memory, which is asked first. */
+  /** The memory limit, which is checked first. */
   readonly memory: Pick<StateLimit, 'roomFor'>;
-  /** No command makes the state grow by more than this for each character. */
+  /** Upper bound on the state's growth per character of a command. */
   readonly bytesPerCharMax: number;
 }
 
 /**
- * Keeps the leader's disk from filling up. A write that fails ends its server, and the servers of a cluster hold the
- * same, so equal disks would end all of them at one moment. There are two rules:
+ * A disk quota that keeps the leader's disk from filling up. A failed write is fatal, and all servers store the same
+ * data, so servers with equal disks would all fail at once. There are two rules:
  *
- * 1. The state may grow only as far as its log and its snapshots will always fit. Overwrites and deletes continue at
- *    this limit, and a delete makes room at once.
- * 2. When others have filled the disk, so that the next snapshot would not fit, only deletes are accepted.
+ * 1. The state may grow only as long as its log and snapshots always fit. Overwrites and deletes are still accepted at
+ * this limit, and a delete frees quota at once.
+ * 2. If other programs have filled the disk so that the next snapshot would not fit, only deletes are accepted.
  */
 export class DiskLimit {
-  /** The reason of the last refusal, and how many there were. */
+  /** The number of rejected writes, and the reason for the latest. */
   refusals = { count: 0, reason: '' };
-  /** Whether the cluster can do without this server, so that its disk limits nothing. */
+  /** Disables the limit while a majority without this server has enough space: see `comparePeerDisks`. */
   isLifted = false;
   /** Bytes in a snapshot for each byte of {@link contentBytes}. */
   private expansion = 1;
@@ -60,7 +60,7 @@ export class DiskLimit {
     return disk.space === null ? undefined : Math.max(0, this.roomToGrow(disk.space) + state.bytes);
   }
 
-  /** All that log and snapshots may take; Infinity while nothing is known of the disk. */
+  /** The disk capacity available to the log and snapshots; Infinity until the disk has been measured. */
   get roomBytes(): number {
     const { space } = this.parts.disk;
     return space === null ? Infinity : roomOf(space);
@@ -72,7 +72,10 @@ export class DiskLimit {
     return space !== null && Math.min(this.roomToGrow(space), this.roomToSpare(space, 0)) < NEAR_BYTES;
   }
 
-  /** Whether the next snapshot would not fit beside all that is on the disk, where an older one may be kept for a follower. */
+  /**
+   * Whether the next snapshot would not fit. No staged snapshot is discounted, because the second snapshot on disk may
+   * be an older one kept for a follower.
+   */
   get isShort(): boolean {
     const { space } = this.parts.disk;
     return space !== null && this.roomToSpare({ ...space, stagedBytes: 0 }, 0) < 0;
@@ -83,12 +86,14 @@ export class DiskLimit {
     return Math.floor(this.roomBytes / LOG_SHARE);
   }
 
-  /** The newest snapshot is of the present state. The state may be much larger by the time that it is written. */
+  /**
+   * Records the state's size when a snapshot begins. The state may be much larger by the time the snapshot is written.
+   */
   noteState(): void {
     this.notedBytes = this.contentBytes;
   }
 
-  /** The snapshot of the state that was noted takes this many bytes. */
+  /** Updates the expansion factor from the file size of the snapshot recorded by `noteState`. */
   calibrate(snapshotBytes: number): void {
     this.expansion = Math.min(EXPANSION_MAX, Math.max(1, snapshotBytes / Math.max(1, this.notedBytes)));
   }
@@ -140,7 +145,7 @@ export class DiskLimit {
     return state.bytes + SESSION_BYTES * state.sessions.size;
   }
 
-  /** The room that is left beside the next snapshot, once this much more is in the log. */
+  /** The headroom left after the next snapshot, once `logBytes` more are in the log. */
   private roomToSpare({ freeBytes, stagedBytes, segmentBytes }: DiskReading, logBytes: number): number {
     const forSnapshot =
       freeBytes + stagedBytes - 2 * segmentBytes - this.parts.disk.announcedBytes - logBytes;
@@ -154,12 +159,12 @@ export class DiskLimit {
   }
 }
 
-/** All that log and snapshots may take. It stays the same while they come and go. */
+/** The capacity available to the log and snapshots. It stays constant as their files are created and deleted. */
 function roomOf({ freeBytes, usedBytes }: DiskReading): number {
   return freeBytes + usedBytes;
 }
 
-/** Deletes, and what they need: a session for the client, an epoch for the collection of blocks. */
+/** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
 function makesRoom(command: string, growth: number): boolean {
   if (growth > 0 || command.length > DELETE_CHARS_MAX) return false;
   const decoded = decodeCommand(command);

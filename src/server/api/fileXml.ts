@@ -12,15 +12,13 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import { invalidParams } from './method.js';
 
-/** Files whose XML is made and kept together: an update rebuilds one such group, and a reply writes few pieces. */
+/** Files whose XML is cached together. An update rebuilds only one group, and a reply consists of few pieces. */
 const FILES_PER_PIECE = 32;
 
 const OPENING = Buffer.from('<value><struct>');
 const CLOSING = Buffer.from('</struct></value>');
 
-/**
- * The XML of neighbouring files. A record never changes, so it is right for as long as these are the files' records.
- */
+/** The cached XML of adjacent files. Records are immutable, so it is valid as long as the files have these records. */
 interface Piece {
   readonly records: readonly FileRecord[];
   /** One buffer, unless the files are long. */
@@ -28,15 +26,16 @@ interface Piece {
 }
 
 /**
- * The answer of getfileinfomap: a struct of file name -> [version, hash list]. All replies share its bytes: each group
- * of files is written once per update of one of them. Everything is emitted in pieces, so that a long listing never
- * delays a heartbeat.
+ * The response of getfileinfomap: a struct of file name -> [version, hash list]. All replies share the cached bytes,
+ * and a group of files is serialized again only when one of them is updated. The output is emitted in pieces, so that a
+ * long listing never delays a heartbeat.
  */
 export class FileMapXml {
   /** By position in the list: files keep theirs, and new ones come last. */
   private pieces: Piece[] = [];
 
-  /** @param files the contents of the listing, however late it is written
+  /**
+   * @param files the contents of the listing, fixed even if it is serialized later
    * @param bytes approximate size of the listing
    */
   write(files: FileList, bytes = 0): PrebuiltXml {
@@ -69,7 +68,7 @@ export class FileMapXml {
   }
 }
 
-/** In parts of about a slice: a single file can be long. */
+/** Yields parts of about `SLICE_CHARS`, because a single file can be long. */
 function* membersXml(files: FileList): Generator<string, void, undefined> {
   let xml = '';
   for (const [name, { version, hashList }] of files) {

@@ -10,11 +10,14 @@ import type { FileMetadata } from '../stateMachine/fileMetadata.js';
 import { method, type Method } from './method.js';
 import { flag, wholeNumber } from './validate.js';
 
-/** The names in one entry, in UTF-16 units: with the longest name, and all of them escaped, it fits the smallest body. */
+/**
+ * The size of the names in one entry, in UTF-16 code units. Even with a maximum-length name added and every character
+ * escaped, the entry fits the smallest allowed request body.
+ */
 const ENTRY_CHARS = 3_000;
 const NAMES_PER_SLICE = 5_000;
 
-/** The methods that forget the names of deleted files, and tell clients about it. */
+/** The methods that purge ("forget") the tombstones of deleted files, and report how many were purged. */
 export function forgettingMethods(replica: Replica): Method[] {
   const { node, state } = replica;
   return [
@@ -44,7 +47,7 @@ export function forgettingMethods(replica: Replica): Method[] {
   ];
 }
 
-/** Many small entries, one after another: clients are served in between, and a call that is repeated does the rest. */
+/** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
 async function forgetDeleted(
   replica: Replica,
   ageMs: number,
@@ -59,7 +62,7 @@ async function forgetDeleted(
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;
   if (!isDryRun && files.hasUndatedDeletions) await propose({ type: 'dateDeletions', atMs });
-  // A dry run counts those that a real one would date first.
+  // A dry run also counts the tombstones that a real run would timestamp first.
   const batches = await inSlices(dueNames(files, deletedByMs, isDryRun ? atMs : Infinity));
   if (isDryRun) return batches.reduce((sum, names) => sum + names.length, 0);
   const before = files.forgotten.forgotten;
@@ -68,9 +71,8 @@ async function forgetDeleted(
 }
 
 /**
- * The names of the files that were deleted by this time, in batches for one entry each.
- *
- * @param undatedMs counts as the time of a deletion that has none
+ * The names of the files that were deleted by `deletedByMs`, in batches of one entry each.
+ * @param undatedMs the time assumed for tombstones that have no timestamp
  */
 function* dueNames(files: FileMetadata, deletedByMs: number, undatedMs: number): Sliced<string[][]> {
   const batches: string[][] = [];

@@ -11,8 +11,8 @@ const JSON_TYPE = 'application/json';
 const BYTE_ORDER_MARK = '\ufeff';
 
 /**
- * Reads a JSON body and hands over its text; a body that is too large, compressed in an unknown way, of another type or
- * not UTF-8 is answered here.
+ * Reads a JSON body and passes its text to `done`. Sends an error response instead if the body is too large, has an
+ * unknown content encoding or another content type, or is not UTF-8.
  */
 export function readJson(call: HttpCall, bytesMax: number, done: (text: string) => void): void {
   const type = mediaTypeOf(call.request.headers);
@@ -50,7 +50,7 @@ export function sendJsonPieces(
     call.text(503, `overloaded: ${tooMuchUnread}`);
 }
 
-/** Text up to this length is sent as it is. */
+/** Text up to this length is sent as a single string. */
 const SENT_CHARS = 4 * 1024;
 
 function isShortText(pieces: readonly (string | Uint8Array)[]): boolean {

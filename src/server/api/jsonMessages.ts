@@ -27,7 +27,7 @@ import type { KeyValueService } from './keyValueService.js';
 import { SharedJson } from './sharedJson.js';
 import type { Route } from './surfaces.js';
 
-/** The reply to a message (assignment 001). `error` and `outcome` of a `fail` are for programs. */
+/** The reply to a message (course assignment 001). In a `fail`, `error` and `outcome` are machine-readable. */
 type JsonReply =
   | {
       readonly code: 'success';
@@ -57,7 +57,7 @@ interface JsonMessagesParts {
   readonly access?: Access | undefined;
 }
 
-/** The lowest level for each type of message. */
+/** The permission that each type of message requires. */
 export const messageLevels: Readonly<Record<Message['type'], AccessLevel>> = {
   get: 'read',
   list: 'read',
@@ -71,14 +71,14 @@ type Fields = Readonly<Record<string, unknown>>;
 
 const EXAMPLE = 'a message is {"type": "put", "payload": {"key": "k", "value": "v"}}';
 
-/** The error of input that is not a JSON object, or has no payload. */
+/** Thrown for input that is not a JSON object, or has no payload. */
 class NoMessageError extends InputError {
   override readonly name = 'NoMessageError';
 }
 
 /**
- * The key/value service of assignment 001: one JSON message, one reply, by `POST /messages` or as lines over TCP.
- * Values may be anything that JSON can carry. A server that does not lead redirects to the one that does.
+ * The key/value API of course assignment 001: one reply per JSON message, by `POST /messages` or as lines over TCP.
+ * Values may be any JSON. A server that is not the leader redirects to the leader.
  */
 export class JsonMessages implements Route {
   readonly needs = { 'POST /messages': 'read' } as const;
@@ -117,7 +117,7 @@ export class JsonMessages implements Route {
     return (await this.jsonOf(reply)).map(bytesOf);
   }
 
-  /** The reply as JSON; that of a long value is made once for all its readers. */
+  /** The reply as JSON. A long value is serialized once for all its readers. */
   private async jsonOf(reply: JsonReply): Promise<readonly (string | Uint8Array)[]> {
     if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
       return [JSON.stringify(reply)];
@@ -222,7 +222,10 @@ function outcomeOf(reply: JsonReply): string {
   return reply.code === 'success' ? 'ok' : reply.code;
 }
 
-/** @param named the request id that came beside the message @throws InputError */
+/**
+ * @param named returns the request id from the Idempotency-Key header
+ * @throws InputError
+ */
 function* messageOf(text: string, named: () => RequestId | undefined = () => undefined): Sliced<Message> {
   const fields = yield* parsed(text);
   const type = typeof fields['type'] === 'string' ? fields['type'].toLowerCase() : undefined;
@@ -249,8 +252,7 @@ function* messageOf(text: string, named: () => RequestId | undefined = () => und
 }
 
 /**
- * The request id, which may be in the message, beside it, or in both places.
- *
+ * The request id, which may be in the message, in the header, or in both.
  * @throws InputError when they differ
  */
 function requestOf(within: unknown, beside: RequestId | undefined): RequestId | undefined {

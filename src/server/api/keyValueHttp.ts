@@ -22,7 +22,7 @@ const LIST = '/keys';
 const PREFIX = '/keys/';
 const NO_SUCH_KEY = 'There is no such key.';
 const SESSIONS = '/sessions';
-/** Methods that are counted under their names. */
+/** The HTTP methods that get their own label in the metrics. */
 const METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'POST', 'DELETE']);
 
 interface Change {
@@ -31,8 +31,8 @@ interface Change {
 }
 
 /**
- * The key/value service of assignment 000 at `/keys/KEY`: values are lists of strings. `/keys` lists the keys. At `/sessions`
- * clients that number their writes open sessions. Every server serves it, whichever leads.
+ * The key/value API of course assignment 000 at `/keys/KEY`, whose values are lists of strings. `/keys` lists the keys,
+ * and `/sessions` opens a session for clients that number their writes. Available on every server, not only the leader.
  */
 export class KeyValueHttp implements Route {
   readonly needs = {
@@ -144,7 +144,10 @@ function decoded(text: string, what: string): string {
   }
 }
 
-/** The parameters that say which keys are wanted, as a message would have them. @throws InputError */
+/**
+ * The listing parameters, in the same form as in a JSON message.
+ * @throws InputError
+ */
 function listParametersOf(query: URLSearchParams): Record<string, unknown> {
   const given = [...query].filter(([name]) => name !== 'timeout_ms' && name !== 'consistency');
   const parameters = Object.fromEntries(

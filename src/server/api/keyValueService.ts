@@ -21,13 +21,13 @@ import type { Proposals } from './proposals.js';
 interface KeyValueParts {
   readonly router: LeaderRouter<CommandResult>;
   readonly keys: KeyValue;
-  /** Numbers the writes of clients that do not number their own. */
+  /** Assigns request ids to the writes of clients that send none. */
   readonly sessions: ClientSessions;
-  /** Digits that no other process has: the ids of these sessions begin with them. */
+  /** Digits unique to this process, used as the prefix of those sessions' ids. */
   readonly ownDigits: string;
   /** The index of the last entry that this server has applied. */
   readonly lastApplied: () => number;
-  /** Whether these sessions need an entry of their own, as older programs expect. @default never */
+  /** Whether those sessions must be opened by a separate entry, as older versions expect. @default never */
   readonly opensByEntry?: () => boolean;
   /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
   readonly salt?: string;
@@ -44,14 +44,14 @@ export interface WaitOptions {
   readonly whenElsewhere?: WhenElsewhere | undefined;
 }
 
-/** A write: with the client's own request id it takes effect once, however often it is sent. */
+/** The options of a write. With a client's request id, the write takes effect once however often it is sent. */
 export interface WriteLimits extends WaitOptions {
   readonly request: RequestId | undefined;
 }
 
 type RoutedCommand = RoutedResult<CommandResult>;
 
-/** Put, append, delete, get and list on any server of the cluster, with a deadline. Arguments have been checked. */
+/** Put, append, delete, get and list on any server of the cluster, with a deadline. Callers validate the arguments. */
 export class KeyValueService {
   private ownSessions = 0;
 
@@ -80,13 +80,19 @@ export class KeyValueService {
     return result === 'applied';
   }
 
-  /** The value at some moment between call and answer, undefined when there is none. @throws ServiceError */
+  /**
+   * A linearizable read of a value; undefined if the key does not exist.
+   * @throws ServiceError
+   */
   async get(key: string, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<JsonValue | undefined> {
     await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
     return this.parts.keys.get(key);
   }
 
-  /** A page of the keys at some moment between call and answer. @throws ServiceError */
+  /**
+   * A linearizable read of a page of keys.
+   * @throws ServiceError
+   */
   async list(query: KeyQuery, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<KeyPage> {
     await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
     return this.parts.keys.page(query);
@@ -121,10 +127,9 @@ export class KeyValueService {
   }
 
   /**
-   * Refuses to make a key that HTTP clients mistake for a relative path segment. Those that an earlier version has made
-   * can be used.
-   *
-   * @returns the limits with the time that is left
+   * Refuses to create the keys `.` and `..`, which HTTP clients treat as relative path segments. Such keys remain
+   * usable if an earlier version created them.
+   * @returns the limits with the remaining time
    */
   private async refuseNewStep(key: string, limits: WriteLimits): Promise<WriteLimits> {
     if (key !== '.' && key !== '..') return limits;
@@ -167,7 +172,7 @@ export class KeyValueService {
         const routed = await propose(call.request, () => call.end('used'));
         const isForgotten = routed.result === 'sessionExpired';
         call.end(isForgotten ? 'expired' : 'used');
-        // It was forgotten before the first attempt: nothing was done under this number.
+        // If the session had expired before the first attempt, nothing was done: retry in a new session.
         if (!isForgotten || routed.repeated) return resultOf(routed);
       } catch (error) {
         call.end(isCertainlyNotDone(error) ? 'unused' : 'used');
@@ -176,7 +181,9 @@ export class KeyValueService {
     }
   }
 
-  /** A request that opens its session itself, so that a write is a single entry. Its id begins with 0, as no other does. */
+  /**
+   * Begins a request that opens its own session, so that a write takes one entry. Only these session ids begin with 0.
+   */
   private beginInOwn(): NumberedCall {
     const { sessions, ownDigits, lastApplied } = this.parts;
     return sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
@@ -198,7 +205,7 @@ function isCertainlyNotDone(error: unknown): boolean {
 function asNotDone(error: ServiceError): ServiceError {
   const { kind, outcome, explanation, leader } = error;
   const notDone = outcome === 'notDone' ? kind : (kindsNotDone[kind] ?? 'noLeader');
-  // Only the opening may still be done, not the write.
+  // Only the opening of the session may still take effect, not the write.
   const reason = error instanceof WriteInDoubtError ? error.reason : explanation;
   return new ServiceError(notDone, `no session was opened: ${reason}`, leader);
 }

@@ -27,7 +27,7 @@ export type TypeName = 'string' | 'int' | 'boolean' | 'base64' | 'array' | 'stru
 export interface Parameter<T> {
   readonly name: string;
   readonly type: TypeName;
-  /** Whether it may be left out; then all after it may be, too. */
+  /** Whether the parameter may be omitted. If so, all later ones must be optional too. */
   readonly isOptional?: boolean;
   /** @throws XmlRpcFault -32602 */
   check(value: ParsedValue): T;
@@ -37,7 +37,7 @@ export interface Parameter<T> {
 export interface Method {
   /** Canonical name with its prefix, such as `surfstore.updatefile`. */
   readonly name: string;
-  /** The lowest level that may call it. */
+  /** The permission required to call it. */
   readonly needs: AccessLevel;
   readonly parameters: readonly Parameter<unknown>[];
   readonly returns: TypeName;
@@ -112,7 +112,7 @@ function countOf(parameters: number): string {
   return parameters === 1 ? '1 parameter' : `${parameters} parameters`;
 }
 
-/** A call with arguments that the method does not take; nothing was done. */
+/** The fault for a call with invalid arguments. Nothing was done. */
 export function invalidParams(explanation: string): XmlRpcFault {
   return new XmlRpcFault(FAULT_CODES.INVALID_PARAMS, explanation);
 }
@@ -134,7 +134,7 @@ export class FaultTranslator {
     return error;
   }
 
-  /** The explanation of the error; it names the leader to a client that asked another server. */
+  /** The error message. For `notLeader` it includes the leader's address, if known. */
   private explain(error: ServiceError): string {
     if (error.kind !== 'notLeader') return error.message;
     const leader = error.leader === null ? undefined : this.servers[error.leader];
@@ -142,7 +142,7 @@ export class FaultTranslator {
   }
 }
 
-/** The kind, in the table of errors, of an error of the stores of blocks. */
+/** Maps a block store error to its kind in the error table. */
 export function blockErrorOf(
   error: unknown,
 ): Extract<ErrorKind, 'blockStoreFull' | 'blockUnavailable' | 'overloaded'> | undefined {

@@ -8,7 +8,7 @@ import type { Page, Pages, RequestLevels, Route } from './surfaces.js';
 
 const TEXT = 'text/plain; charset=utf-8';
 
-/** Answers GET and HEAD with the page, and so OPTIONS of a health check. Any other method gets 405. */
+/** Serves the page for GET and HEAD, and for OPTIONS if it is a health check. Any other method gets 405. */
 export function servePage(call: HttpCall, makePage: () => Page): void {
   if (!call.isRead && !(`${call.request.method ?? ''} ${call.path}` in pageLevels)) {
     call.text(405, 'This page is read with GET.', { Allow: 'GET, HEAD' });
@@ -39,9 +39,11 @@ export const pageLevels: RequestLevels = {
 };
 
 /**
- * Pages for supervisors, load balancers and browsers: `/livez` (the process answers), `/readyz` (it takes part in the
- * cluster and knows a leader; otherwise 503 and the reason), `/leader` (it is ready and leads), `/version`, and a page
- * at `/` that introduces the server.
+ * The health check endpoints and other pages for supervisors, load balancers and browsers:
+ * - `/livez`: liveness; the process answers.
+ * - `/readyz`: readiness; the server takes part in the cluster and knows a leader. Otherwise 503 with the reason.
+ * - `/leader`: the server is ready and is the leader.
+ * - `/version`, and a landing page at `/`.
  */
 export function probePages(source: StatusSource, methodNames: readonly string[], scheme = 'http'): Pages {
   return new Map([
@@ -123,13 +125,13 @@ ${methodNames.map((name) => `<li>${escapeText(name)}</li>`).join('\n')}
   return { status: 200, contentType: 'text/html; charset=utf-8', body };
 }
 
-/** The source of the numbers. */
+/** Renders the metrics. */
 export interface MetricsSource {
   readonly contentType: string;
   text(): Promise<string>;
 }
 
-/** `GET /metrics`, for monitors (docs/monitoring.md); answers on a crashed server, too. */
+/** `GET /metrics` for Prometheus (docs/monitoring.md). A crashed server answers it too. */
 export class MetricsPage implements Route {
   readonly needs = { 'GET /metrics': 'read' } as const;
 

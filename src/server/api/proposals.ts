@@ -10,15 +10,15 @@ import { checkClientId, checkKey, checkValue, InputError, TooLargeError } from '
 /** Room for the envelope of a message that carries a single entry. */
 const ENVELOPE_BYTES = 4096;
 
-/** Text that is no longer than this fits whatever it holds: no character takes more than 8 bytes on the way. */
+/** No character takes more than this many bytes on the wire, so short text fits without being measured. */
 const GROWTH_MAX = 8;
 
 const QUOTES_BYTES = bytesOnTheWire('');
 
 /**
- * Makes the texts of commands for the log. A long one is encoded, counted and decoded for the state machine in slices,
- * before it is proposed: from then on its work is done inside steps, which cannot be interrupted. Short ones are
- * returned synchronously.
+ * Encodes commands for the log. A long command is encoded, measured and decoded for the state machine in slices before
+ * it is proposed, because afterwards it is processed in driver steps, which cannot yield. Short commands are returned
+ * synchronously.
  */
 export class Proposals {
   /** @param bodyBytesMax the largest request that may carry a command to a peer */
@@ -36,9 +36,7 @@ export class Proposals {
   }
 
   /**
-   * A command of the key/value service that another server has passed on: with the members that belong to it, without any
-   * others.
-   *
+   * Validates a key/value command that another server has forwarded, and re-encodes it without unknown properties.
    * @throws InputError
    */
   passedOn(text: string): string | Promise<string> {

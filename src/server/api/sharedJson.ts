@@ -10,16 +10,15 @@ interface RenderedValue {
 }
 
 /**
- * Makes the JSON of values for their readers. Long values are the same object until they change, and many may read them
- * at the same time, or read many of them: megabytes of JSON are made once for all readers of a value, and beside other
- * work.
+ * Serializes values for readers. A long value is the same object until it changes, and many clients may read long
+ * values at once. So each is serialized once for all its readers, in slices between other work.
  */
 export class SharedJson {
   private readonly underWay = new Map<JsonValue, Promise<RenderedValue>>();
-  /** The long value that was completed last. */
+  /** The most recently serialized long value. */
   private last: { readonly value: JsonValue; readonly rendered: RenderedValue } | undefined;
 
-  /** Short JSON comes at once. */
+  /** Returns synchronously for a short value. */
   of(value: JsonValue): RenderedValue | Promise<RenderedValue> {
     if (isShort(value)) return { json: [JSON.stringify(value)], isListOfStrings: isListOfStrings(value) };
     if (this.last?.value === value) return this.last.rendered;

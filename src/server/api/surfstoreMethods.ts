@@ -25,7 +25,7 @@ import {
   version,
 } from './validate.js';
 
-/** The blocks of the cluster, or a store of one's own. */
+/** The cluster's blocks, or a single local store. */
 interface BlocksOfCluster {
   put(block: Uint8Array): Promise<unknown>;
   get(hash: string): Promise<Uint8Array | undefined>;
@@ -34,12 +34,12 @@ interface BlocksOfCluster {
 
 /** The methods that only other servers call, from `src/server/peers`. */
 export interface MethodsForPeers {
-  /** Questions about this server, which it answers when crashed too. */
+  /** Status queries, which a crashed server answers too. */
   readonly reports: readonly Method[];
   readonly requests: readonly Method[];
 }
 
-/** The table of the service's methods (wire contract of the assignment). */
+/** The table of XML-RPC methods, including those that the course assignment specifies. */
 export function surfstoreMethods(
   replica: Replica,
   blocks: BlocksOfCluster,

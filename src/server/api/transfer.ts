@@ -5,7 +5,7 @@ import type { NodeId } from '../../raft/types.js';
 
 type LeadingNode = Pick<RaftNode<unknown>, 'handOver' | 'requireRunning' | 'isLeader' | 'knownLeader'>;
 
-/** A server, and how long a handover may take there, in milliseconds. */
+/** A server, and its timeout for a leadership transfer in milliseconds. */
 interface TransferSetup {
   readonly node: LeadingNode;
   readonly id: NodeId;
@@ -13,9 +13,8 @@ interface TransferSetup {
 }
 
 /**
- * Passes the leadership to the server `to`, or to any voter; resolves to the server that leads then.
- *
- * @throws ServiceError `notHandedOver` when it stays where it is, or goes elsewhere
+ * Leadership transfer to the server `to`, or to any voter. Resolves to the new leader.
+ * @throws ServiceError `notHandedOver` if this server remains leader, or a server other than `to` is elected
  */
 export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId): Promise<NodeId> {
   node.requireRunning();
@@ -29,7 +28,7 @@ export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId
   throw new ServiceError('notHandedOver', handOverText(end, limitMs));
 }
 
-/** Why a handover did not end as it was meant to. */
+/** Describes why a leadership transfer failed. */
 export function handOverText(
   { leader, successor, failure }: LeadershipTransferResult,
   limitMs: number,

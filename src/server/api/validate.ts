@@ -32,7 +32,7 @@ export function text(name: string): Parameter<string> {
   });
 }
 
-/** Any text: a file name that cannot be stored does no harm in a read. */
+/** Accepts any text, because a file name that cannot be stored is harmless in a read. */
 export function anyFileName(name: string): Parameter<string> {
   return parameter(name, 'string', (value) => nameText(name, value));
 }
@@ -68,8 +68,8 @@ export function refuseBeyondBmp(text: string): void {
 }
 
 /**
- * A name as text. Clients that guess types (XMLRPC::Lite for Perl) send a name beyond ASCII as the base64 of its UTF-8,
- * and one of digits as a number.
+ * Converts a name to text. Clients that guess types (XMLRPC::Lite for Perl) send a non-ASCII name as the base64 of its
+ * UTF-8, and an all-digit name as a number.
  */
 function nameText(name: string, value: ParsedValue): string {
   if (typeof value === 'string') return value;
@@ -85,7 +85,7 @@ function textOfUtf8(bytes: Uint8Array): string | undefined {
   return isUtf8(bytes) ? Buffer.from(bytes).toString('utf8') : undefined;
 }
 
-/** The hash of a block: in the client's form, which the answer repeats, and in the store's. */
+/** A block hash, in the client's form (which the response repeats) and in the store's form. */
 interface BlockHash {
   readonly given: string | Uint8Array;
   /** SHA-256 as 64 lower-case hex digits, for a hash in one of the forms that clients use. */
@@ -109,7 +109,7 @@ function blockHashOf(name: string, value: ParsedValue): BlockHash {
 
 const HASH_BYTES = 32;
 
-/** A version number. No file can reach one beyond 2^53: it is kept as a number that never matches. */
+/** A version number. No file can reach a version beyond 2^53, so such a value is clamped to one that never matches. */
 export function version(name: string): Parameter<number> {
   return parameter(name, 'int', (value) => {
     if (typeof value === 'bigint') return value > 0 ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
@@ -141,7 +141,7 @@ export function arrayOfBlockHashes(name: string): Parameter<BlockHash[]> {
   });
 }
 
-/** Numbers of servers of this cluster. */
+/** Ids of servers of this cluster. */
 export function arrayOfServers(name: string, servers: number): Parameter<number[]> {
   return parameter(name, 'array', (value) => {
     if (!Array.isArray(value)) throw wrongType(name, 'array', value);
@@ -160,7 +160,7 @@ export function anyArray(name: string): Parameter<ParsedValue[]> {
   });
 }
 
-/** The epoch of garbage collection in which the client was told that the blocks are stored; may be left out. */
+/** Optional: the garbage collection epoch in which the client was told that the blocks are stored. */
 export function epoch(name: string): Parameter<number | undefined> {
   return {
     name,
@@ -175,7 +175,7 @@ export function epoch(name: string): Parameter<number | undefined> {
   };
 }
 
-/** The name of this single request, or a struct of the client's name and its sequence; may be left out. */
+/** Optional: a unique name for this request, or a struct of client id and sequence number. */
 export function requestId(name: string): Parameter<RequestId | undefined> {
   return {
     name,
@@ -190,7 +190,7 @@ export function requestId(name: string): Parameter<RequestId | undefined> {
   };
 }
 
-/** The number of a server of this cluster. */
+/** The id of a server of this cluster. */
 export function serverOf(name: string, servers: number): Parameter<number> {
   return parameter(name, 'int', (value) => {
     if (typeof value !== 'number') throw wrongType(name, 'int', value);
@@ -200,7 +200,7 @@ export function serverOf(name: string, servers: number): Parameter<number> {
   });
 }
 
-/** Turns an error in the input into a fault of the call. */
+/** Converts an `InputError` into an invalid-parameters fault. */
 function checkedInput<T>(check: () => T): T {
   try {
     return check();

@@ -22,7 +22,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
 
 const PREFIX = 'surfstore.';
 
-/** All methods that do not exist are counted under one name: clients may send any. */
+/** All unknown methods share one metrics label, because clients can send any name. */
 const UNKNOWN = 'unknown';
 
 /**
@@ -48,7 +48,7 @@ export class XmlRpcApi implements MethodDirectory {
     return found;
   }
 
-  /** Answers a call from outside; it is counted under its name, and a multicall as one. */
+  /** Handles a top-level call. It is counted under its method name; a multicall counts as one call. */
   readonly dispatch: Dispatch = (name, params, call) => {
     const found = this.byKey.get(keyOf(name));
     call.begin('xmlrpc', found?.name ?? UNKNOWN);
@@ -102,9 +102,9 @@ function shorten(name: string): string {
   return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}...` : name);
 }
 
-/** Calls in one multicall. */
+/** The maximum number of calls in one multicall. */
 const MULTICALL_MAX = 1000;
-/** When the results take more, the remaining calls are not made. */
+/** Once the results exceed this size, the remaining calls are not executed. */
 const MULTICALL_BYTES_MAX = 16 * 1024 * 1024;
 const MULTICALL = 'system.multicall';
 const UPDATE = 'surfstore.updatefile';
@@ -119,7 +119,7 @@ interface MethodDirectory {
   faultOf(error: unknown): XmlRpcFault;
 }
 
-/** Methods made from the same table that dispatches and validates: the `system` ones, and many updates in one call. */
+/** The methods built on the dispatch table: the `system.*` methods, and `updatefiles` for batched updates. */
 function introspectionMethods(directory: () => MethodDirectory): Method[] {
   return [
     method('system.listMethods', 'read', [], 'array', 'The canonical names of all methods.', () =>
@@ -200,7 +200,7 @@ async function multicall(
   checkCount(calls);
   const results: XmlRpcValue[] = [];
   let bytes = 0;
-  // Many multicalls may gather blocks at the same time.
+  // Charge blocks to the shared reply budget, because many multicalls may collect blocks at once.
   const blocks = new UnfinishedReply();
   for (const item of calls) {
     try {
@@ -227,7 +227,7 @@ async function multicall(
   return results;
 }
 
-/** The log takes what comes at the same time in one piece, so many updates take little more time than one. */
+/** Concurrent proposals are batched in the log, so many updates take little longer than one. */
 async function updateFiles(
   directory: MethodDirectory,
   updates: readonly ParsedValue[],

@@ -11,25 +11,25 @@ import {
 import { RECENT_MINUTES } from './electionLog.js';
 import type { ClusterElection, ServerView } from './sample.js';
 
-/** A server counts as behind from here on. */
+/** A follower is reported as lagging from either of these thresholds on. */
 const LAG_ENTRIES = 1_000;
 const LAG_SECONDS = 5;
-/** A stall of the event loop is reported from here on: the heartbeats of a leader come more often. */
+/** Event loop delays of this length are reported, because they exceed the leader's heartbeat interval. */
 const STALL_MS = 250;
-/** A part of the memory for files and keys that deserves a word. */
+/** The fraction of `--state-bytes-max` from which a server is reported as nearly full. */
 const NEARLY_FULL = 0.9;
 const CERTIFICATE_DAYS = 14;
 const DAY_MS = 24 * 60 * 60 * 1000;
-/** More unplanned elections than this within `RECENT_MINUTES` have a cause worth finding. */
+/** More unplanned elections than this within `RECENT_MINUTES` trigger a warning. */
 const ELECTIONS_MAX = 3;
 
-/** A trouble, and the servers that have it. */
+/** A problem, and the servers that it affects. */
 interface Note {
   readonly about: readonly number[];
   readonly text: string;
 }
 
-/** All that speaks against stopping a server now. */
+/** All problems that make it unsafe to stop a server now. */
 export function notesOf(census: ClusterSummary): Note[] {
   const { all, up, crashed, gone, isolated, leader } = census;
   const on = (id: number, texts: readonly string[]): Note[] => texts.map((text) => ({ about: [id], text }));
@@ -78,7 +78,7 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
     return [
       `server ${id} runs an older version, and is shut out at level ${clusterLevel}: start the newer version there`,
     ];
-  // A link that was cut on purpose has a note of its own.
+  // A link that was cut on purpose is reported separately.
   if (hearEachOther(leader, sample)) {
     if (hasLost(leader, id)) return [`server ${id} runs, but the leader does not hear from it`];
     if (sample.leader === null) return [`server ${id} knows no leader yet`];
@@ -104,7 +104,7 @@ function notesOfResources(sample: Sample): string[] {
   return notes;
 }
 
-/** What would fail at the next start or election. A server that is not up has a note of its own. */
+/** Problems that would surface at the next restart or election. A server that is down is reported separately. */
 function notesOfRestart(
   { id, concerns, failedCalls = [], checkFailure }: Sample,
   up: readonly Sample[],
@@ -120,7 +120,10 @@ function notesOfRestart(
   ];
 }
 
-/** All servers compute the same results from the same entries, unless a program or a machine is faulty. */
+/**
+ * Reports diverging state checksums. Servers compute the same results from the same entries, barring a bug or a
+ * hardware fault.
+ */
 function notesOfResults(up: readonly Sample[]): Note[] {
   const byIndex = new Map<number, Map<string, number[]>>();
   for (const { id, concerns } of up)
@@ -138,7 +141,7 @@ function notesOfResults(up: readonly Sample[]): Note[] {
   return [{ about: sides.flat(), text }];
 }
 
-/** Findings that deserve a look but hold up no restart, since one mends most of them. */
+/** Warnings that do not block a restart; restarting clears most of them. */
 export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterElection[]): string[] {
   const warnings: string[] = [];
   const warn = (
@@ -174,7 +177,7 @@ export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterEl
     ({ concerns }) => concerns?.isFetchingBlocks === false && concerns.blocksMissing > 0,
     (names) => `blocks that files need are missing on ${names}: run surfstore blocks verify`,
   );
-  // A server's own list of elections begins with its start.
+  // A server's own list of elections goes back only to its start, so use the count shared between peers too.
   const unplanned = Math.max(
     recentUnplanned(elections, Math.max(...up.map(({ atMs }) => atMs))),
     ...up.map(({ concerns }) => concerns?.recentLeadersLost ?? 0),
@@ -188,7 +191,10 @@ export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterEl
   return warnings;
 }
 
-/** A server that starts finds a leader without knowing an earlier one, which says nothing of when that was elected. */
+/**
+ * Counts recent leader losses. Records without a previous leader are skipped: a server that has just started discovers
+ * a leader that may have been elected long ago.
+ */
 function recentUnplanned(elections: readonly ClusterElection[], nowMs: number): number {
   return elections.filter(
     ({ previous, isHandedOver, atMs }) =>

@@ -9,13 +9,13 @@ interface PeerDisksParts {
   readonly sampleOf: (peer: number) => Promise<Pick<ServerSample, 'lifecycle' | 'isLearner' | 'disk'>>;
 }
 
-/** Free space swings with the snapshots, but on an equal disk it never exceeds the room on this one. */
+/** Free space fluctuates with snapshots, but on a disk of equal size it never exceeds this server's `roomBytes`. */
 const ROOM_FACTOR = 2;
 
 /**
- * Lifts the limit of a leader's disk while a majority without it has much more room. One full disk must not stop the writes
- * of a whole cluster: its server ends alone, as a follower would. To be called regularly; asks only near the limit, and never
- * rejects.
+ * Lifts the leader's disk limit while a majority that excludes the leader has much more free space. A single full disk
+ * must not stop writes for the whole cluster: that server fails alone, as a follower would. Call periodically. Queries
+ * the peers only near the limit, and never rejects.
  */
 export async function comparePeerDisks({ node, servers, limit, sampleOf }: PeerDisksParts): Promise<void> {
   const hasRoom = async (peer: number): Promise<boolean> => {

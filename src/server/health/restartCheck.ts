@@ -18,10 +18,10 @@ import { acknowledgedPathOf } from '../storage/directory.js';
 import { WriteAheadLog } from '../storage/writeAheadLog.js';
 import type { Storage } from '../../node/storage.js';
 
-/** How often the server looks whether its data directory is still in place. */
+/** How often the server checks that its data directory is still in place. */
 const PERIOD_MS = 5_000;
 
-/** Finds out whether this server could be restarted now, by reading its files with the loaders that a start uses. */
+/** Checks whether this server could be restarted now, by reading its files with the same code as at startup. */
 export class RestartCheck {
   private readonly clusterFile: WatchedFiles<ClusterConfig> | undefined;
   private readonly directory: RetriedCheck | undefined;
@@ -47,7 +47,7 @@ export class RestartCheck {
     });
   }
 
-  /** The problems that were found last. */
+  /** The problems found by the latest check. */
   get problems(): string[] {
     const { tokens, tls } = this.setup;
     const findings = [
@@ -113,7 +113,7 @@ export class RestartCheck {
         recovered: 'the data directory is usable again',
       },
     );
-    // A disk that hangs must not take all threads.
+    // At most one check is in flight, so that a hung disk does not exhaust the thread pool.
     let looking: Promise<void> | undefined;
     this.timer = setInterval(() => {
       looking ??= requireInPlace()

@@ -2,7 +2,7 @@ import type { Logger } from 'pino';
 
 const RETRY_MS = 5_000;
 
-/** A check that runs on demand, and then repeats by itself until it passes. It logs the failure and the recovery. */
+/** A check that runs on demand, and is retried automatically until it passes. Logs the failure and the recovery. */
 export class RetriedCheck {
   /** Why the last attempt failed; undefined when it passed, or there was none. */
   problem: string | undefined;

@@ -1,46 +1,46 @@
 import type { Entry, Role } from '../../raft/types.js';
 
 /*
- * The words that servers and the page exchange. Everything here is JSON; the page imports these types, so a change of one is a
- * change of both, and nothing here may lead to a part of Node.js.
+ * The JSON types that servers and the dashboard page exchange. The page imports this module, so a change affects both
+ * sides, and nothing here may depend on Node.js.
  */
 
 /** How many calls were answered since the server started, and how long they took. */
 export interface CallReading {
   readonly answered: number;
-  /** Calls that took at most the bound of the bucket and more than the one before; the last is for those beyond all. */
+  /** A non-cumulative latency histogram. The last bucket counts the calls above the highest bound. */
   readonly buckets: readonly number[];
 }
 
-/** Counters of one server. They only rise; rates come from the difference of two readings. */
+/** The monotonic counters of one server. Rates are computed from the difference of two readings. */
 export interface Readings {
-  /** Upper bounds of the buckets of latencies, rising. */
+  /** Upper bounds of the latency buckets, ascending. */
   readonly boundsMs: readonly number[];
   readonly writes: CallReading;
   readonly reads: CallReading;
-  /** Requests that other servers have made here. */
+  /** Requests received from other servers. */
   readonly fromPeers: number;
-  /** Calls of clients, on whatever surface. */
+  /** Client calls, over all APIs. */
   readonly fromClients: number;
 }
 
-/** A time without a known leader that has ended, as one server saw it. */
+/** A completed election, as seen by one server. */
 export interface Election {
   readonly term: number;
   readonly leader: number;
-  /** When the leader was known, in milliseconds since 1970 by the clock of the server that saw it. */
+  /** When the observing server learned of the leader, in milliseconds since 1970 by its own clock. */
   readonly atMs: number;
-  /** How long the server knew no leader before; null when it had just started. */
+  /** How long the server had been without a leader; null if it had just started. */
   readonly leaderlessMs: number | null;
   /** The previous leader; null when none was known. */
   readonly previous: number | null;
-  /** The reason, in words, as far as it is known. */
+  /** A human-readable reason, as far as it is known. */
   readonly reason: string;
-  /** Present when the previous leader handed over on purpose. */
+  /** Present if the election was a leadership transfer. */
   readonly isHandedOver?: true;
 }
 
-/** A recent change of leader, as servers tell each other of it. */
+/** A recent leader change, in the form that servers report to each other. */
 export interface RecentElection {
   readonly term: number;
   readonly agoMs: number;
@@ -62,43 +62,43 @@ export interface FailedCall {
 interface PeerSample {
   readonly id: number;
   readonly matchIndex: number;
-  /** Since the peer last answered this leader; null: never. */
+  /** Time since the peer last answered this leader; null if it never has. */
   readonly contactMs: number | null;
 }
 
 /** Where a server keeps its state. */
 export interface DiskSample {
   readonly directory: string;
-  /** Null until it has been measured, and where the system does not tell. */
+  /** Null until it has been measured, and if the file system does not report it. */
   readonly freeBytes: number | null;
   readonly totalBytes: number | null;
 }
 
 interface WaitingSample {
-  /** Those that wait for the log, and those that wait for a leader. */
+  /** Calls waiting for the log, plus calls waiting for a leader. */
   readonly calls: number;
-  /** How long the oldest one has waited for the log; null when none does. */
+  /** How long the oldest call has waited for the log; null if none is waiting. */
   readonly oldestMs: number | null;
-  /** Whether the oldest one is a write; meaningless when none waits. */
+  /** Whether the oldest call is a write; meaningless if none is waiting. */
   readonly oldestIsWrite: boolean;
 }
 
-/** Conditions that may need an operator's attention, beside Raft and resources. */
+/** Conditions that may need an operator's attention, other than Raft state and resource usage. */
 export interface AlertConditions {
-  /** Whether it has yet to make sure, since its start, that it has its share of the blocks. */
+  /** Whether the server has yet to confirm, since startup, that it holds all blocks assigned to it. */
   readonly isFetchingBlocks: boolean;
-  /** Blocks that it should have, and lacked when it last looked. */
+  /** The number of assigned blocks that were missing at the last check. */
   readonly blocksMissing: number;
   /** Whether other machines may call its crash hooks without a token. */
   readonly hasOpenHooks: boolean;
-  /** In milliseconds since 1970; null without TLS. */
+  /** Certificate expiry, in milliseconds since 1970; null without TLS. */
   readonly certificateEndsAtMs: number | null;
   /** Checksums of the results of all entries up to `index`, the newest last. */
   readonly checksums: readonly ResultChecksum[];
-  // The rest is absent in servers of earlier versions.
+  // Earlier versions omit the remaining fields.
   /** The peers that have reported other checksums. */
   readonly differingPeers?: readonly number[];
-  /** Why a start with the files on disk would fail, or would not use the files that are in use. */
+  /** Reasons why a restart would fail, or would use other files than the running server does. */
   readonly restartProblems?: readonly string[];
   /** Why blocks cannot be stored or read; null when they can. */
   readonly blockStoreProblem?: string | null;
@@ -106,16 +106,16 @@ export interface AlertConditions {
   readonly isOpenToWrites?: boolean;
   /** Whether other machines may send tokens without TLS. */
   readonly acceptsPlainTokens?: boolean;
-  /** The lines of its tokens file whose token can be guessed. */
+  /** The lines of the token file that hold a guessable token. */
   readonly guessableTokenLines?: readonly number[];
-  /** Leaders that the cluster has recently lost without a handover. */
+  /** The number of recent leader changes that were not leadership transfers. */
   readonly recentLeadersLost?: number;
   readonly clusterLevel?: number;
-  /** On the leader: the peers whose program is below the cluster's feature level. */
+  /** On the leader: the peers whose version is below the cluster's feature level. */
   readonly fencedPeers?: readonly number[];
 }
 
-/** One server at one moment, as it tells it itself. */
+/** The status of one server at one moment, as reported by that server. */
 export interface ServerSample {
   readonly id: number;
   /** The number of servers in its cluster file; absent in servers of earlier versions. */
@@ -129,7 +129,7 @@ export interface ServerSample {
   readonly term: number;
   readonly leader: number | null;
   readonly votedFor: number | null;
-  /** Whether it leads and a majority has answered it a short while ago. */
+  /** Whether the server is the leader and has recently heard from a majority. */
   readonly hasQuorum: boolean;
   readonly snapshotIndex: number;
   readonly lastIndex: number;
@@ -138,13 +138,13 @@ export interface ServerSample {
   readonly electionTimeoutMs: number;
   readonly electionElapsedMs: number;
   readonly waiting: WaitingSample;
-  /** The servers that it was told to ignore. */
+  /** The servers whose messages it drops because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
-  /** The servers that it has nothing to do with, and why. */
+  /** Peer mismatches: the servers that it does not accept as members of its cluster, and why. */
   readonly estranged: readonly { readonly id: number; readonly reason: string }[];
-  /** Whether its directory is new to the cluster, so that it does not count yet. */
+  /** Whether it is a learner: its data directory is new to the cluster, so it does not count towards a quorum yet. */
   readonly isLearner: boolean;
-  /** Whether it runs with `--join` and has not met its cluster yet; absent in servers of earlier versions. */
+  /** Whether it runs with `--join` and has not found its cluster yet; absent in servers of earlier versions. */
   readonly isJoining?: boolean;
   /** On the leader only. */
   readonly peers: readonly PeerSample[];
@@ -152,11 +152,11 @@ export interface ServerSample {
   readonly keys: number;
   readonly stateBytes: number;
   readonly stateBytesMax: number;
-  /** Null: the state is kept in memory. */
+  /** Null when the server has no data directory. */
   readonly disk: DiskSample | null;
-  /** Whether it can be crashed and cut off by calls. */
+  /** Whether the fault injection methods (crash, restore, partition) are enabled. */
   readonly chaosHooks: boolean;
-  /** The longest that its event loop was late within the last seconds; null until it has been measured. */
+  /** The maximum event loop delay in the last few seconds; null until it has been measured. */
   readonly eventLoopMs: number | null;
   /** Absent in servers of earlier versions. */
   readonly concerns?: AlertConditions | undefined;
@@ -192,21 +192,21 @@ export interface Lag {
 export interface ServerView {
   readonly id: number;
   readonly address: string;
-  /** The newest that it has told; null when it has told nothing yet. Counters and elections are left out. */
+  /** The latest sample, without counters and elections; null if the server has not answered yet. */
   readonly sample: Omit<ServerSample, 'readings' | 'elections'> | null;
   /** How old the sample is. */
   readonly ageMs: number | null;
   /** Why it did not answer the last time it was asked; null when it did, or was not asked yet. */
   readonly failure: string | null;
-  /** Whether the failure is one of a token or a certificate: the server runs, and may be well. */
+  /** Whether the failure is a token or certificate problem, in which case the server is running and may be healthy. */
   readonly isDenied?: boolean;
   readonly rates: ServerRates | null;
   readonly lag: Lag | null;
-  /** Since the leader last heard from it; null when there is no leader, and for the leader itself. */
+  /** Time since the leader last heard from it; null when there is no leader, and for the leader itself. */
   readonly contactMs: number | null;
 }
 
-/** One moment in the charts. `null` where nothing is known. */
+/** One data point of the charts. Unknown values are `null`. */
 export interface Point {
   readonly atMs: number;
   readonly writes: number | null;
@@ -218,33 +218,33 @@ export interface Point {
   readonly eventLoopMs: readonly (number | null)[];
 }
 
-/** An election as all servers together saw it. */
+/** An election, merged from the reports of all servers. */
 export interface ClusterElection extends Election {
-  /** How many servers tell of it. */
+  /** How many servers reported it. */
   readonly seenBy: number;
 }
 
-/** How the cluster is, in words. */
+/** The result of a health check, in human-readable form. */
 export interface HealthStatus {
   readonly level: 'healthy' | 'degraded' | 'down' | 'unknown';
   readonly headline: string;
-  /** The next thing to do; null when there is nothing to do. */
+  /** The recommended next step; null if there is nothing to do. */
   readonly next: string | null;
-  /** The troubles; a cluster that has any is not healthy. */
+  /** Problems. A cluster that has any is not healthy. */
   readonly notes: readonly string[];
-  /** Findings that deserve a look, also in a healthy cluster. */
+  /** Findings that need attention but do not make the cluster unhealthy. */
   readonly warnings: readonly string[];
 }
 
 /** A scenario of the chaos monkey. */
 export interface ChaosScenario {
   readonly name: string;
-  /** The servers that it needs, in words. */
+  /** A description of the servers that it needs. */
   readonly needs: string;
   readonly shows: string;
 }
 
-/** A run of the chaos monkey that was started from the server that is looked at. */
+/** A chaos monkey run that was started from the server that serves the dashboard. */
 export interface ChaosSample {
   readonly scenario: string;
   readonly seconds: number;
@@ -252,13 +252,13 @@ export interface ChaosSample {
   readonly state: 'running' | 'stopping' | 'ended';
   /** Null until it has ended. */
   readonly outcome: 'passed' | 'failed' | 'not run' | null;
-  /** The newest that it told of its progress. */
+  /** Its latest progress line. */
   readonly line: string;
-  /** Its verdicts, once it has ended. */
+  /** Its check results, once it has ended. */
   readonly checks: readonly ChaosCheck[];
 }
 
-/** One verdict of the chaos monkey, as its `result.json` has it. */
+/** One check result of the chaos monkey, as stored in its `result.json`. */
 export interface ChaosCheck {
   readonly name: string;
   readonly verdict: 'pass' | 'fail' | 'unknown';
@@ -268,7 +268,7 @@ export interface ChaosCheck {
 /** The whole cluster at one moment. */
 export interface ClusterSample {
   readonly atMs: number;
-  /** The server that tells it. */
+  /** The server that collected this sample. */
   readonly self: number;
   readonly servers: readonly ServerView[];
   readonly verdict: HealthStatus;
@@ -278,25 +278,25 @@ export interface ClusterSample {
   /** Requests that this server makes of the others for the dashboard, per second. */
   readonly asksPerSecond: number;
   readonly viewers: number;
-  /** Null: none was started here. */
+  /** Null if no run was started on this server. */
   readonly chaos: ChaosSample | null;
-  /** A new moment in the charts, about once a second. */
+  /** A new data point for the charts, about once a second. */
   readonly point: Point | null;
 }
 
-/** The first thing that a viewer receives: the past that the charts show. */
+/** The first event that a viewer receives: the history for the charts. */
 export interface Hello {
   readonly points: readonly Point[];
 }
 
-/** An entry of the log as it is shown: `label` says in a few characters what it is. */
+/** A log entry for display. `label` summarizes it in a few characters. */
 export interface ShownEntry {
   readonly term: number;
   readonly kind: Entry['kind'];
   readonly label: string;
 }
 
-/** The end of a server's log, and the rest of its state in figure 2 of the paper. */
+/** The tail of a server's log, and the rest of its state from figure 2 of the Raft paper. */
 export interface ShownLog {
   readonly id: number;
   readonly lifecycle: ServerSample['lifecycle'];
@@ -305,7 +305,7 @@ export interface ShownLog {
   readonly votedFor: number | null;
   readonly commitIndex: number;
   readonly isLearner: boolean;
-  /** The servers that it was told to ignore. */
+  /** The servers whose messages it drops because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
   /** A leader's match index of each other server; absent in servers of earlier versions. */
   readonly matches?: readonly { readonly id: number; readonly index: number }[];
@@ -337,7 +337,7 @@ export interface NameRow {
   readonly text: string;
 }
 
-/** A part of the files or keys whose names match. */
+/** One page of the files or keys whose names match a search. */
 export interface NamePage {
   readonly kind: 'files' | 'keys';
   readonly total: number;
@@ -348,26 +348,26 @@ export interface NamePage {
   readonly rows: readonly NameRow[];
 }
 
-/** A file, the first of its blocks, and where they lie. */
+/** A file, its first blocks, and the servers that store them. */
 export interface FileBlocks {
   readonly name: string;
   readonly version: number;
-  /** How many there are; no more than a few hundred are listed. */
+  /** The total number of blocks. At most a few hundred are listed. */
   readonly count: number;
   readonly blocks: readonly {
     readonly hash: string;
-    /** The servers that have it; none means that it is lost, or lies on a server that does not answer. */
+    /** The servers that store it. If empty, the block is lost or is on a server that does not answer. */
     readonly servers: readonly number[];
   }[];
   /** The servers that did not answer. */
   readonly silent: readonly number[];
-  /** All servers use one store: a block that is there is there for all. */
+  /** Whether all servers share one block store, so that a stored block is available to all. */
   readonly isShared: boolean;
 }
 
-/** Most requests that an idle server may receive from its peers per second: "O(10)", as the assignment puts it. */
+/** The most requests per second that an idle server may receive from its peers: "O(10)" in the course assignment. */
 export const PEER_RPC_BUDGET = 10;
 
-/** The hooks that a button of the page reaches. */
+/** The fault injection actions that the dashboard's buttons trigger. */
 export const faultActions = ['crash', 'restore', 'isolate', 'heal'] as const;
 export type FaultAction = (typeof faultActions)[number];

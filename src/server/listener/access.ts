@@ -10,11 +10,11 @@ const HOW = 'send it as the password of Basic, or as Bearer';
 const CHALLENGE = { 'WWW-Authenticate': 'Basic realm="surfstore"', Connection: 'close' };
 
 /**
- * Decides what a caller may do, by the token of each request and the tokens that are valid at that moment. A server
- * without `--tokens` has none, so that its calls cost nothing more.
+ * Token authentication and authorization: checks each request's token against the tokens that are currently valid. A
+ * server without `--tokens` has no `Access` object, so its calls pay no overhead.
  */
 export class Access {
-  /** The calls whose answer has not ended, with the highest level that each has needed. */
+  /** In-flight calls, each with the highest permission that it has required. */
   private readonly underWay = new Map<HttpCall, AccessLevel>();
   private readonly followers: (() => void)[] = [];
 
@@ -24,17 +24,16 @@ export class Access {
     private readonly counted: (name: string) => void,
   ) {}
 
-  /** @param headers none for a connection of lines */
+  /** @param headers undefined for a JSON lines connection */
   allows(headers: IncomingHttpHeaders | undefined, needs: AccessLevel): boolean {
     const holder = this.holderOf(headers);
     return holder !== undefined && isAtLeast(holder.level, needs);
   }
 
   /**
-   * Lets a call go on, for as long as its token keeps this level.
-   *
-   * @param what the call, for the message
-   * @returns the error of a call that may not
+   * Authorizes a call. The call is aborted later if its token loses this permission.
+   * @param what describes the call in the error message
+   * @returns the error if the call is not allowed
    */
   check(call: Caller, needs: AccessLevel, what: string): ServiceError | undefined {
     const isHttp = call instanceof HttpCall;
@@ -44,18 +43,18 @@ export class Access {
     return undefined;
   }
 
-  /** Counts a request, or a connection of lines, under the name of its token. */
+  /** Counts a request, or a JSON lines connection, under the name of its token. */
   count(headers: IncomingHttpHeaders | undefined): void {
     this.counted(this.holderOf(headers)?.name ?? WRONG);
   }
 
-  /** Answers a call that {@link check} has refused with a line of text. */
+  /** Sends a plain text response to a call that {@link check} has rejected. */
   refuse(call: HttpCall, message: string): void {
     this.markRefused(call, message);
     call.text(this.statusFor(call), message);
   }
 
-  /** Gives the answer that will follow the status of a refusal, and ends the connection after it. */
+  /** Makes the upcoming response a 401 or 403, and closes the connection after it. */
   markRefused(call: HttpCall, message: string): void {
     const { reply } = call;
     const status = this.statusFor(call);
@@ -69,12 +68,12 @@ export class Access {
     return headers.authorization === undefined || this.holderOf(headers) === undefined ? 401 : 403;
   }
 
-  /** Adds a function that is called when the tokens have changed. */
+  /** Registers a callback for changes of the tokens. */
   onChange(follow: () => void): void {
     this.followers.push(follow);
   }
 
-  /** To be called when the tokens have changed: cuts off the streams and the waiting calls that may not go on. */
+  /** Call when the tokens have changed. Aborts the streams and waiting calls that are no longer allowed. */
   reconsider(): void {
     for (const [{ request, connection }, needs] of this.underWay)
       if (!this.allows(request.headers, needs)) connection.destroy();
@@ -87,7 +86,10 @@ export class Access {
     if (before === undefined || isAtLeast(needs, before)) this.underWay.set(call, needs);
   }
 
-  /** Undefined for a wrong token, which never counts as none: its sender should learn of it while `*` is still there. */
+  /**
+   * Undefined for an unknown token. It is never treated as anonymous, so that its sender notices the mistake while the
+   * token file still has a `*` line.
+   */
   private holderOf(headers: IncomingHttpHeaders | undefined): Holder | undefined {
     const { current } = this.tokens;
     const token = headers === undefined ? undefined : tokenIn(headers);
@@ -104,7 +106,7 @@ export class Access {
   }
 }
 
-/** The token of a request; undefined without `Authorization`, and empty when that holds none. */
+/** The token of a request: undefined without an `Authorization` header, and empty if the header is malformed. */
 export function tokenIn({ authorization }: IncomingHttpHeaders): string | undefined {
   if (authorization === undefined) return undefined;
   const [, scheme = '', credentials = ''] = /^(\w+) +(\S+)$/.exec(authorization) ?? [];

@@ -4,7 +4,7 @@ import { isOpenToWrites } from '../health/alertConditions.js';
 import type { ServerMetrics } from '../metrics/serverMetrics.js';
 import type { ServerSetup } from '../setup.js';
 
-/** The access to a server, which follows its file of tokens until it is closed. */
+/** A server's access control, which reloads the token file on changes until it is closed. */
 interface AccessControl {
   readonly access: Access;
   close(): void;

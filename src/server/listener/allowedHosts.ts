@@ -3,8 +3,9 @@ import { domainToASCII } from 'node:url';
 import type { Refusal, ServerRequest } from '../../wire/http/message.js';
 
 /**
- * Protects against DNS rebinding. A web page whose host name has been pointed at this server passes the check of origins,
- * but its requests carry that name in the Host header. An IP address cannot be rebound, so it is always accepted.
+ * Protects against DNS rebinding. A web page whose host name has been pointed at this server passes the CORS origin
+ * check, but its requests carry that name in the Host header. An IP address cannot be rebound, so it is always
+ * accepted.
  */
 export class AllowedHosts {
   private readonly names: ReadonlySet<string>;
@@ -13,7 +14,7 @@ export class AllowedHosts {
     this.names = new Set(['localhost', ...names].map((name) => canonical(domainToASCII(name))));
   }
 
-  /** The refusal of a request for any other host name. Browsers always send the header, so it may be missing. */
+  /** Rejects a request for any other host name. A request without Host is accepted, because browsers always send it. */
   check({ headers: { host } }: ServerRequest): Refusal | undefined {
     if (host === undefined) return undefined;
     const name = canonical(host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1'));

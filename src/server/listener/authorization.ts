@@ -7,20 +7,19 @@ import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/surfaces.js';
 
 /**
- * Lets a request in, or refuses it, by its head alone: a long body of a refused request is never held. XML-RPC
- * calls and JSON messages say in their bodies what they want, so their surfaces check again.
+ * Authorizes a request from its headers alone, so that the body of a rejected request is never buffered. XML-RPC calls
+ * and JSON messages name their operation in the body, so those APIs check again.
  */
 export class Authorization {
-  /** @param peerHeader lifts the limits of bodies and connections, so only peers may send it */
+  /** @param peerHeader lifts the body size and connection limits, so only peers may send it */
   constructor(
     private readonly access: Access,
     private readonly peerHeader: string,
   ) {}
 
   /**
-   * Whether a request goes on to its route or page; otherwise it is answered here.
-   *
-   * @param target undefined when nothing lives at its path
+   * Whether a request may proceed to its route or page. If not, this method has sent the response.
+   * @param target undefined if no route or page matches the path
    */
   admits(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer'> | undefined): boolean {
     const { path, request } = call;
@@ -36,14 +35,14 @@ export class Authorization {
     }
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
       return true;
-    // The route is not asked: it may do something that was given no level.
+    // Do not call the route: it might handle a request for which no permission is declared.
     const allowed = listed.map(({ method }) => (method === 'GET' ? 'GET, HEAD' : method)).join(', ');
     if (allowed === '') call.text(404, 'Nothing lives here.');
     else call.text(405, `This path is asked with ${allowed}.`, { Allow: allowed });
     return false;
   }
 
-  /** The XML-RPC surface for this request; undefined when it is refused here. */
+  /** The XML-RPC handler for this request; undefined if this method has rejected the request. */
   xmlrpcFor(call: HttpCall, xmlrpc: XmlRpcServerOptions): XmlRpcServerOptions | undefined {
     const { access } = this;
     const { code } = errorTable.notAllowed;
@@ -71,7 +70,7 @@ export class Authorization {
     };
   }
 
-  /** Counts the request. @returns the error of one that claims to come from a peer, and does not */
+  /** Counts the request. @returns an error if it claims to come from a peer but lacks the `peer` permission */
   private enter(call: HttpCall, claimsPeer: boolean): ServiceError | undefined {
     const { headers } = call.request;
     this.access.count(headers);
@@ -90,7 +89,7 @@ interface ListedRequest {
 
 const tables = new WeakMap<RequestLevels, readonly ListedRequest[]>();
 
-/** The requests that are listed under the longest pattern that fits the path. */
+/** The requests declared under the longest pattern that matches the path. */
 function requestsAt(levels: RequestLevels, path: string): ListedRequest[] {
   const table = tables.get(levels) ?? tableOf(levels);
   const best = table.find(({ pattern }) =>

@@ -5,17 +5,17 @@ import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wir
 import { addHeaders } from './addedHeaders.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
-/** The pages that supervisors, load balancers and operators ask for, and the dashboard. */
+/** The paths that supervisors, load balancers and operators use for monitoring, including the dashboard. */
 const MONITOR_PATH = /^\/(?:|livez|readyz|leader|version|metrics|admin\/status|ui|ui\/.*)$/;
 const STREAM_PATH = '/ui/events';
 
 /** The calls of `surfstore status`, and those that the status page and the dashboard of another server make. */
 const MONITOR_METHOD =
   /^(?:surfstore\.)?(?:status|trace|sample|logTail|isLeader|isCrashed|crash|restore|makeUnreachableFrom)$/i;
-/** None of them is longer, so a longer call is refused unread. */
+/** No monitoring call is longer than this, so a longer call is rejected without being read. */
 const MONITOR_CALL_BYTES_MAX = 2048;
 
-/** Whether the head shows that the body is no longer than the call of a monitor. */
+/** Whether the headers show that the body is short enough to be a monitoring call. */
 export function isShortCall({ headers }: ServerRequest): boolean {
   return (
     Number(headers['content-length']) <= MONITOR_CALL_BYTES_MAX && headers['content-encoding'] === undefined
@@ -25,8 +25,9 @@ export function isShortCall({ headers }: ServerRequest): boolean {
 const RETRY = { 'Retry-After': '1' };
 
 /**
- * Decides on requests that come while clients hold all connections. Monitors are answered: a supervisor would mistake a
- * refusal for a dead server, and an operator needs them most just then. Every answer closes its connection.
+ * Handles requests that arrive while the client connection limit is reached. Health checks and other monitoring
+ * requests are still served: a supervisor would mistake a rejection for a dead server, and operators need them most
+ * during an overload. Every response closes its connection.
  */
 export class BeyondLimit {
   constructor(
@@ -35,8 +36,8 @@ export class BeyondLimit {
   ) {}
 
   /**
-   * Whether the request goes on to its surface; otherwise it is refused here, in the format of that surface. An XML-RPC
-   * call must go on with {@link xmlrpcFor}.
+   * Whether the request may proceed to its API. If not, this method has rejected it in that API's format. An XML-RPC
+   * call must be handled with {@link xmlrpcFor}.
    */
   admits(call: HttpCall, isXmlRpc: boolean): boolean {
     const { connection, path, request } = call;
@@ -53,7 +54,7 @@ export class BeyondLimit {
     return false;
   }
 
-  /** The XML-RPC surface with the methods of monitors alone. */
+  /** An XML-RPC handler that allows only the monitoring methods. */
   xmlrpcFor({ connection, reply }: HttpCall): XmlRpcServerOptions {
     return {
       ...this.xmlrpc,

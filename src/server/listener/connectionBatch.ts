@@ -1,16 +1,14 @@
 import type { Socket } from 'node:net';
 import { systemClock, systemDefer, type Clock, type Defer } from '../../node/clock.js';
 
-/** The longest that a connection waits for those that arrive behind it. */
+/** The longest that a new connection is deferred while more connections arrive. */
 const HOLD_MS_MAX = 50;
 
 /**
- * Lets a crowd of new connections in before any of them is served.
- *
- * Node accepts one connection per turn of the event loop (since libuv 1.45), and each client that is served makes the
- * turns longer. When all clients come to a new leader at once, the last of them would wait for as many busy turns as
- * there are clients. So while every turn brings a further connection, the new ones are not read. The first of a crowd
- * is never held.
+ * Accepts a burst of new connections before serving them. Node accepts one connection per event loop iteration (since
+ * libuv 1.45), and each client being served makes the iterations longer. When all clients reconnect to a new leader at
+ * once, the last would wait for as many busy iterations as there are clients. So new connections are not read as long
+ * as every iteration accepts another one. The first connection of a burst is never deferred.
  */
 export class ConnectionBatch {
   private readonly held: Socket[] = [];
@@ -34,7 +32,7 @@ export class ConnectionBatch {
     } else if (this.held.push(socket) === 1) this.heldSince = this.clock.now();
   }
 
-  /** Serves the connections that are held. */
+  /** Serves the deferred connections. */
   flush(): void {
     for (const socket of this.held.splice(0)) this.admit(socket);
   }

@@ -5,9 +5,9 @@ import type { Access } from './access.js';
 /** How many connections may be open at the same time. */
 export interface ConnectionLimits {
   readonly clientsMax: number;
-  /** Beside them: connections of peers and of monitors, and those that have yet to show what they are. */
+  /** Spare connections in addition to `clientsMax`: for peers, monitors, and connections not yet identified. */
   readonly sparesMax: number;
-  /** The header, in lower case, by which a request tells that it comes from another server of the cluster. */
+  /** The header, in lower case, that marks a request as coming from a peer. */
   readonly peerHeader: string;
 }
 
@@ -21,28 +21,28 @@ export const NO_CONNECTION_LIMITS: ConnectionLimits = {
 export interface ConnectionCounts {
   readonly open: number;
   readonly max: number;
-  /** Since the start, whether they were told why or only closed. */
+  /** Connections rejected since startup, with an error response or by closing them. */
   readonly refused: number;
 }
 
 export const TOO_MANY_CONNECTIONS =
   'overloaded: this server has as many connections as it may have; try again later';
 
-/** A connection beyond the limit has to show within this time that it comes from a peer or a monitor. */
+/** A connection beyond the limit must identify itself as a peer's or a monitor's within this time. */
 const SHOW_MS = 2_000;
-/** Streams of the dashboard beyond the limit. They stay, so they must leave most spare connections to others. */
+/** Limit on dashboard streams among the spare connections. Streams are long-lived, so they may take only a few. */
 const STREAMS_MAX = 4;
 
-/** The use of a connection beyond the limit. A probe is one request of a monitor, a stream one that has no end. */
+/** What a spare connection is used for. A probe is a single monitoring request; a stream is an endless one. */
 type Spare = 'refused' | 'unknown' | 'probe' | 'stream' | 'peer';
 
-/** The order in which they give way to a new connection. Peers never do. */
+/** The order in which spare connections are evicted for a new one. Peers are never evicted. */
 const EVICTION_ORDER: readonly Spare[] = ['refused', 'unknown', 'stream', 'probe'];
 
 /**
- * Counts connections, so that clients that wait can never take the descriptors that peers, monitors and files need.
- * Beyond the limit a connection is served only when its first request is a peer's or a monitor's; others are refused
- * because the server is overloaded.
+ * Limits client connections, so that waiting clients can never use up the file descriptors that peers, monitors and
+ * files need. Beyond the limit, a connection is served only if its first request comes from a peer or a monitor. Others
+ * are rejected as `overloaded`.
  */
 export class ConnectionLimit {
   private clients = 0;
@@ -50,7 +50,7 @@ export class ConnectionLimit {
   /** The connections beyond the limit, oldest first. */
   private readonly spares = new Map<Socket, Spare>();
 
-  /** @param closeIdle closes connections on which no call is under way */
+  /** @param closeIdle closes connections that have no call in flight */
   constructor(
     private readonly limits: ConnectionLimits,
     private readonly closeIdle: () => void,
@@ -70,7 +70,7 @@ export class ConnectionLimit {
     this.holdSpare(socket);
   }
 
-  /** The handshake of a connection is done: from now on it is known by its TLS socket. */
+  /** Call when the TLS handshake is complete. From then on the connection is tracked by its TLS socket. */
   secured(plain: Socket, secure: Socket): void {
     if (this.spares.delete(plain)) this.holdSpare(secure);
   }
@@ -88,14 +88,14 @@ export class ConnectionLimit {
     if (this.spares.size > this.limits.sparesMax) this.makeRoomFor(socket);
   }
 
-  /** Whether this request is served whatever it asks. */
+  /** Whether this request is served without the restrictions that apply beyond the limit. */
   admitsRequest({ socket, headers }: ServerRequest): boolean {
     const claimsPeer = this.spares.has(socket) && headers[this.limits.peerHeader] !== undefined;
     if (claimsPeer && this.access?.allows(headers, 'peer') !== false) this.spares.set(socket, 'peer');
     return this.admits(socket);
   }
 
-  /** Whether this connection is a peer's, or there is room for it among those of clients. */
+  /** Whether this connection is a peer's, or fits within the client limit. */
   admits(socket: Socket): boolean {
     const spare = this.spares.get(socket);
     if (spare === undefined || spare === 'peer') return true;
@@ -105,21 +105,21 @@ export class ConnectionLimit {
     return true;
   }
 
-  /** Keeps a connection that was not admitted for one answer to a monitor, unless there are too many streams. */
+  /** Keeps a spare connection open for one monitoring response. False if there are too many streams. */
   admitsMonitor(socket: Socket, use: 'probe' | 'stream'): boolean {
     if (use === 'stream' && this.sparesOf('stream').length >= STREAMS_MAX) return false;
     if (this.spares.has(socket)) this.spares.set(socket, use);
     return true;
   }
 
-  /** Notes that a connection which was not admitted is refused. */
+  /** Records that a spare connection was rejected. */
   refuse(socket: Socket): void {
     if (this.spares.get(socket) !== 'unknown') return;
     this.spares.set(socket, 'refused');
     this.refused += 1;
   }
 
-  /** The oldest gives way: otherwise a few silent connections would shut out every peer and probe. */
+  /** Evicts the oldest spare connection. Otherwise a few silent connections could lock out every peer and probe. */
   private makeRoomFor(newcomer: Socket): void {
     // Their descriptors are free, though they have not emitted `close` yet.
     for (const socket of this.spares.keys()) if (socket.destroyed) this.spares.delete(socket);

@@ -4,18 +4,18 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addHeaders } from './addedHeaders.js';
 
 /**
- * Decides which web pages may use this server. A page of any site may send requests from its visitor's browser, and one
- * of them could crash this server. The browser names the page's origin; other programs send no Origin.
+ * The CORS policy: decides which web pages may use this server. Any site can send requests from its visitors' browsers,
+ * including one that crashes this server. Browsers send the page's origin; other clients send no Origin.
  */
 export class PageOrigins {
   private readonly allowed: ReadonlySet<string>;
 
-  /** @param allowed origins beside that of this server, such as `http://localhost:3000` */
+  /** @param allowed origins in addition to this server's own, such as `http://localhost:3000` */
   constructor(allowed: readonly string[] = []) {
     this.allowed = new Set(allowed.flatMap((origin) => originOf(origin) ?? []));
   }
 
-  /** The refusal of a request from a page that may not use this server. One that may can read the reply. */
+  /** Rejects a request from an origin that is not allowed. For an allowed one, adds the CORS response headers. */
   check({ headers }: ServerRequest, reply: ServerReply): Refusal | undefined {
     const { origin, host = '' } = headers;
     if (origin === undefined) return undefined;
@@ -34,8 +34,8 @@ export class PageOrigins {
 }
 
 /**
- * Whether a page of this origin was loaded from this server, perhaps through a proxy, which has a scheme and a name of
- * its own. A page cannot set Sec-Fetch-Site, nor X-Forwarded-Host without a preflight, which is refused.
+ * Whether a page of this origin was loaded from this server, possibly through a proxy with its own scheme and host
+ * name. A page cannot set Sec-Fetch-Site, and can set X-Forwarded-Host only after a preflight, which is rejected.
  */
 function isOwnPage(origin: string, headers: IncomingHttpHeaders): boolean {
   const { host = '', 'sec-fetch-site': site, 'x-forwarded-host': forwarded = '' } = headers;
@@ -49,8 +49,8 @@ function isOwnPage(origin: string, headers: IncomingHttpHeaders): boolean {
 }
 
 /**
- * Answers the preflight request that a browser sends before it lets a page of another origin send a request that no
- * form could send. False for any other request.
+ * Answers a CORS preflight request, which a browser sends before any cross-origin request that a form could not send.
+ * Returns false for any other request.
  */
 export function answersPreflight(call: HttpCall): boolean {
   const { method, headers } = call.request;
@@ -76,7 +76,7 @@ function originOf(text: string): string | undefined {
   return url.origin;
 }
 
-/** A browser shows a reply to a page of another origin only when the reply allows it. */
+/** Adds the CORS headers without which a browser hides the response from a page of another origin. */
 function letRead(origin: string, reply: ServerReply): void {
   addHeaders(reply, {
     'Access-Control-Allow-Origin': origin,

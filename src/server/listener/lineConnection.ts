@@ -6,26 +6,26 @@ import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.
 import { tooMuchUnread } from '../../wire/http/message.js';
 import type { LineApi } from '../api/surfaces.js';
 
-/** How long a connection of lines may do nothing, in milliseconds. */
+/** The timeouts of a JSON lines connection, in milliseconds. */
 export interface LineTimeouts {
-  /** No message is waiting and none comes. A client that has half-closed waits for an answer no longer than this. */
+  /** The idle timeout. It also limits how long a client that has half-closed may wait for a reply. */
   readonly lineIdleMs: number;
   /** After this long without a byte, a complete message needs no line feed. */
   readonly quietMs: number;
-  /** The client reads none of the bytes that wait for it. */
+  /** How long the client may leave pending output unread. */
   readonly unreadMs: number;
-  /** The connection has been ended, and the client continues to send. */
+  /** How long input is discarded after the server has ended the connection. */
   readonly discardMs: number;
 }
 
 /** Bytes read ahead while a message waits, so that the end of the connection is noticed. */
 const READ_AHEAD_BYTES = 1_024 * 1_024;
-/** The bytes that a connection may hold without a share of what all of them may hold together. */
+/** The bytes that a connection may buffer without drawing on the budget shared by all connections. */
 const FREE_BYTES = 16 * 1_024;
 const DISCARD_BYTES_MAX = 16 * 1_024 * 1_024;
-/** Milliseconds of the event loop's turn for the messages that one client has sent at once. */
+/** How long one client's pipelined messages are processed before yielding to the event loop. */
 const TURN_MS_MAX = 5;
-/** A longer message needs its line feed: reading it at every pause would cost too much. */
+/** A longer message must end with a line feed, because scanning it at every pause would cost too much. */
 const UNENDED_BYTES_MAX = 64 * 1_024;
 /** A reply up to this size is copied into one write. */
 const COPIED_BYTES_MAX = 16 * 1_024;
@@ -33,20 +33,21 @@ const NO_ROOM = 'the server holds too many unfinished lines, and these took the 
 const LF = Buffer.from('\n');
 
 /**
- * Serves one connection of JSON lines: one message at a time, one reply line each, in the order of the messages. What
- * the client sends meanwhile waits in its own send buffer, and its next message waits until it has read enough of the
- * replies. It may close its half when it has sent everything: it gets all replies, and then the other half is closed.
+ * Serves one JSON lines connection: one message at a time, with one reply line each, in order. Backpressure applies
+ * both ways: further input stays in the client's send buffer, and the next message waits until the client has read
+ * enough of the replies. A client may half-close after its last message; it still gets all replies before the server
+ * closes.
  */
 export class LineConnection {
   private readonly lines: LineBuffer;
   private busy = false;
-  /** Nothing has come for a while after the beginning of a line. */
+  /** Fires when no more input has followed an unterminated line. */
   private quiet: NodeJS.Timeout | undefined;
   /** No more input is accepted: messages that have arrived are answered, and then the connection ends. */
   private noMore = false;
   private discarded = 0;
   private readonly share: Share;
-  /** A last reply that belongs to no message. */
+  /** A final error line that is not the reply to any message. */
   private lastWord: Buffer | undefined;
 
   /** @param socket with `allowHalfOpen` and a listener for `error`; nothing else reads from it or writes to it */
@@ -69,7 +70,7 @@ export class LineConnection {
     socket.once('timeout', () => socket.destroy());
   }
 
-  /** Ends the connection: at once, or when the messages that it has sent are answered. */
+  /** Ends the connection: at once if it is idle, otherwise after the messages already received are answered. */
   close(): void {
     this.noMore = true;
     if (!this.busy) this.socket.destroySoon();
@@ -87,7 +88,7 @@ export class LineConnection {
     this.account();
   }
 
-  /** Its end goes unnoticed now, so it gets no more time than one whose client has closed its half. */
+  /** A paused socket does not notice a disconnect, so it gets the same timeout as a half-closed one. */
   private pauseUntilAnswered(): void {
     this.socket.pause();
     this.socket.setTimeout(this.timeouts.lineIdleMs);
@@ -98,7 +99,9 @@ export class LineConnection {
     this.share.hold(capacity > FREE_BYTES ? capacity : 0);
   }
 
-  /** Drops its unanswered messages, and ends it with this error; the message in progress still gets its reply. */
+  /**
+   * Drops the queued messages and ends the connection with this error. The message in progress still gets its reply.
+   */
   refuseRest(error: 'overloaded' | 'notAllowed', explanation: string): void {
     this.lines.clear();
     if (this.socket.writableEnded) return;
@@ -148,8 +151,8 @@ export class LineConnection {
   }
 
   private async serve(line: Line): Promise<void> {
-    // A client that waits for an answer is not idle. While its end would go unnoticed, it gets no more time than one
-    // that has closed its half.
+    // A client that waits for a reply is not idle, so there is no timeout, unless the socket is half-closed or paused
+    // and a disconnect would go unnoticed.
     this.socket.setTimeout(this.noMore || this.socket.isPaused() ? this.timeouts.lineIdleMs : 0);
     const reply = 'text' in line ? await this.answer(line.text) : this.refusal(line.fault);
     if (this.socket.destroyed) return;
@@ -159,7 +162,7 @@ export class LineConnection {
     this.socket.setTimeout(this.timeouts.lineIdleMs);
   }
 
-  /** Writes a reply beside other work, or that there is no room for it; resolves as {@link drain}. */
+  /** Writes a long reply in slices, or `overloaded` if the reply budget is exhausted. Resolves like {@link drain}. */
   private async writeLong(pieces: readonly Uint8Array[]): Promise<void> {
     const { socket } = this;
     const release = openReplies.open(pieces);
@@ -181,7 +184,7 @@ export class LineConnection {
     release();
   }
 
-  /** Resolves when the client has taken everything, or is gone. */
+  /** Resolves when the output buffer has drained or the client has disconnected. */
   private async drain(): Promise<void> {
     this.socket.setTimeout(this.timeouts.unreadMs);
     // Bytes that the client sends must not count as progress in reading.
@@ -248,7 +251,7 @@ function drained(socket: Socket): Promise<void> {
   });
 }
 
-/** One line that is not blank, or its fault. */
+/** One non-blank line, or the reason why it is invalid. */
 export type Line = { readonly text: string } | { readonly fault: 'too long' | 'not UTF-8' };
 
 const LINE_FEED = 0x0a;
@@ -256,11 +259,11 @@ const FIRST_BYTES = 1_024;
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Splits a stream of bytes into lines. However the bytes are fragmented, consuming them takes time linear in their
- * number, and no more than about twice the bytes that wait are held.
+ * Splits a byte stream into lines. It takes linear time however the input is fragmented, and holds at most about twice
+ * the pending bytes in memory.
  */
 export class LineBuffer {
-  /** The bytes from `start` to `end` wait; those before `searched` contain no line feed. */
+  /** The bytes from `start` to `end` are pending; those before `searched` contain no line feed. */
   private bytes: Buffer = EMPTY;
   private start = 0;
   private searched = 0;
@@ -269,7 +272,7 @@ export class LineBuffer {
   /** @param lineBytesMax a line may be this long without its line feed; a carriage return counts */
   constructor(private readonly lineBytesMax: number) {}
 
-  /** How many bytes wait, complete lines and the beginning of one. */
+  /** The number of pending bytes, including an incomplete last line. */
   get length(): number {
     return this.end - this.start;
   }
@@ -279,7 +282,7 @@ export class LineBuffer {
     return this.bytes.length;
   }
 
-  /** Takes in the next bytes. The chunk is not copied when nothing waits, so it must not change. */
+  /** Appends input. If nothing is pending the chunk is not copied, so the caller must not modify it. */
   push(chunk: Buffer): void {
     if (this.length === 0) {
       this.bytes = chunk;
@@ -291,13 +294,13 @@ export class LineBuffer {
     this.end += chunk.copy(this.bytes, this.end);
   }
 
-  /** No more bytes come: those that wait are a line, unless they are only the zeros after the last one. */
+  /** Signals the end of input. Pending bytes become a line, unless they are only zero padding after the last line. */
   pushEnd(): void {
     const last = this.bytes.subarray(this.start, this.end).findLast((byte) => byte !== 0);
     if (last !== undefined && last !== LINE_FEED) this.push(LF);
   }
 
-  /** Takes out the next line; undefined when none is complete. After a line that is too long, nothing waits. */
+  /** Removes and returns the next line; undefined if none is complete. A line that is too long clears the buffer. */
   next(): Line | undefined {
     for (;;) {
       const lineFeed = this.bytes.subarray(0, this.end).indexOf(LINE_FEED, this.searched);
@@ -315,8 +318,8 @@ export class LineBuffer {
   }
 
   /**
-   * Whether the beginning of a line that waits has closed every bracket that it has opened. Then it is a message, or no
-   * further byte can make it one.
+   * Whether the pending partial line has closed every bracket that it opened. If so, it is either a complete message or
+   * can never become one.
    */
   looksComplete(): boolean {
     let depth = 0;
@@ -340,7 +343,7 @@ export class LineBuffer {
     this.start = this.searched = this.end = 0;
   }
 
-  /** Copies the waiting bytes into a buffer of its own: a pushed chunk must not be written to, and has no room. */
+  /** Grows into a new buffer if needed. A pushed chunk is always full, so it is never written to. */
   private makeRoom(length: number): void {
     if (this.end + length <= this.bytes.length) return;
     const grown = Buffer.allocUnsafeSlow(Math.max(FIRST_BYTES, 2 * (this.length + length)));
@@ -360,7 +363,7 @@ function read(bytes: Buffer): Line | undefined {
   return { text: text.endsWith('\r') ? text.slice(0, -1) : text };
 }
 
-/** Programs in C often send the zero byte that ends a string, or all of a buffer. Around a message it is white space. */
+/** Strips zero bytes around a message: C programs often send a string's terminator, or a whole buffer. */
 function withoutZeros(text: string): string {
   if (!text.includes('\0')) return text;
   let from = 0;

@@ -21,11 +21,11 @@ import { pageLevels, servePage } from '../api/pages.js';
 import type { Apis } from '../api/surfaces.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
 
-/** An idle connection is kept this long: peers and clients come back to it. */
+/** The keep-alive timeout of idle connections, which peers and clients reuse. */
 const KEEP_ALIVE_MS = 300_000;
 /** The idle time after which the operating system starts to send TCP keep-alive probes. */
 const PROBE_AFTER_MS = 30_000;
-/** On closing, answers to waiting calls get this long to be sent before connections are cut. */
+/** On close, pending responses get this long to be sent before connections are destroyed. */
 const CLOSE_GRACE_MS = 1_000;
 const NOTHING_HERE =
   'Nothing lives here. GET / tells what does: the dashboard at /ui/, XML-RPC calls by POST at /RPC2 (or /), keys at /keys/KEY, ' +
@@ -42,12 +42,12 @@ const SWITCH_TIMEOUTS: SwitchTimeouts & TlsTimeouts = {
   discardMs: 5_000,
 };
 
-/** The port cannot be listened on; the message is for the operator. */
+/** The server cannot listen on its port. The message is for the operator. */
 export class ListenError extends Error {
   override readonly name = 'ListenError';
 }
 
-/** One listener for all surfaces: routes requests by path, and holds the limits that every surface shares. */
+/** The listener for all APIs: routes requests by path, and enforces the limits that they share. */
 export class HttpListener {
   private readonly servers: Server[] = [];
   private readonly batch = new ConnectionBatch((socket) =>
@@ -63,10 +63,10 @@ export class HttpListener {
   private readonly gate: Authorization | undefined;
 
   /**
-   * @param surfaces what it serves; POSTs to `/` are XML-RPC calls even when there is a page
+   * @param surfaces the APIs to serve; a POST to `/` is an XML-RPC call even if there is a page at `/`
    * @param timeouts for tests
-   * @param limits how many connections it may have; without limits unless said otherwise
-   * @param tls without it, all connections are plain
+   * @param limits connection limits; none by default
+   * @param tls if undefined, all connections are plaintext
    */
   constructor(
     private readonly surfaces: Apis,
@@ -118,7 +118,7 @@ export class HttpListener {
     if (this.servers.length === 0) throw new ListenError(`cannot listen on ${host} port ${port}`);
   }
 
-  /** Refuses new connections, lets answers be sent, and cuts the remaining connections after `CLOSE_GRACE_MS`. */
+  /** Stops accepting connections, flushes responses, and destroys the remaining connections after `CLOSE_GRACE_MS`. */
   async close(): Promise<void> {
     const cut = setTimeout(() => {
       this.protocolSwitch.cut();
@@ -156,7 +156,7 @@ export class HttpListener {
   private readonly accept = (socket: Socket): void => {
     this.connections.enter(socket);
     this.batch.add(socket);
-    // Holding must not drive the count to the limit: clients that come for one call leave again once they are served.
+    // Stop deferring new connections above half the limit; one-shot clients would otherwise exhaust it.
     const { open, max } = this.connections.counts;
     if (2 * open > max) this.batch.flush();
   };
@@ -203,8 +203,8 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /**
- * A loopback name is served on both loopback addresses, since clients resolve it to either. Any other host is served on
- * all interfaces: behind a cloud's address translation its address is not one of this machine's.
+ * A loopback name is served on both loopback addresses, because clients resolve it to either. Any other host is served
+ * on all interfaces, because behind NAT its address is not one of this machine's.
  */
 function addressesFor(host: string): { address: string; optional: boolean }[] {
   if (host === 'localhost' || host === '127.0.0.1' || host === '::1') {

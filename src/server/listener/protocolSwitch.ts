@@ -9,7 +9,7 @@ import type { LineApi } from '../api/surfaces.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
 export interface SwitchTimeouts extends LineTimeouts, RequestTimeouts {
-  /** A connection that has not shown its protocol by then is closed, in milliseconds. */
+  /** A connection whose protocol is still unknown after this many milliseconds is closed. */
   readonly firstByteMs: number;
 }
 
@@ -19,9 +19,9 @@ const NO_LINES = 'lines over TCP carry no token; send the message by POST to /me
 const WHITE_BYTES_MAX = 1_024;
 
 /**
- * Lets two protocols share a port. A connection whose first byte after white space begins a JSON
- * object, list or string is one of lines, with a byte order mark before it or not; any other is HTTP, and begins on the
- * fast path.
+ * Protocol detection, so that HTTP and JSON lines can share a port. A connection is JSON lines if its first byte, after
+ * an optional byte order mark and white space, begins a JSON object, array or string. Any other connection is HTTP, and
+ * starts on the fast path.
  */
 export class ProtocolSwitch {
   private readonly undecided = new Set<Socket>();
@@ -45,7 +45,7 @@ export class ProtocolSwitch {
     for (const connection of this.lineConnections) connection.close();
   }
 
-  /** Cuts all connections of lines. */
+  /** Destroys all JSON lines connections. */
   cut(): void {
     for (const socket of this.lineSockets) socket.destroy();
   }
@@ -101,7 +101,7 @@ export class ProtocolSwitch {
   }
 }
 
-/** Undefined when a byte order mark and white space are all there is so far, and no more than is allowed. */
+/** Undefined while the input consists only of a byte order mark and a permitted amount of white space. */
 function protocolOf(bytes: Buffer): 'lines' | 'http' | undefined {
   if (bytes.length < MARK.length && bytes.equals(MARK.subarray(0, bytes.length))) return undefined;
   const text = bytes.subarray(markBytesOf(bytes));

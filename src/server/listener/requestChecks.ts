@@ -1,6 +1,6 @@
 import { mediaTypeOf, type Refusal, type ServerRequest } from '../../wire/http/message.js';
 
-/** Why a request is refused whatever surface it is for: it lacks its Host, or has lost its path. */
+/** Checks that apply to every API: rejects a request without Host, and JSON that was posted to the XML-RPC path. */
 export function misdirected(request: ServerRequest, path: string): Refusal | undefined {
   return withoutHost(request) ?? jsonWithoutPath(request, path);
 }
@@ -27,7 +27,7 @@ function withoutHost({ headers, httpVersion }: ServerRequest): Refusal | undefin
   return { status: 400, reason: 'A request of HTTP/1.1 needs the header Host.' };
 }
 
-/** HTTP clients take dots for steps in the path: `/keys/..` arrives as `/`. */
+/** HTTP clients normalize dot segments, so a request for `/keys/..` arrives as `/`. */
 function jsonWithoutPath({ method, headers }: ServerRequest, path: string): Refusal | undefined {
   if (method !== 'POST' || (path !== '/' && path !== '/RPC2')) return undefined;
   if (mediaTypeOf(headers) !== 'application/json') return undefined;

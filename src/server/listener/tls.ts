@@ -10,8 +10,8 @@ export function tlsOfferOf({ tls, options }: ServerSetup): TlsOffer | undefined 
 }
 
 /**
- * Whom this server trusts when it calls its peers. Until `--tls-only` it also calls those that have no TLS, so that a
- * running cluster can go over to it, or back, one server at a time.
+ * The TLS settings for calls to peers. Without `--tls-only`, peers that have no TLS are called in plaintext, so that a
+ * running cluster can enable or disable TLS one server at a time.
  */
 export function trustOf({ tls, tokens, options, log }: ServerSetup): Pick<Credentials, 'ca' | 'onPlain'> {
   if (tls === undefined) return {};
@@ -24,7 +24,7 @@ export function trustOf({ tls, tokens, options, log }: ServerSetup): Pick<Creden
   };
 }
 
-/** Follows the files of `--tls`, and logs what is in use; returns the function that ends this. */
+/** Reloads the `--tls` files when they change, and logs the certificate in use. Returns a function that stops this. */
 export function followTlsFiles({ tls, server, log }: ServerSetup): () => void {
   if (tls === undefined) return () => undefined;
   const report = async (files: TlsFiles, text: string): Promise<void> => {

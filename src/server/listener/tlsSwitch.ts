@@ -9,7 +9,7 @@ import type { ProtocolSwitch } from './protocolSwitch.js';
 
 /** How a server offers TLS. */
 export interface TlsOffer {
-  /** Asked for each handshake. */
+  /** Called for each handshake. */
   readonly context: () => SecureContext;
   /** Whether plain connections are refused. */
   readonly isRequired: boolean;
@@ -18,19 +18,20 @@ export interface TlsOffer {
 /** In milliseconds. */
 export interface TlsTimeouts {
   readonly firstByteMs: number;
-  /** From the first byte to the end of the handshake, the wait for its turn included. */
+  /** From the first byte to the end of the handshake, including the time in the handshake queue. */
   readonly handshakeMs: number;
   readonly discardMs: number;
 }
 
 /** The first byte of a TLS handshake (RFC 8446, section 5.1), which begins neither HTTP nor JSON. */
 const HANDSHAKE = 0x16;
-/** A client sends one hello, of at most this size, and then waits. */
+/** A client sends one ClientHello, of at most this size, and then waits. */
 const HELLO_BYTES_MAX = 64 * 1024;
 
 /**
- * A handshake takes a millisecond or more, so a thousand clients that come at once would silence a leader. They are
- * counted, not timed like other long jobs, since Node does the work after the call that begins it has returned.
+ * Handshakes started per event loop iteration. Each takes a millisecond or more, so a thousand clients at once would
+ * stall a leader's heartbeats. They are limited by count rather than by time, because Node does the work after the call
+ * that starts it has returned.
  */
 const HANDSHAKES_PER_TURN = 4;
 
@@ -46,11 +47,11 @@ function refusalOf(first: Buffer): string {
   return responseTextOf({ status: 403, reason }).replace('Forbidden', reason);
 }
 
-/** Lets TLS and plain connections share a port: hands each on as a socket that carries plain text. */
+/** Lets TLS and plaintext connections share a port. Either kind is passed on as a socket that yields plaintext. */
 export class TlsSwitch {
-  /** The connections that have not been handed on. */
+  /** The connections that have not been passed on yet. */
   private readonly held = new Set<Socket>();
-  /** Begins each waiting handshake; oldest first. */
+  /** The queue of handshakes: a start function for each, oldest first. */
   private readonly waiting = new Set<() => void>();
   private isScheduled = false;
 
@@ -90,12 +91,12 @@ export class TlsSwitch {
     });
   }
 
-  /** Cuts the connections that have not been handed on. */
+  /** Destroys the connections that have not been passed on yet. */
   close(): void {
     for (const socket of this.held) socket.destroy();
   }
 
-  /** Goes on reading meanwhile, so that a client that has given up costs no handshake. */
+  /** Queues a handshake. Keeps reading meanwhile, so that a client that disconnects costs no handshake. */
   private awaitTurn(socket: Socket, first: Buffer, begin: () => void): void {
     let hello = first;
     const onData = (bytes: Buffer): void => {

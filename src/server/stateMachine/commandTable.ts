@@ -1,5 +1,5 @@
-// The commands of the state machine. A new one is a type, a definition, and a place in `definitions` at the end.
-// lab/sim/effects.ts implements each effect a second time, and the simulator compares the two.
+// The commands of the state machine. To add one, declare its type and its definition, and list it in `definitions`
+// below. lab/sim/effects.ts implements each effect a second time, and the simulator compares the two.
 import {
   NO_SALT,
   openedSession,
@@ -31,28 +31,31 @@ interface Definition<C extends { readonly type: string }, Result = ChangeResult>
   /** The feature level that the cluster must have reached; below it the command is refused. @default 0 */
   readonly needsLevel?: number;
   /**
-   * A new object with the members that go into the log, `type` first, without the request id. Their order must never
-   * change: a retry is recognised by its text.
+   * Returns a new object with the properties that go into the log: `type` first, and no request id. Their order must
+   * never change, because a retry is recognized by its text.
    */
   readonly write: (command: C) => C;
-  /** Whether parsed JSON has these members, so that nothing below can throw. Otherwise the entry has no effect. */
+  /**
+   * Whether parsed JSON has the required properties, so that the functions below cannot throw. An invalid entry has no
+   * effect.
+   */
   readonly isValid: (members: Readonly<Record<string, unknown>>) => boolean;
-  /** A few words for the dashboard and the Raft page. */
+  /** A short label for the dashboard and the Raft visualization. */
   readonly label: (command: C) => string;
-  /** The effect of the entry at this index. It may depend on nothing but its arguments. */
+  /** Applies the entry at this index. Must be deterministic: it may depend only on its arguments. */
   readonly apply: (state: CommandTarget, command: C, index: number) => Result;
-  /** By how many bytes the command would change the state, were it applied now. */
+  /** By how many bytes the state would grow if the command were applied now. */
   readonly growth: (state: CommandTarget, command: C) => number;
   /**
-   * Whether a nearly full disk still takes the command, given a growth of 0 or less: deletes, and what they need.
-   * @default never
+   * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
+   * commands that they need. @default never
    */
   readonly makesRoom?: (growth: number) => boolean;
   /** The member that may be megabytes long. It is measured in slices before the command is applied. */
   readonly longValue?: (command: C) => JsonValue;
   /**
-   * The keys and values that the leader checks when another server passes the command on. Without this, the leader takes
-   * the command from clients only.
+   * The keys and values that the leader validates when another server forwards the command. If this is absent, the
+   * command cannot be forwarded.
    */
   readonly passedOn?: (command: C) => {
     readonly keys: readonly string[];
@@ -150,14 +153,14 @@ const deleteKey: Definition<DeleteKey> = {
 };
 
 /**
- * Opens a session (dissertation section 6.3), whose id begins with the index of the entry: no two sessions of a log are
- * the same, and none can be mistaken for one that was forgotten. Sent twice, it opens two.
+ * Opens a session (Raft dissertation, section 6.3). Its id begins with the index of the entry, so ids are unique within
+ * a log, and a new session cannot be mistaken for an expired one. Sent twice, the command opens two sessions.
  */
 interface OpenSession {
   readonly type: 'openSession';
   /**
-   * Digits that the proposing process has drawn, for the end of the id: a cluster that keeps its log in memory begins
-   * again at index 1, while clients of its earlier life keep running.
+   * Random digits from the proposing process, appended to the id. An in-memory cluster starts again at index 1 after a
+   * restart, while clients from before the restart may still be running.
    */
   readonly salt?: string;
   readonly request?: never;
@@ -176,8 +179,8 @@ const openSession: Definition<OpenSession, CommandResult> = {
 };
 
 /**
- * Begins an epoch of garbage collection: updates that carry an earlier one are refused from now on. The epoch is exactly
- * one above the stored one, so that of two collections one fails.
+ * Begins a garbage collection epoch: from now on, updates that carry an earlier epoch are rejected. The new epoch must
+ * be exactly one above the stored one, so that one of two concurrent collections fails.
  */
 interface RaiseEpoch {
   readonly type: 'raiseEpoch';
@@ -196,7 +199,7 @@ const raiseEpoch: Definition<RaiseEpoch> = {
   passedOn: () => ({ keys: [], values: [] }),
 };
 
-/** From here on the log may hold the commands of this level, and snapshots its records. */
+/** Raises the feature level. From here on the log and snapshots may use that level's commands and records. */
 interface RaiseLevel {
   readonly type: 'raiseLevel';
   readonly level: number;
@@ -213,7 +216,7 @@ const raiseLevel: Definition<RaiseLevel> = {
   makesRoom: () => true,
 };
 
-/** Gives the leader's time, in milliseconds since 1970, to the deleted files that have none yet. */
+/** Timestamps all tombstones that have no timestamp yet with the leader's time, in milliseconds since 1970. */
 interface DateDeletions {
   readonly type: 'dateDeletions';
   readonly atMs: number;
@@ -231,7 +234,9 @@ const dateDeletions: Definition<DateDeletions> = {
   makesRoom: () => true,
 };
 
-/** Removes those of the named files that are deleted, and were so at this time. The names keep the entry's work small. */
+/**
+ * Purges the tombstones among `names` that were deleted by `deletedByMs`. Listing the names bounds the entry's work.
+ */
 interface ForgetFiles {
   readonly type: 'forgetFiles';
   readonly deletedByMs: number;
@@ -276,7 +281,7 @@ export type Command = ReturnType<(typeof definitions)[number]['write']>;
 /** A change of files or keys: a command that may have a request id. */
 export type KeyValueChange = Exclude<Command, { readonly request?: never }>;
 
-/** The definitions by their type, for texts that are not checked yet. */
+/** The definitions by type, for looking up unvalidated input. */
 export const commandTable: ReadonlyMap<unknown, (typeof definitions)[number]> = new Map(
   definitions.map((definition) => [definition.type, definition]),
 );

@@ -1,4 +1,4 @@
-// Commands as texts: written for the log, read from it, and summarized for display.
+// Encodes commands for the log, decodes them, and summarizes them for display.
 import type { Entry } from '../../raft/types.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import { SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
@@ -59,7 +59,7 @@ export function encodeRaiseEpoch(epoch: number): string {
 /** The beginning of all commands that this version writes. */
 const KNOWN = new RegExp(`^\\{"type":"(?:${[...commandTable.keys()].join('|')})"`);
 
-/** Whether the text is a command that only a newer version can have written: of an unknown type, or a higher level. */
+/** Whether only a newer version can have written this command: it has an unknown type or a higher feature level. */
 export function isNewerCommand(text: string): boolean {
   if (!text.startsWith('{')) return false;
   if (KNOWN.test(text)) return levelIn(text) > LEVEL;
@@ -96,9 +96,7 @@ function commandIn(value: unknown): Command | undefined {
   return request === undefined || isRequestId(request) ? (value as Command) : undefined;
 }
 
-/**
- * An entry in a few words, for display: `x=7`, `notes.txt v2`, `no-op`. A text that is not a command stands for itself.
- */
+/** A short label for an entry: `x=7`, `notes.txt v2`, `no-op`. Text that is not a command is returned unchanged. */
 export function entryLabel({ kind, command }: Pick<Entry, 'kind' | 'command'>): string {
   if (kind === 'noop') return 'no-op';
   if (kind === 'cluster') return 'found';
@@ -114,8 +112,8 @@ const HEAD =
 const LONG_LABEL_CHARS = 200;
 
 /**
- * From the beginning of the command alone: a dashboard asks for the labels of the same entries again and again. A command
- * that {@link HEAD} does not name shows its first characters.
+ * Builds the label from the beginning of the command alone, because the dashboard requests the same labels repeatedly.
+ * A command that does not match {@link HEAD} is labelled with its first characters.
  */
 function longLabel(command: string): string {
   const [head = '', type, name = '', version = ''] = HEAD.exec(command.slice(0, SLICE_CHARS)) ?? [];

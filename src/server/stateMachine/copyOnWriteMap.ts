@@ -1,18 +1,18 @@
 interface Slot<Value> {
-  /** Position in order of insertion; never used again. */
+  /** Position in insertion order; never reused. */
   readonly ordinal: number;
   readonly value: Value;
 }
 
-/** The contents of a map at one time, read while the map continues to change. */
+/** A point-in-time view of a map, which can be read while the map continues to change. */
 export interface FrozenView<Value> extends IterableIterator<readonly [string, Value]> {
   /** Ends the reading early; costs nothing when it has already ended. */
   release(): void;
 }
 
 /**
- * A map that can be read as of one time, without copying it: a value that has not been read yet is set aside when it
- * first changes. Order is that of insertion.
+ * A map with point-in-time views that need no full copy: an old value is saved when it first changes, unless the view
+ * has already read it. Iteration is in insertion order.
  */
 export class CopyOnWriteMap<Value> {
   private readonly slots = new Map<string, Slot<Value>>();
@@ -45,12 +45,12 @@ export class CopyOnWriteMap<Value> {
     return this.slots.delete(key);
   }
 
-  /** The place of a key in the order of insertion, where those that were deleted count, too. */
+  /** The position of a key in insertion order, counting deleted keys too. */
   ordinalOf(key: string): number | undefined {
     return this.slots.get(key)?.ordinal;
   }
 
-  /** The keys; what changes meanwhile may or may not show. */
+  /** The keys. Changes during the iteration may or may not be visible. */
   keys(): IterableIterator<string> {
     return this.slots.keys();
   }
@@ -103,7 +103,7 @@ class View<Value> implements FrozenView<Value> {
     return { done: true, value: undefined };
   }
 
-  /** A `for` loop that is left early. */
+  /** Called when a `for` loop exits early. */
   return(): IteratorResult<readonly [string, Value]> {
     this.release();
     return { done: true, value: undefined };

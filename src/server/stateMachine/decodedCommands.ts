@@ -12,20 +12,21 @@ interface DecodedCommand {
   readonly print: number;
 }
 
-/** The commands that are kept, in UTF-16 units: as many as may be uncommitted by default. */
+/** Capacity of the cache in UTF-16 code units: as much as may be uncommitted by default. */
 const KEPT_CHARS_MAX = 64 * 1024 * 1024;
-/** A command that is not among this many next entries was refused, or lost with its leader. */
+/** A cached command that is not applied within this many entries was rejected, or lost in a leader change. */
 const KEPT_ENTRIES = 20_000;
 
 /**
- * Decodes long commands in slices before they enter the log, and keeps them until they are applied: a step of the driver
- * cannot be interrupted. It only saves time. A command that is not here is decoded when it is applied, to the same result.
+ * Decodes long commands in slices before they enter the log, and caches them until they are applied, because a driver
+ * step cannot yield. This is only an optimization: an uncached command is decoded when it is applied, with the same
+ * result.
  */
 export class DecodedCommands {
-  /** By their text, the oldest first. */
+  /** Keyed by command text, oldest first. */
   private readonly kept = new Map<string, DecodedCommand & { readonly keptUntil: number }>();
   private keptChars = 0;
-  /** The long command that was applied last. It stays, since a retry may have put it into the log twice. */
+  /** The most recently applied long command. It stays cached, because a retry may have put it into the log twice. */
   private lastUsed: string | undefined;
 
   /** @param lastApplied the index of the last entry that is applied */
@@ -39,12 +40,12 @@ export class DecodedCommands {
       if (this.keptChars > KEPT_CHARS_MAX && this.kept.size > 1) this.forget(oldest);
   }
 
-  /** For a look at a command that is not applied yet. */
+  /** Decodes a command that is not being applied yet. */
   peek(text: string): Command | undefined {
     return (text.length > SLICE_CHARS ? this.kept.get(text)?.command : undefined) ?? decodeCommand(text);
   }
 
-  /** For the entry at this index, which is being applied. */
+  /** Decodes the command of the entry at this index, which is being applied. */
   take(text: string, index: number): DecodedCommand {
     const known = this.kept.size === 0 ? undefined : this.takeKept(text, index);
     if (known !== undefined) return known;
@@ -88,7 +89,7 @@ function* decodeInSlices(text: string): Sliced<DecodedCommand> {
   };
 }
 
-/** A retry is recognized by this text, whichever version of this program wrote the first attempt into the log. */
+/** The normalized text by which a retry is recognized, whichever version wrote the first attempt to the log. */
 function comparable(text: string, request: RequestId): string {
   return request.opens === undefined ? text : withoutOpening(text);
 }
@@ -97,9 +98,8 @@ const OFFSET_BASIS = 0x811c9dc5;
 const PRIME = 0x01000193;
 
 /**
- * A 32-bit number that two different texts hardly ever share (FNV-1a over UTF-16 units); no defence against malice.
- *
- * @param before the fingerprint of the part of the text before this one
+ * A 32-bit non-cryptographic hash (FNV-1a over UTF-16 code units).
+ * @param before the fingerprint of the preceding part of the text
  */
 function fingerprint(text: string, before = OFFSET_BASIS): number {
   let hash = before | 0;

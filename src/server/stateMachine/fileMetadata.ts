@@ -6,17 +6,17 @@ import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } 
 export interface FileRecord {
   readonly version: number;
   readonly hashList: HashList;
-  /** Of a deleted file only. */
+  /** Present only for a deleted file. */
   readonly deletion?: DeletionDate;
 }
 
-/** Shared by the files that were deleted between two entries with a time: the later entry dates them all at once. */
+/** Shared by all files deleted between two `dateDeletions` entries, so that the later entry timestamps them at once. */
 interface DeletionDate {
   /** They were deleted by this time, in milliseconds since 1970; undefined until that entry comes. */
   byMs: number | undefined;
 }
 
-/** The record of a deleted file. Its date is no part of its value: to clients it is a version and a hash list. */
+/** A tombstone. Its timestamp is not part of its value: clients see only a version and a hash list. */
 class DeletedFile implements FileRecord {
   readonly #deletion: DeletionDate;
 
@@ -33,7 +33,7 @@ class DeletedFile implements FileRecord {
   }
 }
 
-/** How many names were ever forgotten, and the highest version that one of them had. Also a record of snapshots. */
+/** How many tombstones were ever purged, and the highest version among them. Also a snapshot record. */
 export interface Forgotten {
   readonly forgotten: number;
   readonly version: number;
@@ -43,7 +43,9 @@ const NOTHING_FORGOTTEN: Forgotten = { forgotten: 0, version: 0 };
 
 type FileUpdate = FileRecord & { readonly name: string };
 
-/** Whether the hash list is the mark of a deleted file. An empty list is none: for many clients it is an empty file. */
+/**
+ * Whether the hash list marks a deleted file. An empty list does not, because many clients use it for an empty file.
+ */
 function isTombstone(hashList: HashList): boolean {
   const only: unknown = Array.isArray(hashList) && hashList.length === 1 ? hashList[0] : hashList;
   return only === '0' || only === 0;
@@ -55,25 +57,28 @@ type NamedRecord = readonly [string, FileRecord];
 export type FileList = readonly NamedRecord[];
 
 /**
- * The file map: name -> version and hash list. An update is applied only when its version is exactly one
- * above the stored one (0 for a file never written), checked when the entry is applied; so of two
- * concurrent updates with the same version exactly one succeeds. A deleted file is one with its client's
- * tombstone as hash list: it stays, and keeps counting, until it is forgotten; from then on it is like a file never
- * written. Snapshot records are `[name, version, hashList]`, followed by the date of a deletion that has one.
+ * The file map: name -> version and hash list. An update is applied only if its version is exactly one above the stored
+ * version (0 for a file never written). This is checked when the entry is applied, so exactly one of two concurrent
+ * updates with the same version succeeds.
+ *
+ * A deleted file has its client's tombstone as its hash list. It stays in the map and keeps its version until it is
+ * purged ("forgotten"); after that it behaves like a file never written.
+ *
+ * Snapshot records are `[name, version, hashList]`, followed by the tombstone's timestamp if it has one.
  */
 export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   private files = new SizedMap<FileRecord>(bytesOfFile);
   /**
-   * All files, once they have been asked for. An update then changes one place of it, after a copy when a reader holds
-   * the list: listing 100,000 files again takes ten milliseconds, and a copy less than one.
+   * A cached list of all files, built on first use. An update replaces one element, after copying the list if a reader
+   * holds it: rebuilding a list of 100,000 files takes 10 ms, and copying it less than 1 ms.
    */
   private listed: NamedRecord[] | undefined;
   private isListShared = false;
-  /** The date of the deletions since the last entry with a time; undefined while there is none. */
+  /** Shared by the deletions since the last `dateDeletions` entry; undefined if there were none. */
   private undated: DeletionDate | undefined;
   private lost = NOTHING_FORGOTTEN;
 
-  /** Number of files, including deleted ones that are not forgotten. */
+  /** The number of files, including tombstones that have not been purged. */
   get size(): number {
     return this.files.size;
   }
@@ -83,7 +88,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return this.files.bytes;
   }
 
-  /** By how much the update would change {@link bytes}, were it applied now. */
+  /** By how much the update would change {@link bytes} if it were applied now. */
   growthBy({ name, version, hashList }: FileUpdate): number {
     return bytesOfFile(name, { version, hashList }) - this.files.bytesAt(name);
   }
@@ -105,11 +110,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     this.listed[this.placeIn(this.listed, name)] = [name, record];
   }
 
-  /** The place of a file in the list, or the end for a new one. */
+  /** The position of a file in the list, or the end for a new file. */
   private placeIn(list: FileList, name: string): number {
     const ordinal = this.files.ordinalOf(name) ?? 0;
     if (list.length < this.files.size) return list.length;
-    // The ordinal is the place, unless earlier files were forgotten.
+    // The ordinal equals the position, unless earlier files were purged.
     if (list[ordinal]?.[0] === name) return ordinal;
     let [low, high] = [0, list.length - 1];
     while (low < high) {
@@ -134,7 +139,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return 'applied';
   }
 
-  /** Whether the file is deleted, and is known to have been so at this time. */
+  /** Whether the file is a tombstone with a timestamp at or before `timeMs`. */
   wasDeletedBy(name: string, timeMs: number): boolean {
     return (this.files.get(name)?.deletion?.byMs ?? Infinity) <= timeMs;
   }
@@ -145,7 +150,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return due.reduce((sum, name) => sum + this.files.bytesAt(name), 0);
   }
 
-  /** Removes those of the files that were deleted by this time. Any other was written again since it was chosen. */
+  /** Purges the named files that were deleted by `deletedByMs`. The others were rewritten after they were selected. */
   forget(names: readonly string[], deletedByMs: number): ChangeResult {
     const before = this.lost;
     for (const name of names) {
@@ -168,7 +173,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return this.files.get(name);
   }
 
-  /** All names, in order of the first update; what changes while they are read may or may not show. */
+  /** All names, in order of the first update. Changes during the iteration may or may not be visible. */
   names(): IterableIterator<string> {
     return this.files.keys();
   }
@@ -184,7 +189,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   }
 
   records(): Iterator<unknown> {
-    // It may get its date while the records are read.
+    // Captured now, because these tombstones may be timestamped while the records are being read.
     const { undated } = this;
     return chained([
       recordsFrom(this.files.freeze(), (name, { version, hashList, deletion }) => [
@@ -225,7 +230,7 @@ function forgottenIn({ forgotten, version }: Forgotten): Forgotten {
   return { forgotten, version };
 }
 
-/** @param dates those of the deleted files so far, by their time */
+/** @param dates the deletion dates loaded so far, by timestamp */
 function addRecord(
   files: SizedMap<FileRecord>,
   dates: Map<number | undefined, DeletionDate>,
@@ -252,14 +257,14 @@ function addRecord(
   files.set(name, new DeletedFile(file.version, file.hashList, deletion));
 }
 
-/** The record of a snapshot; there is none while no epoch was ever begun. */
+/** The snapshot record of the epoch; omitted while the epoch is 0. */
 export interface EpochRecord {
   readonly epoch: number;
 }
 
 /**
- * Counts the garbage collections of blocks. A client reads the epoch before it asks which blocks are stored, and sends
- * it with the update that names them; once a collection has begun another epoch, the update is refused, since the
+ * Counts block garbage collections. A client reads the epoch before it asks which blocks are stored, and sends it with
+ * the update that refers to them. If a collection has begun a new epoch since, the update is rejected, because the
  * blocks may be gone.
  */
 export class CollectionEpoch implements StatePart<EpochRecord> {

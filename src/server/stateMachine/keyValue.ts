@@ -7,25 +7,23 @@ import { recordsFrom, type PartLoader, type StatePart, SnapshotError } from './s
 /** Limit for appends to a list, as the approximate length of its JSON: a longer list would delay its readers. */
 export const LIST_CHARS_MAX = 4 * 1024 * 1024;
 
-/**
- * About the length of the JSON of a record of a long list, which takes several; an item longer than this has its own.
- */
+/** A long list is split into snapshot records of about this JSON length. A longer item gets a record of its own. */
 const PART_CHARS = 8_192;
 
 /**
- * The first `length` items of an array that is shared by all states of the list and only ever grows: an append copies
- * nothing, and every earlier state stays what it was.
+ * The first `length` items of an append-only array that all versions of the list share. An append copies nothing, and
+ * earlier versions remain unchanged.
  */
 interface List {
   readonly items: JsonValue[];
   readonly length: number;
   readonly chars: number;
   readonly bytes: number;
-  /** The items as readers get them, when the list is long: one array for all of them. */
+  /** For a long list, the cached copy of its items that all readers share. */
   view?: readonly JsonValue[];
 }
 
-/** A list whose JSON is longer than this is copied for its first reader only. */
+/** A list whose JSON is longer than this is copied once and shared by its readers. */
 const SHARED_CHARS = 64 * 1024;
 
 type StoredValue = { readonly list: List } | { readonly value: JsonValue; readonly bytes: number };
@@ -74,7 +72,7 @@ export class KeyValue implements StatePart<KeyRecord> {
     return stored === undefined ? undefined : valueOf(stored);
   }
 
-  /** All keys, in order of the first write; what changes while they are read may or may not show. */
+  /** All keys, in order of the first write. Changes during the iteration may or may not be visible. */
   names(): IterableIterator<string> {
     return this.keys.keys();
   }
@@ -158,7 +156,7 @@ function recordsOfKey(key: string, stored: StoredValue): Iterable<KeyRecord> {
   return 'list' in stored ? recordsOfList(key, stored.list) : [{ k: key, v: stored.value }];
 }
 
-/** Each is made when it is asked for: a list may have millions of items. */
+/** Generates the records lazily, because a list may have millions of items. */
 function* recordsOfList(key: string, { items, length }: List): Generator<KeyRecord, void, undefined> {
   let from = 0;
   do {
@@ -179,7 +177,7 @@ function endOfPart(items: readonly JsonValue[], from: number, length: number): n
   return length;
 }
 
-/** Returns the key whose list more items may follow. */
+/** Adds a record, and returns the key whose list a following `more` record would extend. */
 function addRecord(
   keys: SizedMap<StoredValue>,
   record: KeyRecord,

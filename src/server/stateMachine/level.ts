@@ -1,23 +1,23 @@
 import { LEVEL, type ChangeResult } from '../../protocol/command.js';
 import { NewerVersionError, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
-/** The first record of a snapshot; there is none at level 0, whose snapshots older programs must read. */
+/** The first record of a snapshot. It is omitted at feature level 0, whose snapshots older versions must read. */
 export interface LevelRecord {
   readonly level: number;
 }
 
-/** The feature level of the cluster: which commands and records it uses. It never falls. */
+/** The cluster's feature level, which determines the commands and records that it may use. It never decreases. */
 export class ClusterLevel implements StatePart<LevelRecord> {
   private level = 0;
 
-  /** @param raised called with the level that was left */
+  /** @param raised called with the previous level */
   constructor(private readonly raised: (from: number) => void) {}
 
   get current(): number {
     return this.level;
   }
 
-  /** @throws NewerVersionError for a level that this program does not have */
+  /** @throws NewerVersionError for a level that this version does not support */
   raise(level: number): ChangeResult {
     if (level > LEVEL) throw new NewerVersionError(`an entry that begins level ${level}`);
     const from = this.level;

@@ -14,8 +14,8 @@ import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
 
 /**
- * The replicated state: the files, the keys, the sessions of the clients that change them, the epoch of the garbage
- * collection of blocks, the feature level, and a checksum of all results.
+ * The replicated state: files, keys, client sessions, the block garbage collection epoch, the feature level, and a
+ * checksum of all results.
  */
 export class ServiceState implements StateMachine<CommandResult> {
   readonly files = new FileMetadata();
@@ -46,17 +46,17 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.filesAt;
   }
 
-  /** The memory of files and keys, counted alike on all servers. Sessions have a limit of their own. */
+  /** The memory used by files and keys, computed identically on all servers. Sessions have a separate limit. */
   get bytes(): number {
     return this.files.bytes + this.keys.bytes;
   }
 
-  /** Does now, in slices, what would make {@link growthBy} and {@link apply} long for this command. Changes no state. */
+  /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
   decodeAhead(text: string): Sliced<void> {
     return this.decoded.decodeAhead(text, this.applied);
   }
 
-  /** By how much the command would change {@link bytes}, were it applied now; 0 for a text that is not a change. */
+  /** By how much the command would change {@link bytes} if it were applied now; 0 for text that is not a command. */
   growthBy(text: string): number {
     const command = this.decoded.peek(text);
     return command === undefined ? 0 : definitionOf(command).growth(this, command);
@@ -88,7 +88,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.frozenView(chunkChars);
   }
 
-  /** The chunks of a snapshot, also for a backup, which the limit of the disk must not take for one. */
+  /** The chunks of a snapshot. Backups call this directly, so that the disk limit does not count them as snapshots. */
   frozenView(chunkChars: number): SnapshotReader {
     const records = chained([
       this.level.records(),
@@ -145,7 +145,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   }
 }
 
-/** Whether the record has one of these members, which is all that tells its kind; its part checks the rest. */
+/** Whether the record has one of these properties, which identify its kind. The part's loader validates the rest. */
 function hasOneOf(record: unknown, ...members: readonly string[]): boolean {
   return typeof record === 'object' && record !== null && members.some((member) => member in record);
 }

@@ -3,14 +3,14 @@ import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 
 /**
- * Sessions, and single requests, that are remembered: those that are the last ones in the log. The same number on every
- * server.
+ * How many sessions, and how many single requests, are remembered: the most recently used in log order. Must be the
+ * same on every server.
  */
 export const SESSIONS_MAX = 50_000;
 
-/** The last request of a session, or a request with a name of its own, and its result. */
+/** The last request of a session, or a single request (one with a unique name and no session), and its result. */
 interface LastRequest {
-  /** 0 for a session without a request so far, and for a request with a name of its own. */
+  /** 0 for a session without a request so far, and for a single request. */
   readonly sequence: number;
   readonly result: ChangeResult;
   /**
@@ -18,7 +18,7 @@ interface LastRequest {
    * retry.
    */
   readonly print: number;
-  /** Index of the entry that used it last; no two have the same. */
+  /** The index of the entry that used it last, which is unique. */
   readonly usedAt: number;
 }
 
@@ -27,7 +27,7 @@ type RecordFields = readonly [string, number, ChangeResult, number, number];
 /** A record of a snapshot: a session (`s`) or a single request (`n`), by its id or name. */
 export type SessionRecord = { readonly s: RecordFields } | { readonly n: RecordFields };
 
-/** One request at one place of the log. */
+/** One request at one log index. */
 interface NumberedRequest {
   readonly request: RequestId;
   /** The fingerprint of the command in the log: see `fingerprint`. */
@@ -37,14 +37,16 @@ interface NumberedRequest {
 }
 
 /**
- * The last request of each session and its result, which make retries harmless (section 8; dissertation section 6.3): a
- * remembered request is answered without executing it again. A session is opened by an entry of its own, whose index
- * begins its id, or by its first request: that of a client that has named itself, or of a server that numbers the writes
- * of its clients. A session is forgotten once {@link SESSIONS_MAX} others have been used after it; the order of the log
- * decides this, so all servers agree. Other requests of an unknown session are refused, whatever their number: each could
- * be a retry of one that was done. Requests with a name of their own are kept apart: however many there are, no session is
- * forgotten for them. A forgotten one of these cannot be distinguished from a new one, and neither can the first request
- * of a forgotten client that has named itself.
+ * Deduplicates retries (Raft paper, section 8; dissertation, section 6.3). Stores the last request of each session with
+ * its result, and answers a retry without executing it again.
+ *
+ * A session is opened either by its own entry, whose index begins the session id, or by its first request. The latter
+ * is for clients that choose their own name, and for servers that number their clients' writes. A session expires once
+ * {@link SESSIONS_MAX} others have been used after it; log order decides this, so all servers agree. Any other request
+ * of an unknown session is rejected, whatever its sequence number, because it could be a retry.
+ *
+ * Single requests are stored separately, so they never evict a session. An evicted single request cannot be
+ * distinguished from a new one, and neither can the first request of an expired session whose client chose its name.
  */
 export class Sessions implements StatePart<SessionRecord> {
   private opened: RecentlyUsed<LastRequest>;
@@ -66,7 +68,7 @@ export class Sessions implements StatePart<SessionRecord> {
     return sessionId;
   }
 
-  /** The result of the request: of `run`, or remembered from when it first came. */
+  /** Executes `run` and returns its result, or returns the stored result if the request is a retry. */
   once({ request, print, index }: NumberedRequest, run: () => ChangeResult): ChangeResult {
     const { clientId, sequence } = request;
     const isSingle = sequence === SINGLE;
@@ -82,8 +84,8 @@ export class Sessions implements StatePart<SessionRecord> {
   }
 
   /**
-   * Whether the first request of an unknown session opens it. Where its server says from which index on there can be
-   * entries of this session, none of them can be forgotten before as many entries have come as sessions are remembered.
+   * Whether this request may open its unknown session. A numeric `opens` is an index that precedes all entries of the
+   * session. The session cannot have expired within `sessionsMax` entries of it, so the request is not a retry.
    */
   private mayOpen({ opens }: RequestId, index: number): boolean {
     if (typeof opens !== 'number') return opens === true;
@@ -119,7 +121,7 @@ function fieldsOf(name: string, { sequence, result, print, usedAt }: LastRequest
   return [name, sequence, result, print, usedAt];
 }
 
-/** Records come in no particular order; the order in which they are forgotten must be the same on all servers. */
+/** Restores the LRU order. Records come in no particular order, but all servers must evict in the same order. */
 function inOrder(
   remembered: ReadonlyMap<string, LastRequest>,
   sessionsMax: number,
@@ -140,21 +142,21 @@ function rememberedIn(fields: unknown): [string, LastRequest] {
   return [name, { sequence: sequence as number, result, print: print as number, usedAt: usedAt as number }];
 }
 
-/** A key in a ring; alone at first. */
+/** A node of a circular doubly linked list, initially linked to itself. */
 class Place {
   older: Place = this;
   newer: Place = this;
 
   constructor(readonly key: string) {}
 
-  /** Leaves the others; what is forgotten must not refer to them, or the engine collects them much later. */
+  /** Unlinks this node. An evicted node must not refer to others, or V8 collects them much later. */
   leave(): void {
     this.older.newer = this.newer;
     this.newer.older = this.older;
     this.older = this.newer = this;
   }
 
-  /** Takes the place between `next` and the one before it. */
+  /** Inserts this node before `next`. */
   enterBefore(next: Place): void {
     this.newer = next;
     this.older = next.older;
@@ -164,10 +166,8 @@ class Place {
 }
 
 /**
- * A map of the most recently used keys; the least recently used one is forgotten first.
- *
- * The order is a ring of its own. In the order of a `Map`, a key would have to be deleted and set again with each use,
- * and the engine would keep the tables that the map outgrows by that, with all that was in them.
+ * An LRU map. The order is kept in a separate linked list. Using the order of a `Map` would require deleting and
+ * reinserting a key on each use, and V8 would retain the outgrown hash tables with all their contents.
  */
 export class RecentlyUsed<Value> {
   private readonly entries = new CopyOnWriteMap<Value>();
@@ -185,7 +185,7 @@ export class RecentlyUsed<Value> {
     return this.entries.get(key);
   }
 
-  /** Sets the value of the key, which is the one used last from now on. */
+  /** Sets the value of the key, and marks the key as most recently used. */
   use(key: string, value: Value): void {
     this.entries.set(key, value);
     const known = this.places.get(key);
