@@ -8,31 +8,34 @@ import type { CollectedStore } from './collectedStore.js';
 const FIRST_MS = 5_000;
 const PAUSE_MS = 60_000;
 /**
- * A pause lasts this many times as long as the search of the own store before it, so that a large store does not wear out its
- * disk. Waiting for other servers does not count: while they are restarted, it would put the next pass off for minutes.
+ * The pause is this multiple of the time that the last scan of the local store took, so that a large store does not
+ * keep its disk busy. Time spent waiting for peers is excluded: during their restart it would delay the next pass by
+ * minutes.
  */
 const PAUSE_FACTOR = 50;
-/** Few at a time: clients come first. */
+/** Concurrent fetches. Kept low, because clients have priority. */
 const AT_ONCE = 2;
-/** The number of blocks whose placement is computed between two turns of the event loop: a few milliseconds. */
+/** The number of placements computed before yielding to the event loop: a few milliseconds of work. */
 const PLACED_PER_TURN = 1_024;
 
 /** The parts of one server that its backfill uses. */
 interface BackfillParts {
   readonly own: Pick<CollectedStore, 'list'>;
   readonly blocks: Pick<ClusterBlocks, 'isHome' | 'copyHere'>;
-  /** The keys of the blocks that files need, in a state that a majority has confirmed; rejects while there is none. */
+  /** The keys of the blocks that files refer to, after a linearizable read; rejects if that is not possible. */
   readonly needed: () => Promise<ReadonlySet<string>>;
   /** Called with the number of blocks that were copied to this server. */
   readonly copied: (blocks: number) => void;
 }
 
 /**
- * Fetches the blocks that a server should have but lacks, because its directory is new, or it was down when they were
- * stored. Without it, losing one disk after another would destroy the last copy of a block.
+ * Fetches the blocks that are assigned to this server but missing, because its data directory is new or it was down
+ * when they were stored. Without this, losing one disk after another would destroy the last copy of a block.
  */
 export class Backfill {
-  /** Whether a pass has brought all that the other servers have for this one. It stays so: later blocks go to a majority. */
+  /**
+   * Whether a pass has fetched every assigned block that a peer has. Later blocks go to a majority, so it stays true.
+   */
   isFilled = false;
   private lacking: Set<string> | undefined;
   private searchMs = 0;
@@ -41,12 +44,12 @@ export class Backfill {
 
   constructor(private readonly parts: BackfillParts) {}
 
-  /** The number of blocks that the last pass missed, and that have not come since; undefined before the first pass. */
+  /** The number of blocks found missing by the last pass and not stored since; undefined before the first pass. */
   get missing(): number | undefined {
     return this.lacking?.size;
   }
 
-  /** A block was stored here, perhaps by a repair: the next pass would notice that a minute later. */
+  /** Records that a block was stored here, for example by a read repair, without waiting for the next pass. */
   arrived(hash: string): void {
     this.lacking?.delete(hash);
   }
@@ -76,7 +79,8 @@ export class Backfill {
     this.lacking = missing;
     let fetched = 0;
     let skipped = 0;
-    // A block that cannot be fetched or written stays missing, and must not hold up the others; with a full store all would fail.
+    // Skip a block that cannot be fetched or written, so that it does not block the others. A full store ends the pass,
+    // because all would fail.
     const skip = (error: unknown): false => {
       if (error instanceof BlockStoreFullError) throw error;
       skipped += 1;

@@ -10,11 +10,10 @@ export interface BlockStore {
   readonly aside?: AsideBlocks;
 
   /**
-   * Stores a copy of a block. Storing it again renews its age and succeeds, even when the store is full.
-   *
+   * Stores a copy of a block. Storing it again refreshes its last-use time, and succeeds even when the store is full.
    * @param hash the block's key, if the caller has already computed it
-   * @throws {BlockTooLargeError} when the block is larger than one block may be
-   * @throws {BlockStoreFullError} when there is no room for it; stored blocks are never evicted
+   * @throws {BlockTooLargeError} when the block exceeds the size limit
+   * @throws {BlockStoreFullError} when there is no space for it; stored blocks are never evicted
    */
   put(block: Uint8Array, hash?: string): Promise<PutResult>;
 
@@ -25,8 +24,7 @@ export interface BlockStore {
   get(hash: string): Promise<Uint8Array | undefined>;
 
   /**
-   * The caller is about to rely on the answer, so the age of the stored blocks is renewed.
-   *
+   * Also refreshes the last-use time of the stored blocks, because the caller is about to rely on them.
    * @param hashes any strings
    * @returns the hashes whose block is stored, in the order given, duplicates included
    */
@@ -41,9 +39,8 @@ export interface BlockStore {
 
   /**
    * Removes blocks.
-   *
-   * @param isKept asked for each hash at the last moment: nothing else runs between a false and the removal, unless the
-   *   store is shared
+   * @param isKept called for each hash immediately before its removal. Unless the store is shared, nothing else runs
+   * between a false result and the removal
    * @param onSkipped called for each block that cannot be removed while others can
    * @returns the hashes whose block was removed
    */
@@ -61,8 +58,8 @@ export interface BlockStore {
 }
 
 /**
- * The holding area to which a garbage collection moves the blocks of a shared store before it removes them. They can
- * still be read there, but do not count as stored.
+ * The holding area to which garbage collection moves ("sets aside") the blocks of a shared store before it deletes
+ * them. They can still be read there, but do not count as stored.
  */
 export interface AsideBlocks {
   /** @returns false when the block is no longer stored */
@@ -103,7 +100,7 @@ export interface StoredBlock {
 export interface BlockUsage {
   readonly blocks: number;
   readonly bytes: number;
-  /** Blocks that were found damaged and set aside since the store was opened. */
+  /** Blocks that were found to be corrupt since the store was opened. */
   readonly damaged: number;
 }
 
@@ -111,9 +108,9 @@ export interface BlockUsage {
 export interface SweepResult {
   readonly blocks: number;
   readonly bytes: number;
-  /** Blocks that a file needs. */
+  /** Blocks that a file refers to. */
   readonly referenced: number;
-  /** Blocks that no file needs, too young to be removed. */
+  /** Unreferenced blocks that were kept, for example because they are within the grace period. */
   readonly spared: number;
   /** Blocks that were removed, or would have been. */
   readonly removed: number;
@@ -164,8 +161,7 @@ export function checkSize(block: Uint8Array, { blockBytesMax }: BlockStoreLimits
 }
 
 /**
- * Checks that there is room for another block.
- *
+ * Checks that the store has capacity for another block.
  * @throws {BlockStoreFullError}
  */
 export function checkRoom(
@@ -181,8 +177,8 @@ export function checkRoom(
 }
 
 /**
- * Room for 256 MiB. The number of blocks is bounded too because the smallest ones cost more in the index than in bytes;
- * blocks of 1 KiB and more hit the byte limit first.
+ * A capacity of 256 MiB. The number of blocks is limited too, because the smallest blocks cost more in index overhead
+ * than in data. Blocks of 1 KiB and more reach the byte limit first.
  */
 const defaultBlockStoreLimits: BlockStoreLimits = {
   bytesMax: 256 * 1024 * 1024,

@@ -4,12 +4,12 @@ import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
 import { WorkLimit } from '../../util/concurrency.js';
 
-/** The number of servers that keep each block: a majority, so that whatever loss the log survives, the blocks survive, too. */
+/** The replication factor: a majority, so that blocks survive any loss of servers that the log survives. */
 function copiesIn(servers: number): number {
   return Math.floor(servers / 2) + 1;
 }
 
-/** The most concurrent repairs; a read that finds more to repair leaves it to a later read. */
+/** Limit on concurrent read repairs. Further repairs are left to a later read. */
 const REPAIRS_MAX = 8;
 
 /** The block store of another server, which answers from its own blocks only. */
@@ -26,14 +26,12 @@ export interface BlockPeer {
   has(hashes: readonly string[]): Promise<readonly string[]>;
 }
 
-/** Another server did not answer, or refused for a reason of its own. */
+/** A peer did not answer, or rejected the request for a reason other than a full store. */
 export class PeerUnavailableError extends Error {
   override readonly name = 'PeerUnavailableError';
 }
 
-/**
- * A block cannot be read or stored right now, because a server or store that might have it or take it does not answer.
- */
+/** A block cannot be read or stored now, because a server or store that might hold or accept it does not answer. */
 export class BlocksUnavailableError extends Error {
   override readonly name = 'BlocksUnavailableError';
 }
@@ -42,9 +40,9 @@ export class BlocksUnavailableError extends Error {
 export interface BlockEvents {
   /** A client's block is stored on `copies` servers. */
   stored(bytes: number, copies: number): void;
-  /** A client asked for a block: this server had it, another one, or none. */
+  /** A client read a block, which was found on this server, on a peer, or nowhere. */
   read(source: 'own' | 'peer' | 'none'): void;
-  /** A server that should have the block has it again. */
+  /** A read repair has restored a missing copy of the block. */
   repaired(hash: string, server: number): void;
 }
 
@@ -64,9 +62,9 @@ interface ClusterPutResult {
 }
 
 /**
- * The blocks of the whole cluster, as seen from any one server. Each block is stored on its homes or, while these are
- * down, on the next servers of its placement. This server fetches the blocks that it lacks from the others, and a read
- * repairs any home that reports the block missing.
+ * The blocks of the whole cluster, accessed through any one server. Each block is stored on its home servers (see
+ * {@link homesOf}) or, while those are down, on the next servers in its placement order. Blocks that this server lacks
+ * are fetched from peers, and read repair restores the copy on any home server that reports it missing.
  */
 export class ClusterBlocks {
   private readonly peers: ReadonlyMap<number, BlockPeer>;
@@ -112,11 +110,11 @@ export class ClusterBlocks {
   }
 
   /**
-   * Asks all servers which of these blocks they have, so that every copy counts as used and none is collected.
-   *
-   * @param keys hashes in the form of keys
+   * Asks all servers which of these blocks they have. This also marks every copy as used, which protects it from
+   * garbage collection.
+   * @param keys hashes in key form
    * @returns the blocks of each server; undefined for one that does not answer. A shared store counts as this server's.
-   * @throws the error of this server's store when no other one answers
+   * @throws the error of this server's store when no other server answers
    */
   async heldBy(keys: readonly string[]): Promise<ReadonlyMap<number, readonly string[] | undefined>> {
     const [own, ...others] = await Promise.allSettled([
@@ -128,7 +126,7 @@ export class ClusterBlocks {
     return new Map(this.servers.map((server, at) => [server, held[at]]));
   }
 
-  /** Whether this server is one of those that should have the block. */
+  /** Whether the block is assigned to this server. */
   isHome(hash: string): boolean {
     return homesOf(hash, this.servers).includes(this.self);
   }
@@ -224,7 +222,7 @@ export class ClusterBlocks {
     return peer;
   }
 
-  /** Runs in the background: the reader already has its block. */
+  /** Read repair. It runs in the background, because the reader already has its block. */
   private repair(block: Uint8Array, hash: string, servers: readonly number[]): void {
     if (servers.length === 0 || this.repairs.size >= REPAIRS_MAX || this.repairs.has(hash)) return;
     this.repairs.add(hash);
@@ -265,12 +263,12 @@ export function placementOf(hash: string, servers: readonly number[]): number[] 
     .map(({ server }) => server);
 }
 
-/** The servers that should have a block. */
+/** The home servers of a block: those to which it is assigned. */
 export function homesOf(hash: string, servers: readonly number[]): number[] {
   return placementOf(hash, servers).slice(0, copiesIn(servers.length));
 }
 
-/** A key is already random, so mixing a part of it with the number of the server is enough. */
+/** A key is already random, so mixing a part of it with the server id is enough. */
 function weightOf(hash: string, server: number): number {
   let mixed = parseInt(hash.slice(0, 8), 16) ^ Math.imul(server + 1, 0x9e3779b9);
   mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);

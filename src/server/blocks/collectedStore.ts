@@ -17,8 +17,8 @@ const BATCH = 500;
 const COUNT_MS = 1_000;
 
 /**
- * The default time for which a collection spares blocks. Clients that send the epoch do not need it; it protects those
- * that do not, which store blocks and refer to them in a later update.
+ * The default grace period, within which garbage collection keeps unreferenced blocks. It protects clients that store
+ * blocks and refer to them in a later update without sending the epoch. Clients that send the epoch do not need it.
  */
 export const GRACE_MS = 24 * 60 * 60 * 1000;
 
@@ -35,10 +35,10 @@ export class UnknownCollectionError extends Error {
 
 /** One pass through a store. */
 export interface Sweep {
-  /** The collection that was begun here; without one nothing is removed. */
+  /** The id that was passed to `begin`. If undefined, this is a dry run and nothing is removed. */
   readonly collection: string | undefined;
   readonly isReferenced: (hash: string) => boolean;
-  /** Blocks that were stored or asked for within this time before the collection are spared. */
+  /** Blocks that were stored or queried within this time before the collection are kept. */
   readonly graceMs: number;
   /** Whether the caller has stopped waiting for the result. */
   readonly isAbandoned: () => boolean;
@@ -47,18 +47,18 @@ export interface Sweep {
 interface Collection {
   readonly id: string;
   readonly begunAt: number;
-  /** Blocks that clients have stored or asked for since. */
+  /** Blocks that clients have stored or queried since the collection began. */
   readonly used: Set<string>;
 }
 
 /**
- * The store of one server with its garbage collection. For a store that all servers share see `collectShared`.
+ * One server's block store with garbage collection. For a store that all servers share, see `collectShared`.
  *
- * A client may be told that a block is stored, and refer to the block in an update, while a collection is under way. So
- * from its start, every block that is stored or asked for is noted **before** the store looks for it, and a noted block
- * is not removed: either the request comes first and the block stays, or the removal comes first and the block is not
- * found. Notes are in memory; a server that was restarted refuses to continue a collection. Blocks that were asked for
- * earlier are protected by the epoch, which is raised after the start (see docs/blocks.md).
+ * During a collection, a client may be told that a block is stored and then refer to it in an update. So once a
+ * collection has begun, every block that is stored or queried is marked as used **before** the store looks for it, and
+ * a marked block is not removed. Either the request comes first and the block stays, or the removal comes first and the
+ * block is not found. The marks are in memory, so a restarted server refuses to continue a collection. Blocks that were
+ * queried earlier are protected by the epoch, which is raised after the collection begins (see docs/blocks.md).
  */
 export class CollectedStore {
   /** Called when a block has been stored. */
@@ -66,7 +66,7 @@ export class CollectedStore {
   private collection: Collection | undefined;
   /** Undefined when the last count failed. */
   private lastUsage: BlockUsage | undefined;
-  /** While a count is under way: resolves when it has ended, or takes too long. */
+  /** Set while a count is in progress. Resolves when the count ends or times out. */
   private counting: Promise<void> | undefined;
 
   constructor(
@@ -82,7 +82,7 @@ export class CollectedStore {
   put(block: Uint8Array, hash: string): Promise<PutResult> {
     this.collection?.used.add(hash);
     const stored = this.store.put(block, hash);
-    // A failure is the caller's.
+    // The caller handles a failure.
     stored.then(
       () => this.onStored?.(hash),
       () => undefined,
@@ -109,10 +109,9 @@ export class CollectedStore {
   }
 
   /**
-   * The usage for metrics, which must not wait for a large or silent store: if a count is slow, the previous result is
-   * used.
-   *
-   * @throws Error when there is none
+   * The usage for metrics, which must not wait for a large or unresponsive store. If a count is slow, the previous
+   * result is used.
+   * @throws Error when there is no previous result
    */
   async usage(): Promise<BlockUsage> {
     await (this.counting ??= new Promise((resolve) => {
@@ -145,8 +144,7 @@ export class CollectedStore {
   }
 
   /**
-   * Goes through the store and removes the blocks that no file needs and no client may rely on.
-   *
+   * Scans the store and removes the blocks that no file refers to and no client may rely on.
    * @throws UnknownCollectionError
    */
   async sweep({ collection, isReferenced, graceMs, isAbandoned }: Sweep): Promise<SweepResult> {
@@ -175,7 +173,7 @@ export class CollectedStore {
     return withFailures(result, [failures]);
   }
 
-  /** A whole collection of a shared store, which replaces all steps above. */
+  /** Runs a complete collection of a shared store, instead of `begin`, `sweep` and `end`. */
   sweepShared(collection: SharedCollection): Promise<SweepResult> {
     const { aside } = this.store;
     if (aside === undefined) throw new Error('this store is not shared');
@@ -184,7 +182,7 @@ export class CollectedStore {
 
   private async remove(id: string, hashes: readonly string[], failures: Failures): Promise<string[]> {
     this.known(id);
-    // A collection that replaces this one knows nothing of the earlier requests.
+    // Keep everything if another collection has replaced this one, because its marks lack the earlier requests.
     const isKept = (hash: string): boolean => this.collection?.id !== id || this.collection.used.has(hash);
     return this.store.remove(hashes, isKept, failures.add);
   }
@@ -204,9 +202,9 @@ const OTHERS_MS = 60 * 60 * 1000;
 export interface SharedCollection {
   readonly id: string;
   readonly isDry: boolean;
-  /** Blocks that were stored or set aside within this time before the collection are spared. */
+  /** Blocks that were stored or set aside within this time before the collection are kept. */
   readonly graceMs: number;
-  /** The keys of the blocks that files need, in a state that a majority has confirmed. */
+  /** The keys of the blocks that files refer to, after a linearizable read. */
   readonly needed: () => Promise<ReadonlySet<string>>;
   /** After this, updates that carry an earlier epoch are refused. */
   readonly raiseEpoch: () => Promise<void>;
@@ -215,12 +213,11 @@ export interface SharedCollection {
 }
 
 /**
- * Collects the garbage of a store that all servers share. No server knows what the others have told their clients, so a
- * block is removed in two steps. First it is set aside: from then on no client is told that it is stored. Then the
- * epoch is raised. A client that was told earlier has either referred to the block in an update that the state now
- * includes, in which case the block is restored, or its update will be refused, and the block can be removed.
- *
- * A block on which the store fails stays where it is, for the next collection.
+ * Garbage collection of a store that all servers share. No server knows what the others have told their clients, so a
+ * block is deleted in two steps. First it is moved to a holding area ("set aside"), after which no client is told that
+ * it is stored. Then the epoch is raised. If a client was told earlier, either its update is now part of the state and
+ * the block is restored, or its update will be rejected and the block can be deleted. If the store fails on a block,
+ * that block is left for the next collection.
  */
 export async function collectShared(
   store: BlockStore,
@@ -247,7 +244,7 @@ class SharedSweep {
   private readonly begunAt: number;
   /** Set aside by this collection. The store's listing may not show them yet. */
   private readonly moved = new Map<string, AsideBlock>();
-  /** Blocks that may be in both places, and may yet vanish from the original one. */
+  /** Blocks whose move failed. They may be in both places, and the original may still disappear. */
   private readonly stuck = new Set<string>();
   private readonly moving = new Failures();
   private readonly settling = new Failures();
@@ -281,7 +278,7 @@ class SharedSweep {
     });
   }
 
-  /** Restores the blocks that files need, and removes the others once they are old enough. */
+  /** Restores the blocks that files refer to, and deletes the others once their grace period is over. */
   async settleAside(files: ReadonlySet<string>): Promise<void> {
     const { aside, settling } = this;
     const { id, isDry } = this.collection;

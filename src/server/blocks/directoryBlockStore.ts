@@ -24,17 +24,17 @@ import {
 import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../protocol/blocks.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 
-/** A block's age is renewed on use only when it exceeds this, so most requests write nothing. */
+/** A block's last-use time is refreshed only when it is older than this, so most requests write nothing. */
 const RENEWED_AFTER_MS = 60_000;
 
 /**
- * Space that blocks leave free on their disk, or a tenth of a small disk: the server's log is on it too, and a server
- * whose log cannot be written exits.
+ * The disk space that blocks must leave free, or a tenth of a small disk. The write-ahead log is on the same disk, and
+ * a server that cannot write its log exits.
  */
 const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_SHARE = 10;
 
-/** The number of files that are removed before other work gets a turn. */
+/** The number of files to remove before yielding to the event loop. */
 const REMOVED_PER_TURN = 32;
 
 /** In a shared directory, an unfinished file of this age is taken to be left over from a killed process. */
@@ -57,10 +57,9 @@ interface DirectoryBlockStoreOptions {
 }
 
 /**
- * Blocks as files: `ab/abcd...` for the hash `abcd...`. A file gets its name only once it is durable, so it is either
- * complete or absent. Every read is verified; a file that does not match its hash is moved to `damaged`.
- *
- * A file system error affects only the one block or folder, and is thrown as BlocksUnavailableError.
+ * Stores blocks as files: `ab/abcd...` for the hash `abcd...`. A file gets its name only once it is durable, so it is
+ * either complete or absent. Every read is verified, and a corrupt file is quarantined in `damaged`. A file system
+ * error affects only the one block or folder, and is thrown as BlocksUnavailableError.
  */
 export class DirectoryBlockStore implements BlockStore {
   private readonly limits: BlockStoreLimits;
@@ -74,15 +73,15 @@ export class DirectoryBlockStore implements BlockStore {
   private damaged = 0;
   /** The bytes of the blocks being written, which the disk's free space does not reflect yet. */
   private arriving = 0;
-  /** The count of the blocks that existed at startup; anything that removes a file waits for it. */
+  /** Resolves when the blocks that existed at startup are counted. Anything that removes a file waits for it. */
   private readonly counted: Promise<void>;
   /** Blocks that were written during that count. */
   private readonly early = new Set<string>();
   private isCounted = false;
-  /** Marks the names of this process's unfinished files. */
+  /** A random tag in the names of this process's temporary files. */
   private readonly life = randomBytes(6).toString('hex');
   private unfinished = 0;
-  /** The last use of blocks whose files cannot be given that time, for example because they belong to another user. */
+  /** The last-use time of blocks whose mtime cannot be set, for example because another user owns the file. */
   private readonly usedAt = new Map<string, number>();
   /** The kinds of errors that `onProblem` has been called for. */
   private readonly problems = new Set<string>();
@@ -126,7 +125,7 @@ export class DirectoryBlockStore implements BlockStore {
     if (!isKey(hash)) return undefined;
     const block = await readIfExists(this.pathOf(hash)).catch(this.fail);
     if (block === undefined || (block !== 'unreadable' && keyOf(block) === hash)) return block;
-    // Another call may already have set it aside and stored a good copy, so check again with exclusive access.
+    // Another call may have quarantined the file and stored a good copy, so check again with exclusive access.
     return this.changing(hash, () => this.verified(hash)).catch(this.fail);
   }
 
@@ -188,13 +187,13 @@ export class DirectoryBlockStore implements BlockStore {
     }
   }
 
-  /** The block, if it exists and matches its hash; a file that does not match is set aside. */
+  /** The block, if it exists and matches its hash. A corrupt file is quarantined. */
   private async verified(hash: string): Promise<Uint8Array | undefined> {
     const path = this.pathOf(hash);
     const block = await readIfExists(path);
     if (block === undefined || (block !== 'unreadable' && keyOf(block) === hash)) return block;
     await this.counted;
-    // Every time, because operators delete this folder.
+    // Create the folder every time, because operators delete it.
     await this.makeFolder(join(this.root, DAMAGED));
     const aside = join(this.root, DAMAGED, hash);
     const stats = await statIfExists(path);
@@ -233,7 +232,7 @@ export class DirectoryBlockStore implements BlockStore {
     }
   }
 
-  /** Overwrites a file that cannot be read or cannot be set aside. */
+  /** Overwrites a file that cannot be read or cannot be quarantined. */
   private async replace(hash: string, block: Uint8Array): Promise<void> {
     await this.counted;
     const before = await this.statOf(hash);

@@ -1,12 +1,12 @@
 import { messageOf } from '../../util/errors.js';
 
-/** After this many failures in a row, the store is at fault rather than single blocks. */
+/** After this many consecutive failures, the whole store is assumed to be failing. */
 const IN_A_ROW_MAX = 32;
 
-/** The failures of a job that goes through many blocks and skips those on which it fails. */
+/** Tracks the failures of a job that processes many blocks and skips those on which it fails. */
 export class Failures {
   count = 0;
-  /** The reason of the first one. */
+  /** The message of the first failure. */
   first: string | undefined;
   private inARow = 0;
 

@@ -57,7 +57,7 @@ export class S3BlockStore implements BlockStore {
     this.isChecked = true;
   }
 
-  /** As {@link check}, but also tries a write, and within a few seconds. */
+  /** Like {@link check}, but also tests a write, and times out after a few seconds. */
   probe(): Promise<void> {
     return this.objects.probe();
   }
@@ -69,7 +69,7 @@ export class S3BlockStore implements BlockStore {
   async put(block: Uint8Array, hash?: string): Promise<PutResult> {
     if (block.byteLength > BLOCK_BYTES_MAX) throw new BlockTooLargeError(block.byteLength, BLOCK_BYTES_MAX);
     const key = hash ?? keyOf(block);
-    // Always write: that repairs a damaged object, and renews an old one. Checking first would only take time.
+    // Always write: this repairs a corrupt object and refreshes an old one. Checking first would only take time.
     await this.objects.put(nameOf(key), block);
     const isNew = !this.written.has(key);
     if (this.written.size >= WRITTEN_MAX) this.written.clear();
@@ -80,7 +80,7 @@ export class S3BlockStore implements BlockStore {
   async get(hash: string): Promise<Uint8Array | undefined> {
     if (!isKey(hash)) return undefined;
     const name = nameOf(hash);
-    // A block is copied back before its aside copy is removed, so a reader that finds neither must look once more.
+    // A block is copied back before it leaves the holding area, so a reader that finds neither copy must look again.
     const block =
       (await this.objects.get(name)) ?? (await this.aside.get(hash)) ?? (await this.objects.get(name));
     if (block === undefined || keyOf(block) === hash) return block;
@@ -165,7 +165,7 @@ export class S3BlockStore implements BlockStore {
 
 const ASIDE = 'aside/';
 
-/** `PREFIXaside/HASH-COLLECTION`. */
+/** The holding area in the bucket: `PREFIXaside/HASH-COLLECTION`. */
 class S3AsideBlocks implements AsideBlocks {
   /** Blocks whose object may still be removed by a request in flight. */
   private readonly endangered = new Set<string>();
@@ -181,8 +181,8 @@ class S3AsideBlocks implements AsideBlocks {
   }
 
   /**
-   * Through this server rather than by a copy within the store: damaged bytes must not replace a block that was put
-   * again.
+   * Copies through this server, with verification, rather than within the store: corrupt bytes must not overwrite a
+   * block that was stored again.
    */
   async copyBack({ hash, collection }: AsideBlock): Promise<void> {
     const name = `${ASIDE}${hash}-${collection}`;

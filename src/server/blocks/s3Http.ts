@@ -9,7 +9,7 @@ import { SilenceWatch, sharedPing, travelMsOf } from '../../wire/net/silence.js'
 import { BlockStoreFullError } from './blockStore.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 
-/** An object store that shows no sign of life for this long is given up on. */
+/** The idle timeout of requests to the object store. */
 const SILENCE_MS = 30_000;
 /** The pauses between these attempts add up to 11 s at most. */
 const ATTEMPTS_MAX = 10;
@@ -35,7 +35,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 
 /** The settings of connections to an object store; all but `onFailure` are for tests. */
 export interface S3HttpOptions {
-  /** Called when a request has failed for good. */
+  /** Called when a request has failed and will not be retried. */
   readonly onFailure?: () => void;
   readonly silenceMs?: number;
   readonly pause?: (ms: number) => Promise<void>;
@@ -46,7 +46,7 @@ export interface S3HttpOptions {
 interface S3HttpParts {
   /** Sends a short request, and rejects without an answer. */
   readonly ping: () => Promise<unknown>;
-  /** The store may still carry out an abandoned attempt at this DELETE. */
+  /** Called when the store may still execute an abandoned attempt at this DELETE. */
   readonly onUnsettledDelete: (path: string) => void;
 }
 
@@ -65,7 +65,7 @@ interface S3Answer {
 /** Why an attempt failed. */
 interface S3Failure {
   readonly reason: string;
-  /** `atOnce`: an idle connection was dead, which says nothing about the store. */
+  /** Whether to retry. `atOnce`: an idle connection was dead, which says nothing about the store. */
   readonly again: 'atOnce' | 'later' | 'never';
   readonly isFull?: boolean;
   readonly isUnsettled: boolean;
@@ -128,7 +128,7 @@ export class S3Http {
     throw this.unavailable('is not asked any more: this server stops');
   };
 
-  /** @param predicate what the store does, such as `does not answer` */
+  /** @param predicate completes the sentence "the object store ...", such as `does not answer` */
   unavailable(predicate: string): BlocksUnavailableError {
     return new BlocksUnavailableError(`the object store at ${redactUrls(this.endpoint)} ${predicate}`);
   }

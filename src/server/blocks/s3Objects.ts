@@ -122,7 +122,7 @@ export class S3Objects {
       const page = await this.ask(() => this.s3.listObjectsPaged('/', this.keyOf(start), PAGE, token));
       for (const { Key, Size, LastModified } of page?.objects ?? []) {
         const time = LastModified.getTime();
-        // An object of unknown age must not pass for an old one, which a collection removes.
+        // Treat an object of unknown age as new, because garbage collection removes old ones.
         yield {
           name: Key.slice(prefix.length),
           bytes: Size,

@@ -16,15 +16,15 @@ const LINE_CHARS_MAX = 300;
 const outcomes: readonly ChaosSample['outcome'][] = ['passed', 'failed', 'not run', 'not run'];
 
 interface ChaosRunsOptions {
-  /** The program of the chaos monkey. */
+  /** The path of the chaos monkey program. */
   readonly monkey: string;
   readonly caFile?: string | undefined;
   readonly servers: readonly LeaderAddress[];
-  /** Told that there is something new to see. */
+  /** Called when the state of the run has changed. */
   readonly changed: () => void;
 }
 
-/** A run of the chaos monkey against this very cluster, as a program of its own, one at a time. */
+/** Runs the chaos monkey against this cluster as a child process, one run at a time. */
 export class ChaosRuns {
   private listing: Promise<readonly ChaosScenario[]> | undefined;
   private child: ChildProcess | undefined;
@@ -33,12 +33,12 @@ export class ChaosRuns {
 
   constructor(private readonly options: ChaosRunsOptions) {}
 
-  /** The run that is under way, or was the last; null: there was none. */
+  /** The current or most recent run; null if there was none. */
   get sample(): ChaosSample | null {
     return this.current;
   }
 
-  /** The scenarios that need no processes of their own, as the monkey lists them. */
+  /** The scenarios that the monkey lists, except those that must manage the server processes themselves. */
   scenarios(): Promise<readonly ChaosScenario[]> {
     this.listing ??= promisify(execFile)(process.execPath, [this.options.monkey, '--list']).then(
       ({ stdout }) => scenariosIn(stdout),
@@ -51,7 +51,10 @@ export class ChaosRuns {
     return this.child !== undefined;
   }
 
-  /** Starts a run, unless one is under way. The token goes into its environment: every user can read arguments. */
+  /**
+   * Starts a run, unless one is in progress. The token is passed in the environment, because any user can read a
+   * process's arguments.
+   */
   start(scenario: string, seconds: number, token?: string): void {
     if (this.isRunning) return;
     this.forget();
@@ -79,14 +82,14 @@ export class ChaosRuns {
     });
   }
 
-  /** The run ends early, undoes what it did, and judges what it saw. */
+  /** Ends the run early. The monkey undoes its faults and checks the history so far. */
   stop(): void {
     if (this.child === undefined) return;
     this.set({ state: 'stopping' });
     this.child.kill('SIGTERM');
   }
 
-  /** A page that the last run has written: its report, or the run itself to be watched; undefined without one. */
+  /** A page written by the last run: its report or its replay. Undefined if there is none. */
   async page(name: 'report.html' | 'replay.html'): Promise<Buffer | undefined> {
     if (this.folder === undefined || this.current?.state !== 'ended') return undefined;
     return readFile(join(this.folder, name)).catch(() => undefined);
@@ -125,7 +128,7 @@ const nothingYet: ChaosSample = {
   checks: [],
 };
 
-/** The verdicts of a run without their details, which the report has; none when it has not got that far. */
+/** The check results of a run, without the details in the report. Empty if the run did not get that far. */
 async function checksIn(folder: string): Promise<ChaosCheck[]> {
   try {
     const { checks } = JSON.parse(await readFile(join(folder, 'result.json'), 'utf8')) as {
@@ -146,7 +149,7 @@ function clusterText(servers: readonly LeaderAddress[]): string {
   return `M: ${servers.length}\n${lines.join('')}`;
 }
 
-/** `NAME (SERVERS)` and, on the next line, what it shows. */
+/** Parses the output of `--list`: `NAME (SERVERS)`, with a description on the next line. */
 function scenariosIn(list: string): ChaosScenario[] {
   const found = [...list.matchAll(/^(\S+) \(([^)]*)\)\n +(.*)$/gm)].map(
     ([, name = '', needs = '', shows = '']) => ({ name, needs, shows }),

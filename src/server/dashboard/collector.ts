@@ -7,18 +7,18 @@ import { NoAnswerError } from '../peers/dashboardCalls.js';
 import type { ChaosSample, ClusterSample, Hello, Point, ServerSample } from '../health/sample.js';
 import { isLed, verdictOf } from '../health/healthStatus.js';
 
-/** This server looks at itself, and asks one other at most, this often: two questions a second, whatever the size of the cluster. */
+/** Each step samples this server and polls at most one peer: two requests per second, whatever the cluster size. */
 export const STEP_MS = 500;
-/** After a change that this server notices by itself, viewers see it without waiting for the next step. */
+/** After a local change, viewers are updated within this time instead of at the next step. */
 const POKE_MS = 100;
-/** A leader tells of all its followers: it is asked when its last word is this old. */
+/** The leader reports on all its followers, so it is polled whenever its last sample is this old. */
 const LEADER_AGE_MS = 900;
-/** Those that the leader has lost are asked this often, so that there is time for all others. */
+/** Servers that the leader cannot reach get priority only this often, to leave time for all the others. */
 const SUSPECT_MS = 2_000;
 /** The charts get a point this often, and show this many. */
 const POINT_MS = 1_000;
 const POINTS_MAX = 300;
-/** The rate of questions is taken over this long. */
+/** The window over which the polling rate is measured. */
 const ASKS_MS = 10_000;
 /** Samples are forgotten when there has been no viewer for this long. */
 const STALE_MS = 10_000;
@@ -26,32 +26,32 @@ const STALE_MS = 10_000;
 interface CollectorOptions {
   readonly self: number;
   readonly servers: readonly LeaderAddress[];
-  /** Looks at this server. */
+  /** Samples this server. */
   readonly own: () => Promise<ServerSample>;
-  /** Asks another one; rejects with the reason in a few words. */
+  /** Samples a peer; rejects with a short reason. */
   readonly ask: (server: number) => Promise<ServerSample>;
-  /** May have a turn in place of a question of the collector. */
+  /** Requests for log tails, which take the place of a step's poll. */
   readonly logs: Pick<LogTails, 'next' | 'askNext'>;
   readonly publish: (sample: ClusterSample) => void;
   readonly viewers: () => number;
   /** The run of the chaos monkey that was started here. */
   readonly chaos: () => ChaosSample | null;
-  /** Receives the error when this server cannot look at itself. */
+  /** Receives the error when sampling this server fails. */
   readonly failed: (error: unknown) => void;
-  /** @default that of the process; only goes forward */
+  /** A monotonic clock. @default `performance.now` */
   readonly clockMs?: () => number;
 }
 
 /**
- * Collects the state of the cluster while there is a viewer: one for all viewers of a server. The other servers are
- * asked one after another, never more than one in each step.
+ * Collects the state of the cluster while the dashboard has a viewer. All viewers of a server share one collector.
+ * Peers are polled in turn, at most one per step.
  */
 export class Collector {
   private readonly known: ReadonlyMap<number, KnownServer>;
   private readonly commits = new CommitHistory();
   private readonly asked: number[] = [];
   private readonly asking = new Set<number>();
-  /** To be asked before all others. */
+  /** Servers to poll before all others. */
   private readonly urgent = new Set<number>();
   private readonly clockMs: () => number;
   private points: Point[] = [];
@@ -72,7 +72,7 @@ export class Collector {
     return this.timer !== undefined;
   }
 
-  /** There is a viewer. */
+  /** Starts polling, if it is not running. */
   start(): void {
     if (this.timer !== undefined) return;
     if (this.clockMs() - this.stoppedAt > STALE_MS) this.forget();
@@ -80,7 +80,7 @@ export class Collector {
     this.step();
   }
 
-  /** The last viewer has left. */
+  /** Stops polling; called when the last viewer has left. */
   stop(): void {
     if (this.timer === undefined) return;
     clearInterval(this.timer);
@@ -95,7 +95,7 @@ export class Collector {
     return { points: this.points };
   }
 
-  /** Something has happened at this server. */
+  /** Publishes a new sample soon, because this server's state has changed. */
   poke(): void {
     if (this.timer === undefined || this.poking !== undefined) return;
     this.poking = setTimeout(() => {
@@ -104,13 +104,13 @@ export class Collector {
     }, POKE_MS).unref();
   }
 
-  /** Something was done to a server: it is asked before all others. */
+  /** Polls these servers before all others, because a fault action has changed them. */
   hurry(servers: readonly number[]): void {
     for (const server of servers) if (server !== this.options.self) this.urgent.add(server);
     this.poke();
   }
 
-  /** One look at this server and one question to another one. */
+  /** Samples this server and polls one peer. */
   private readonly step = (): void => {
     const { logs } = this.options;
     const next = logs.next === undefined ? this.nextToAsk() : undefined;
@@ -128,7 +128,7 @@ export class Collector {
     const { self, own } = this.options;
     const sample = await own();
     this.known.get(self)?.answered(sample, this.clockMs());
-    // The server that leads now tells most.
+    // Poll a new leader first, because its sample has the most information.
     if (sample.leader !== null && sample.leader !== this.leaderSeen && sample.leader !== self)
       this.urgent.add(sample.leader);
     this.leaderSeen = sample.leader;
@@ -150,8 +150,8 @@ export class Collector {
   }
 
   /**
-   * Those that something was done to come first, then a leader whose word is old, then a server that the leader has lost, then
-   * the one that was asked longest ago.
+   * The polling order: urgent servers, servers never polled, a leader with a stale sample, a server that the leader
+   * cannot reach, and then the least recently polled server.
    */
   private nextToAsk(): number | undefined {
     const now = this.clockMs();
@@ -205,7 +205,7 @@ export class Collector {
 
   private newPoint(): Point | null {
     const atMs = Date.now();
-    // A step is never quite on time.
+    // Allow for timer jitter.
     if (atMs - (this.points.at(-1)?.atMs ?? 0) < POINT_MS - STEP_MS / 4) return null;
     const known = [...this.known.values()];
     const sum = (values: readonly (number | null)[]): number | null => {

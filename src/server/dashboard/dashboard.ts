@@ -32,7 +32,7 @@ import {
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';
-/** All that is no file of the page. */
+/** The paths under `/ui/` that are not static files. */
 const parts: ReadonlySet<string> = new Set([
   'events',
   'names',
@@ -53,31 +53,31 @@ interface DashboardOptions {
   readonly metrics: ReadingsSource;
   readonly elections: ElectionLog;
   readonly leaderlessCalls: () => number;
-  /** Undefined: the state is kept in memory. */
+  /** Undefined when the server has no data directory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
   readonly concerns?: () => AlertConditions;
   /** Brings `concerns` up to date, and probes the peers. */
   readonly checkRestart?: () => Promise<readonly FailedCall[]>;
-  /** @default those of the node */
+  /** @default the node's own hooks */
   readonly hooks?: ChaosHooks;
-  /** The program of the chaos monkey. */
+  /** The path of the chaos monkey program. */
   readonly monkey: string;
-  /** The token of a request, for the monkey: it may do no more than the person who lets it loose. */
+  /** Extracts a request's token for the chaos monkey, which gets only the permissions of the user who starts it. */
   readonly tokenIn?: ((headers: HttpCall['request']['headers']) => string | undefined) | undefined;
-  /** The authority that the monkey trusts; undefined without TLS. */
+  /** The CA certificate that the monkey trusts; undefined without TLS. */
   readonly caFile?: string | undefined;
   readonly peers: DashboardCalls;
-  /** Receives errors that no viewer is told of. */
+  /** Receives errors that are not shown to viewers. */
   readonly failed: (error: unknown) => void;
-  /** Where the built page is. @default beside the program */
+  /** The folder of the built page. @default next to the program */
   readonly page?: URL;
 }
 
 /**
- * The page at `/ui/` and what it asks for: a stream of samples at `events`, `names`, the `blocks` of a file, the `logs`
- * of all servers, and the hooks at `servers/ID/ACTION`. While no stream is open and no request waits for logs, it does
- * nothing.
+ * The dashboard at `/ui/` and its endpoints: a stream of samples at `events`, the search at `names`, a file's `blocks`,
+ * the `logs` of all servers, and fault injection at `servers/ID/ACTION`. It is idle while no stream is open and no
+ * request is waiting for logs.
  */
 export class Dashboard implements Route {
   readonly needs = {
@@ -147,7 +147,7 @@ export class Dashboard implements Route {
     return JSON.stringify({ ...(await this.own.take()), failedCalls });
   }
 
-  /** The end of this server's own log, as JSON, for the dashboards of other servers. */
+  /** The tail of this server's log, as JSON, for the dashboards of other servers. */
   logTailText(): string {
     return JSON.stringify(shownLog(this.options.node));
   }
@@ -203,7 +203,7 @@ export class Dashboard implements Route {
     return undefined;
   }
 
-  /** The collector asks for them, and works for this alone while there is no viewer. */
+  /** The collector fetches the logs, so it runs for this request even if there is no viewer. */
   private async sendLogs(call: HttpCall): Promise<void> {
     const logs = this.logs.collect();
     this.collector.start();
@@ -244,7 +244,10 @@ export class Dashboard implements Route {
     else sendJson(call, 200, found);
   }
 
-  /** Only a page of this very server may do this: a browser says where a POST comes from, and the front refuses other sites. */
+  /**
+   * Runs a fault action. Only an allowed page may do this: browsers send Origin with a POST, and the listener's CORS
+   * check rejects other sites.
+   */
   private async act(call: HttpCall, server: number, name: string): Promise<void> {
     const action = faultActions.find((candidate): candidate is FaultAction => candidate === name);
     const isServer = this.options.source.servers.some(({ id }) => id === server);
@@ -260,7 +263,7 @@ export class Dashboard implements Route {
     }
   }
 
-  /** Refuses whatever is not a button of this page, and all buttons where there are no hooks. */
+  /** Rejects a request that is not a POST from a browser page, and every request if the chaos hooks are disabled. */
   private isFromButton(call: HttpCall): boolean {
     if (call.request.method !== 'POST') call.text(405, 'A hook is called with POST.', { Allow: 'POST' });
     else if (call.request.headers.origin === undefined)
@@ -270,7 +273,7 @@ export class Dashboard implements Route {
     return false;
   }
 
-  /** Lets the chaos monkey loose on the cluster, or calls it back with `stop`. */
+  /** Starts a chaos monkey run against the cluster, or ends it if the scenario is `stop`. */
   private async unleash(call: HttpCall, scenario: string): Promise<void> {
     const seconds = wholeNumber(queryOf(call).get('seconds'), 60, CHAOS_SECONDS_MAX);
     if (!this.isFromButton(call)) return;
@@ -288,7 +291,7 @@ export class Dashboard implements Route {
     }
   }
 
-  /** The report has links to the other page, which lies beside it. */
+  /** Serves the report or the replay. They share a folder because the report links to the replay. */
   private async sendRun(call: HttpCall, path: 'chaos.html' | 'replay.html'): Promise<void> {
     const isReport = path === 'chaos.html';
     const page = await this.chaos.page(isReport ? 'report.html' : path);

@@ -8,27 +8,27 @@ interface FaultActionsOptions {
   /** The ids of all servers. */
   readonly servers: readonly number[];
   readonly node: Pick<RaftNode<unknown>, keyof ChaosHooks | 'status'>;
-  /** @default those of the node */
+  /** @default the node's own hooks */
   readonly hooks?: ChaosHooks | undefined;
   readonly peers: Pick<DashboardCalls, 'call' | 'sampleOf'>;
 }
 
-/** The outcome of a button. */
+/** The outcome of a fault action. */
 interface ActionResult {
   /** Whether it was done, at least in part. */
   readonly isDone: boolean;
-  /** For the person who pressed it. */
+  /** The message for the user. */
   readonly text: string;
-  /** The servers that something was done to. */
+  /** The servers that were affected. */
   readonly changed: readonly number[];
 }
 
-/** The crash hooks of all servers, as buttons reach them through any one. */
+/** Runs the dashboard's fault injection actions on any server of the cluster. */
 export class FaultActions {
-  /** Whom a server ignores is read and then written: one button at a time. */
+  /** Actions run one at a time, because they read, modify and write a server's list of cut links. */
   private last: Promise<unknown> = Promise.resolve();
   private readonly hooks: ChaosHooks;
-  /** The address of the browser whose button is being carried out. */
+  /** The address of the browser whose action is running. */
   private caller: string | undefined;
 
   constructor(private readonly options: FaultActionsOptions) {
@@ -67,7 +67,7 @@ export class FaultActions {
     }
   }
 
-  /** A hook makes a server deaf to others; so both ends of each link are told. */
+  /** `makeUnreachableFrom` drops only incoming messages, so it is called on both ends of each link. */
   private async isolate(server: number): Promise<ActionResult> {
     const others = this.othersOf(server);
     await this.ignore(server, others);

@@ -10,7 +10,7 @@ import type {
   Readings,
 } from '../health/sample.js';
 
-/** Two readings that are further apart say nothing of now. */
+/** Two readings that are further apart than this do not give a current rate. */
 const SPAN_MS_MAX = 15_000;
 
 /** Counters of one server, and when they were read, by its clock. */
@@ -20,7 +20,7 @@ interface TimedReadings {
   readonly readings: Readings;
 }
 
-/** Per second between two readings; null when the server started in between or they are too far apart. */
+/** The rates per second between two readings; null if the server restarted in between or they are too far apart. */
 export function ratesBetween(before: TimedReadings | null, after: TimedReadings): ServerRates | null {
   if (before === null || !isPair(before, after)) return null;
   const seconds = (after.atMs - before.atMs) / 1000;
@@ -34,7 +34,7 @@ export function ratesBetween(before: TimedReadings | null, after: TimedReadings)
   };
 }
 
-/** How long the writes between two readings took; null when there were none. */
+/** The p50 and p99 latency of the writes between two readings; null if there were none. */
 export function latencyBetween(before: TimedReadings | null, after: TimedReadings): Latency | null {
   if (before === null || !isPair(before, after)) return null;
   const counts = differences(before.readings.writes, after.readings.writes);
@@ -54,8 +54,8 @@ function differences(before: CallReading, after: CallReading): number[] {
 }
 
 /**
- * The value below which this share of all lies, as though those of a bucket were spread evenly over it. Values beyond the last
- * bound count as that bound.
+ * Estimates a quantile from a histogram by linear interpolation within a bucket. Values beyond the last bound count as
+ * that bound.
  */
 export function quantile(
   counts: readonly number[],
@@ -75,36 +75,33 @@ export function quantile(
   return boundsMs.at(-1) ?? null;
 }
 
-/** How far the cluster had committed at a moment. */
+/** The cluster's commit index at one time. */
 interface Commit {
   readonly atMs: number;
   readonly index: number;
 }
 
-/** Moments that are kept: some minutes at two a second. */
+/** The number of observations that are kept: several minutes at two per second. */
 const COMMITS_MAX = 1_000;
 
 /**
- * Remembers when the cluster had committed what. Servers are not asked at the same moment, so each is compared with what the
- * cluster had committed when that server answered; between two known moments the commit index is taken to have risen evenly.
+ * The history of the commit index, for computing replication lag. Servers are not polled at the same moment, so each is
+ * compared with the commit index at the time of its answer, interpolated linearly between observations.
  */
 export class CommitHistory {
   private readonly commits: Commit[] = [];
 
-  /** @param atMs by a clock that only goes forward */
+  /** @param atMs the time on a monotonic clock */
   note(atMs: number, index: number): void {
     const last = this.commits.at(-1);
     if (last !== undefined && index < last.index) return;
-    // A long time without commits takes two moments.
+    // A period without commits needs only its first and last observation.
     if (last?.index === index && this.commits.at(-2)?.index === index) this.commits.pop();
     this.commits.push({ atMs, index });
     if (this.commits.length > COMMITS_MAX) this.commits.shift();
   }
 
-  /**
-   * How far a server that had applied this much at that moment was behind; where the history is too short, a lower
-   * bound.
-   */
+  /** The lag of a server whose applied index was `applied` at `atMs`. A lower bound if the history is too short. */
   lagOf(applied: number, atMs: number): Lag {
     const entries = Math.max(0, Math.round(this.indexAt(atMs) - applied));
     return { entries, seconds: entries === 0 ? 0 : Math.max(0, (atMs - this.momentOf(applied)) / 1000) };
@@ -124,7 +121,7 @@ export class CommitHistory {
     return before.index + share * (after.index - before.index);
   }
 
-  /** The last moment at which no more than this was committed. */
+  /** The latest time at which the commit index was at most `index`. */
   private momentOf(index: number): number {
     const next = this.commits.findIndex((commit) => commit.index > index);
     const after = this.commits[next];
@@ -136,25 +133,25 @@ export class CommitHistory {
   }
 }
 
-/** A busy machine misses a question now and then. */
+/** Consecutive timeouts after which a server counts as down. A busy machine occasionally misses one poll. */
 const SILENCES_MAX = 2;
-/** Rates are taken over at least this long. */
+/** The minimum window for computing rates. */
 const RATE_MS = 900;
 
-/** All that the collector knows of one server. */
+/** The collector's state for one server. */
 export class KnownServer {
-  /** When it was last asked, or looked at, with whatever outcome; null: never. */
+  /** When it was last polled, successfully or not; null if never. */
   triedAt: number | null = null;
   rates: ServerRates | null = null;
   latency: Latency | null = null;
   elections: readonly Election[] = [];
   private sample: ServerView['sample'] = null;
-  /** The last sample before a time without viewers. If the server is gone afterwards, it may say why. */
+  /** The last sample before a period without viewers. If the server is down afterwards, this may explain why. */
   private forgotten: ServerView['sample'] = null;
   private sampledAt = 0;
   private failure: string | null = null;
   private lag: Lag | null = null;
-  /** Questions in a row that got no answer. */
+  /** Consecutive failed polls. */
   private silences = 0;
   private base: TimedReadings | null = null;
 
@@ -163,7 +160,7 @@ export class KnownServer {
     private readonly commits: CommitHistory,
   ) {}
 
-  /** Whether it leads, as far as it has told. */
+  /** Whether its latest sample shows it as a leader with a quorum. */
   get isLeading(): boolean {
     const { sample, failure } = this;
     return (
@@ -171,7 +168,7 @@ export class KnownServer {
     );
   }
 
-  /** Whether it leads, and has not heard from this other one lately. */
+  /** Whether it is the leader and has not heard from `other` recently. */
   hasLost(other: number): boolean {
     const peer = this.isLeading ? this.sample?.peers.find(({ id }) => id === other) : undefined;
     return peer !== undefined && (peer.contactMs === null || peer.contactMs >= LOST_MS);
@@ -189,7 +186,7 @@ export class KnownServer {
     return this.failure === null ? (this.sample?.eventLoopMs ?? null) : null;
   }
 
-  /** @param nowMs by a clock that only goes forward */
+  /** @param nowMs the time on a monotonic clock */
   answered({ readings, elections, ...sample }: ServerSample, nowMs: number): void {
     this.elections = elections;
     this.triedAt = nowMs;
@@ -207,7 +204,9 @@ export class KnownServer {
     this.base = taken;
   }
 
-  /** @param isSilent it may only be slow: it is taken for gone when it is silent again, and asked before that */
+  /**
+   * @param isSilent the poll timed out. The server may only be slow, so it counts as down only if it times out again
+   */
   failed(reason: string, isSilent: boolean, nowMs: number): void {
     this.triedAt = nowMs;
     this.silences += 1;

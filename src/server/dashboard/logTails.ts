@@ -3,10 +3,10 @@ import type { Entry } from '../../raft/types.js';
 import { entryLabel } from '../stateMachine/commandText.js';
 import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from '../health/sample.js';
 
-/** Longer labels are cut: the log is shown, and its contents are not. */
+/** Longer labels are truncated: the view shows the structure of the log, not its contents. */
 const LABEL_CHARS_MAX = 24;
 
-/** The end of a server's log for people, with the rest of its state in figure 2. */
+/** The tail of a server's log for display, with the rest of its state from figure 2 of the Raft paper. */
 export function shownLog({ status, logTail }: Pick<RaftNode<unknown>, 'status' | 'logTail'>): ShownLog {
   const { core, lifecycle, unreachableFrom } = status;
   return {
@@ -39,11 +39,11 @@ interface LogTailsOptions {
   /** The ids of all servers. */
   readonly servers: readonly number[];
   readonly own: () => ShownLog;
-  /** Asks another server; rejects with the reason in a few words. */
+  /** Fetches a peer's log tail; rejects with a short reason. */
   readonly ask: (server: number) => Promise<ShownLog>;
 }
 
-/** The logs of one moment, as far as there is one: the servers are asked one after another. */
+/** One round of fetching all logs. Servers are polled in sequence, so the logs are not from exactly the same time. */
 interface Round {
   readonly logs: Map<number, ServerLog>;
   open: number[];
@@ -54,18 +54,18 @@ interface Round {
 }
 
 /**
- * Collects the logs of all servers. It sends no requests by itself: the collector of samples gives it some of its
- * turns, so that both together ask no more than that one does alone.
+ * Collects the log tails of all servers. It has no timer of its own: the `Collector` gives it some of its polling
+ * slots, so the total request rate does not increase.
  */
 export class LogTails {
   private round: Round | undefined;
 
   constructor(private readonly options: LogTailsOptions) {}
 
-  /** Begins a round, or joins the one under way. Never rejects. */
+  /** Starts a round, or joins the one in progress. Never rejects. */
   collect(): Promise<ClusterLogs> {
     const round = (this.round ??= newRound(this.others));
-    // Without others there is nothing to wait for.
+    // In a single-server cluster the round is already complete.
     this.endIfDone(round);
     return round.result;
   }
@@ -74,12 +74,12 @@ export class LogTails {
     return this.round !== undefined;
   }
 
-  /** The server to be asked in this turn; undefined when none is wanted. */
+  /** The next server to poll; undefined if there is none. */
   get next(): number | undefined {
     return this.round?.open[0];
   }
 
-  /** Asks the next one. Never rejects. */
+  /** Polls the next server. Never rejects. */
   async askNext(): Promise<void> {
     const { round } = this;
     const server = round?.open.shift();
@@ -100,8 +100,8 @@ export class LogTails {
   }
 
   /**
-   * A server that was asked before an election may have voted in it since: one whose term is older than the newest is asked again,
-   * once. What it tells then is true beside the new leader, too.
+   * Ends the round once all servers have answered. A server that was polled before an election may have voted in it
+   * since, so servers with an older term are polled once more, to be consistent with the new leader's log.
    */
   private endIfDone(round: Round): void {
     if (round.open.length > 0 || round.asking > 0) return;

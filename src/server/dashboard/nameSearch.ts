@@ -3,21 +3,21 @@ import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { FileBlocks, NamePage, NameRow } from '../health/sample.js';
 
-/** Names that are compared in one turn of the event loop: well below a millisecond. */
+/** Names compared per event loop iteration: well under a millisecond of work. */
 const NAMES_PER_TURN = 2_000;
-/** A search that finds more ends there. */
+/** A search stops after this many matches. */
 const MATCHES_MAX = 200_000;
-/** A list that was found is used for this long: its pages fit together, and scrolling costs nothing. */
+/** Results are cached for this long, so that their pages are consistent and scrolling costs nothing. */
 const FRESH_MS = 3_000;
-/** Searches that are remembered. */
+/** The number of cached searches. */
 const SEARCHES_MAX = 4;
-/** Searches that may wait for their turn; one runs at a time. */
+/** Limit on queued searches. One runs at a time. */
 const WAITING_MAX = 8;
 export const ROWS_MAX = 200;
 export const QUERY_CHARS_MAX = 200;
 const TEXT_CHARS = 120;
 
-/** The state of this server, as far as names are searched in it. */
+/** The part of the state that the search reads. */
 export interface NamedState {
   readonly files: {
     readonly size: number;
@@ -31,10 +31,10 @@ export interface NamedState {
   };
 }
 
-/** The search of one page. */
+/** A request for one page of search results. */
 export interface NameQuery {
   readonly kind: NamePage['kind'];
-  /** Part of a name, in any letter case; all names have the empty one. */
+  /** A case-insensitive substring. The empty string matches all names. */
   readonly text: string;
   readonly offset: number;
   readonly limit: number;
@@ -52,15 +52,15 @@ export class TooBusyError extends Error {
 }
 
 /**
- * Finds files and keys by a part of their names, in what this server has applied. A hundred thousand names are compared
- * in small parts, between which other work has a turn. Order is that of the first write.
+ * Finds files and keys by substring in this server's applied state. It compares names in small batches and yields to
+ * the event loop in between. Results are in order of the first write.
  */
 export class NameSearch {
   private readonly searches = new Map<string, Promise<Found>>();
   private last: Promise<unknown> = Promise.resolve();
   private waiting = 0;
 
-  /** @param clockMs only goes forward; for tests */
+  /** @param clockMs a monotonic clock, for tests */
   constructor(
     private readonly state: NamedState,
     private readonly clockMs: () => number = performance.now.bind(performance),
@@ -75,7 +75,7 @@ export class NameSearch {
     return { kind, total: this.state[kind].size, matches: names.length, isCut, offset, rows };
   }
 
-  /** Frees what was found; the last viewer has left. */
+  /** Clears the cache; called when the last viewer has left. */
   forget(): void {
     this.searches.clear();
   }
@@ -95,7 +95,7 @@ export class NameSearch {
   private remember(key: string, search: Promise<Found>): void {
     this.searches.delete(key);
     this.searches.set(key, search);
-    // A search that fails is not one to remember; its callers get its error.
+    // Do not cache a failed search. Its callers receive the error.
     search.catch(() => this.searches.delete(key));
     const [oldest] = this.searches.keys();
     if (this.searches.size > SEARCHES_MAX && oldest !== undefined) this.searches.delete(oldest);
@@ -130,14 +130,14 @@ export class NameSearch {
   }
 }
 
-/** Clients delete a file by a list of their own that holds no hash, usually `["0"]`. */
+/** Clients delete a file by writing a tombstone as its hash list, usually `["0"]`. */
 function hashesText(hashList: HashList): string {
   const hashes: readonly unknown[] = Array.isArray(hashList) ? hashList : [hashList];
   if (hashes.length === 1 && (hashes[0] === '0' || hashes[0] === 0)) return 'deleted';
   return hashes.length === 1 ? '1 block' : `${hashes.length} blocks`;
 }
 
-/** It was deleted since the search. */
+/** The row for a name that was deleted after the search. */
 function gone(name: string): NameRow {
   return { name, version: null, text: 'gone' };
 }
@@ -145,7 +145,7 @@ function gone(name: string): NameRow {
 function valueText(value: JsonValue): string {
   if (!Array.isArray(value)) return shortened(JSON.stringify(value));
   const items = value as readonly JsonValue[];
-  // The end of a list is what was appended last.
+  // Show the end of a list, which holds the latest appends.
   const end = items.slice(-3).map((item) => shortened(JSON.stringify(item)));
   const dots = items.length > end.length ? '... ' : '';
   return shortened(`${items.length} ${items.length === 1 ? 'item' : 'items'}: ${dots}${end.join(', ')}`);
@@ -155,7 +155,7 @@ function shortened(text: string): string {
   return text.length > TEXT_CHARS ? `${text.slice(0, TEXT_CHARS)}...` : text;
 }
 
-/** Blocks that are looked for. A list of more is for programs. */
+/** The number of a file's blocks whose locations are looked up for display. */
 const BLOCKS_MAX = 200;
 
 /** The blocks of a file as this server knows it; undefined when there is no such file. */

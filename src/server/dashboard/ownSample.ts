@@ -13,15 +13,15 @@ interface OwnSampleOptions {
   readonly source: StatusSource;
   readonly metrics: ReadingsSource;
   readonly elections: ElectionLog;
-  /** Calls that wait for a leader, beside those that wait for the log. */
+  /** Calls waiting for a leader, which come in addition to those waiting for the log. */
   readonly leaderlessCalls: () => number;
-  /** Undefined: the state is kept in memory. */
+  /** Undefined when the server has no data directory. */
   readonly disk?: (() => DiskSample) | undefined;
   readonly chaosHooks: boolean;
   readonly concerns?: () => AlertConditions;
 }
 
-/** Makes the samples of this very server. Nothing is measured before the first one is asked for. */
+/** Takes samples of this server. Nothing is measured until the first sample is requested. */
 export class OwnSample {
   private readonly eventLoop = new EventLoopWatch();
 
@@ -53,7 +53,7 @@ export class OwnSample {
       electionElapsedMs: core.electionElapsedTicks * tickMs,
       waiting: {
         calls: waitingCalls + leaderlessCalls(),
-        // The metrics note when a call began, by this clock.
+        // `NodeMetrics` sets `startedAt` from this same clock.
         oldestMs: oldestCall === undefined ? null : Math.round(performance.now() - oldestCall.startedAt),
         oldestIsWrite: oldestCall?.kind === 'write',
       },
@@ -84,21 +84,21 @@ export class OwnSample {
   }
 }
 
-/** How often the loop is asked whether it is late. */
+/** The sampling interval of the event loop delay. */
 const RESOLUTION_MS = 20;
-/** After this long without a viewer, it is no longer measured. */
+/** Measuring stops after this long without a reader. */
 const UNWATCHED_MS = 10_000;
-/** A reading tells of the time since the last one that is at least this old, so that several readers disturb each other little. */
+/** The histogram is reset at most this often, so that concurrent readers hardly affect each other. */
 const SPAN_MS = 1_000;
 
-/** Measures how late the event loop is, while there is a viewer. */
+/** Measures the event loop delay while samples are being requested. */
 class EventLoopWatch {
   private histogram: IntervalHistogram | undefined;
   private timer: NodeJS.Timeout | undefined;
   private since = 0;
   private lastMs = 0;
 
-  /** The worst delay of the last one to two seconds; null at the first look. */
+  /** The maximum delay in the last one to two seconds; null on the first call. */
   look(): number | null {
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.stop(), UNWATCHED_MS).unref();
@@ -109,7 +109,7 @@ class EventLoopWatch {
       this.lastMs = 0;
       return null;
     }
-    // An idle loop shows the resolution itself.
+    // The histogram includes the sampling interval, even when the loop is idle.
     const delayMs = this.histogram.count === 0 ? 0 : this.histogram.max / 1e6 - RESOLUTION_MS;
     const worstMs = Math.max(0, delayMs);
     if (performance.now() - this.since < SPAN_MS) return Math.max(worstMs, this.lastMs);

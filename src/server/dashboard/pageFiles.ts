@@ -6,7 +6,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 
 const gzipped = promisify(gzip);
 
-/** The files of the page and their types; there are no others. The page that runs Raft lies beside their folder. */
+/** The only static files that are served, with their types. `raft.html` is in the parent folder of the others. */
 const types: ReadonlyMap<string, string> = new Map([
   ['index.html', 'text/html; charset=utf-8'],
   ['app.js', 'text/javascript; charset=utf-8'],
@@ -16,7 +16,7 @@ const types: ReadonlyMap<string, string> = new Map([
   ['raft.html', 'text/html; charset=utf-8'],
 ]);
 
-/** Nothing is loaded from elsewhere, and nothing is written into the page. */
+/** The Content Security Policy of the dashboard: same-origin resources only, and nothing inline. */
 const OWN_POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'";
 /** Added to the policy of every page: it cannot be framed, and cannot submit forms. */
@@ -35,11 +35,11 @@ interface PageFile {
   readonly gzip: Buffer;
 }
 
-/** The page as it was built. A file is read when it is asked for, and kept. */
+/** Serves the built files of the page. Each is read on first request and cached. */
 export class PageFiles {
   private readonly files = new Map<string, Promise<PageFile>>();
 
-  /** @param folder where the build has put them */
+  /** @param folder the build output folder */
   constructor(private readonly folder: URL) {}
 
   has(name: string): boolean {
@@ -67,7 +67,7 @@ export class PageFiles {
     if (known !== undefined) return known;
     const reading = this.readAnew(name);
     this.files.set(name, reading);
-    // A build may come later.
+    // Do not cache a failure: the page may be built later.
     reading.catch(() => this.files.delete(name));
     return reading;
   }
@@ -80,7 +80,7 @@ export class PageFiles {
   }
 }
 
-/** A page that holds its own script says by the script's hash that it may run. */
+/** Reads the policy from a page's own meta tag, which allows its inline script by hash. */
 function policyIn(page: Buffer): string {
   const policy = /<meta http-equiv="Content-Security-Policy" content="([^"]*)">/.exec(page.toString())?.[1];
   if (policy === undefined)
@@ -88,7 +88,7 @@ function policyIn(page: Buffer): string {
   return policy;
 }
 
-/** The headers of a page that runs Raft and has a run in it. */
+/** The headers for the Raft visualization with an embedded replay. */
 export function replayHeaders(page: Buffer): Readonly<Record<string, string>> {
   return { ...headers, 'Content-Security-Policy': `${policyIn(page)}; ${EVERY_POLICY}` };
 }

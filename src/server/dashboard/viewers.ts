@@ -1,28 +1,28 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 
-/** Streams that may be open at the same time. */
+/** Limit on concurrent streams. */
 const VIEWERS_MAX = 32;
 /** A viewer that reads nothing for this long is dropped. */
 const UNREAD_MS = 20_000;
 
 interface ViewersOptions {
-  /** Told whenever the number of viewers has changed. */
+  /** Called whenever the number of viewers changes. */
   readonly changed: (viewers: number) => void;
   readonly viewersMax?: number;
   readonly unreadMs?: number;
-  /** @default that of the process */
+  /** @default `performance.now` */
   readonly clockMs?: () => number;
 }
 
 interface Viewer {
   readonly call: HttpCall;
-  /** Since when it has not read what was written; null: it has. */
+  /** Since when the viewer has had unread output; null if it has none. */
   blockedSince: number | null;
 }
 
 /**
- * The open streams of samples (server-sent events). A sample holds everything, so a viewer that is slow misses some and no more; what
- * waits for it in this process is one sample at most.
+ * The open streams of samples (server-sent events). Each sample is complete, so a slow viewer simply skips some, and at
+ * most one sample is buffered for it.
  */
 export class Viewers {
   private readonly viewers = new Set<Viewer>();
@@ -65,7 +65,7 @@ export class Viewers {
     this.options.changed(this.viewers.size);
   }
 
-  /** Sends an event to all that have read the last one. */
+  /** Sends an event to every viewer that has read the previous one. */
   send(name: string, data: unknown): void {
     if (this.viewers.size === 0) return;
     // Encoded once for all of them.

@@ -21,7 +21,7 @@ const CALL_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25
 /** The outcome of a call whose client hung up first. */
 const ABANDONED = 'abandoned';
 
-/** Counts and times the calls of clients and peers, on every surface: a listener to their events. */
+/** Counts and times the calls of clients and peers on every API, by listening to their events. */
 export class CallMetrics {
   private readonly seriesOf: (surface: string) => (method: string) => Series;
 
@@ -74,7 +74,7 @@ export class CallMetrics {
   }
 }
 
-/** The label for an error, from a bounded set: that of the table of errors, or what kind of fault it is. */
+/** The label for an error, from a bounded set: its word in the error table, or the kind of fault. */
 function outcomeOf(error: unknown): string {
   if (error instanceof ServiceError) return errorTable[error.kind].word;
   if (error instanceof XmlRpcFault) return wordOfFault(error.faultCode);
@@ -195,7 +195,7 @@ export class NodeMetrics implements NodeListener {
 
   requestSent(sent: RequestInFlight): void {
     sent.startedAt = this.now();
-    // Its series are there from now on, so that their first change can be watched.
+    // Create the series now, so that monitoring can see their first increase.
     this.requestsTo(sent.request.to)(sent.request.type);
   }
 
@@ -235,7 +235,7 @@ export class NodeMetrics implements NodeListener {
   }
 }
 
-/** The result of a command in one of a few words: the id of a session that was opened would be a series of its own. */
+/** The label for a command's result. Session ids are dropped, because each would create a new series. */
 function wordOf(result: unknown): string {
   return String(result).startsWith('opened:') ? 'opened' : String(result);
 }
@@ -249,7 +249,7 @@ function callSeries(
   const name = `surfstore_server_${kind}`;
   const help = `${what}, by what became of them`;
   const counts = new CheapCounters({ name: `${name}s_total`, help, labelNames: ['outcome'] }, registry);
-  // Series that exist from the start can be watched for their first change.
+  // Create the series at zero, so that monitoring can see their first increase.
   for (const outcome of outcomes) counts.labels(outcome);
   const durations = new TallyHistogram(
     { name: `${name}_duration_seconds`, help: `${what}: seconds until the result` },

@@ -54,8 +54,7 @@ const gauges: readonly (readonly [
 ];
 
 /**
- * The metrics behind the warnings of the verdict.
- *
+ * The metrics for the alert conditions of the health check.
  * @returns a function that updates them all at once, so that a checksum and its index belong together
  */
 export function concernMetrics(

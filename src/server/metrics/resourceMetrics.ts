@@ -1,7 +1,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { DiskReading } from '../storage/diskSpace.js';
 
-/** The resources that a server can run out of, at one time; a part is missing where it has none, or does not know. */
+/** The current use of a server's limited resources. A part is missing if it does not apply or is unknown. */
 export interface ResourceUse {
   readonly connections?: { readonly open: number; readonly max: number; readonly refused: number };
   readonly disk?: DiskReading | null | undefined;

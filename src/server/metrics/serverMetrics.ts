@@ -11,11 +11,11 @@ import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
 import { readingsOf, statusGauges } from './statusGauges.js';
 import { type CheapCounter, CheapCounters, type Now, onceForEach } from './tallies.js';
 
-/** Milliseconds of the event loop that a scrape takes before other work has a turn. */
+/** How long a scrape runs before yielding to the event loop. */
 const TURN_MS_MAX = 1;
 const LAG_RESOLUTION_MS = 10;
 
-/** The metrics of one server; several servers in a process do not share any. */
+/** The Prometheus metrics of one server. Servers in the same process have separate registries. */
 export class ServerMetrics implements MetricsSource {
   readonly node: NodeMetrics;
   readonly calls: CallMetrics;
@@ -43,7 +43,7 @@ export class ServerMetrics implements MetricsSource {
     this.updates.push(updateStatus, () => updateResources(resources()));
   }
 
-  /** Adds the metrics behind the warnings of the verdict. To be called once. */
+  /** Adds the metrics for the alert conditions. To be called once. */
   watchAlertConditions(concerns: () => AlertConditions, elections: { readonly leadersLost: number }): void {
     this.updates.push(concernMetrics(this.registry, concerns, elections));
   }
@@ -62,13 +62,13 @@ export class ServerMetrics implements MetricsSource {
     return (name) => counterOf(name).inc();
   }
 
-  /** The page of metrics; calls during a scrape share its result. */
+  /** The text of `/metrics`. Concurrent calls share one scrape. */
   text(): Promise<string> {
     this.scrape ??= this.collect().finally(() => (this.scrape = undefined));
     return this.scrape;
   }
 
-  /** Those of the counters that the dashboard shows, without a scrape. */
+  /** The counters that the dashboard shows, read without a full scrape. */
   readings(): Promise<Readings> {
     return readingsOf(this.registry);
   }
@@ -84,12 +84,12 @@ export class ServerMetrics implements MetricsSource {
       }
       parts.push(await this.registry.getSingleMetricAsString(name));
     }
-    // prom-client misspells NaN, which is the value of the lags until something has been measured.
+    // prom-client writes NaN as "Nan". The event loop lag metrics have that value until their first measurement.
     return `${parts.join('\n\n').replaceAll(/ Nan$/gm, ' NaN')}\n`;
   }
 }
 
-/** The counters of blocks: a listener to their events, and a look at the store of this server. */
+/** The block metrics: counters fed by block events, and gauges for this server's store. */
 export class BlockMetrics implements BlockEvents {
   readonly read: BlockEvents['read'];
   private readonly storedBlocks: CheapCounter;
@@ -151,7 +151,7 @@ export class BlockMetrics implements BlockEvents {
         },
       });
     };
-    // An object store that does not answer must not hide everything else.
+    // An unresponsive object store must not fail the whole scrape.
     const used = (): Promise<Partial<BlockUsage>> => usage().catch(() => ({}));
     gauge('blocks', 'Blocks in the store of this server', async () => (await used()).blocks);
     gauge('block_bytes', 'Bytes of the blocks in the store of this server', async () => (await used()).bytes);

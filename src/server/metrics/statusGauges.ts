@@ -158,7 +158,7 @@ interface Value {
   readonly value: number;
 }
 
-/** A few of the counters in a registry, as the dashboard wants them. */
+/** Extracts the dashboard's counters from a registry. */
 export async function readingsOf(registry: Registry): Promise<Readings> {
   const valuesOf = async (name: string): Promise<readonly Value[]> => {
     const metric = await registry.getSingleMetric(name)?.get();
@@ -187,7 +187,7 @@ function callReading(values: readonly Value[]): CallReading {
   };
 }
 
-/** The buckets of a histogram of one series; each counts all values up to its bound. */
+/** The cumulative buckets of a histogram with one series. */
 function bucketsOf(values: readonly Value[]): { readonly bound: number; readonly total: number }[] {
   return values
     .filter(({ metricName }) => metricName?.endsWith('_bucket') === true)

@@ -5,7 +5,7 @@ export type Now = () => number;
 
 /** A counter with its labels. */
 export interface CheapCounter {
-  /** @param by 1 unless said otherwise */
+  /** @param by 1 by default */
   inc(by?: number): void;
 }
 
@@ -14,7 +14,7 @@ export interface CheapHistogram {
   observe(seconds: number): void;
 }
 
-/** Calls or requests of one kind: how many had which outcome, and how long those took that were answered. */
+/** The metrics for one kind of call or request: counts by outcome, and the latency of those that were answered. */
 export interface Series {
   readonly countOf: (outcome: string) => CheapCounter;
   readonly durations: CheapHistogram;
@@ -28,11 +28,13 @@ interface Description {
 }
 
 /*
- * prom-client finds the values of a metric by a hash over its labels, anew at every change, which costs more than most of
- * what is counted here. So counting is an addition to a number, and prom-client is told at each scrape.
+ * prom-client hashes a metric's labels on every update, which costs more than most of the operations counted here. So
+ * these classes only add to a number, and pass the totals to prom-client at each scrape.
  */
 
-/** A counter of prom-client; each combination of labels, of a bounded set, is asked for once and kept. */
+/**
+ * A prom-client counter with cheap updates. Callers get each label combination, from a bounded set, once and keep it.
+ */
 export class CheapCounters {
   private readonly tallies = new Map<string, { count: number; readonly labels: Record<string, string> }>();
   private readonly labelNames: readonly string[];
@@ -52,7 +54,7 @@ export class CheapCounters {
     });
   }
 
-  /** The same counter for the same values, in the order of the names. */
+  /** The counter for these label values, given in the order of the label names. */
   labels(...values: readonly string[]): CheapCounter {
     const tally = this.tallies.get(keyOf(values)) ?? { count: 0, labels: labelsOf(this.labelNames, values) };
     this.tallies.set(keyOf(values), tally);
@@ -66,7 +68,7 @@ export class CheapCounters {
 
 interface HistogramSeries {
   readonly labels: Record<string, string>;
-  /** How many values were in each bucket and in none below it; the last is for those beyond all. */
+  /** The non-cumulative count of each bucket. The last is for values above the highest bound. */
   readonly counts: number[];
   sum: number;
 }
@@ -77,7 +79,7 @@ interface Sample {
   readonly value: number;
 }
 
-/** A histogram that a registry of prom-client accepts as one of its own. */
+/** A histogram with cheap updates that can be registered with prom-client. */
 export class TallyHistogram {
   readonly type = 'histogram';
   readonly aggregator = 'sum';
@@ -95,11 +97,11 @@ export class TallyHistogram {
     this.name = name;
     this.help = help;
     this.labelNames = labelNames;
-    // A registry asks a metric for nothing but what is here; its type names the library's own classes only.
+    // A registry uses only the members defined here, but its type accepts only the library's own classes.
     registry.registerMetric(this as unknown as Metric);
   }
 
-  /** The same histogram for the same values, in the order of the names. */
+  /** The histogram for these label values, given in the order of the label names. */
   labels(...values: readonly string[]): CheapHistogram {
     const { bounds } = this;
     const series = this.series.get(keyOf(values)) ?? {
@@ -124,7 +126,7 @@ export class TallyHistogram {
     return Promise.resolve({ name, help, type, aggregator, values });
   }
 
-  /** A bucket counts all values up to its bound, those of the buckets before it too. */
+  /** Prometheus buckets are cumulative. */
   private samplesOf({ labels, counts, sum }: HistogramSeries): Sample[] {
     let total = 0;
     const buckets = counts.map((count, bucket) => {
@@ -148,7 +150,7 @@ function labelsOf(names: readonly string[], values: readonly string[]): Record<s
   return Object.fromEntries(names.map((name, position) => [name, values[position] ?? '']));
 }
 
-/** Makes something once for each name; for names of a bounded set only. */
+/** Memoizes `make`. Nothing is evicted, so the names must come from a bounded set. */
 export function onceForEach<Name extends string | number, T>(make: (name: Name) => T): (name: Name) => T {
   const made = new Map<Name, T>();
   return (name) => {

@@ -3,23 +3,23 @@ import { readFileSync } from 'node:fs';
 /** Fewer file descriptors than this are not enough to serve the largest cluster and its clients. */
 export const DESCRIPTORS_MIN = 256;
 
-/** How the file descriptors of one server are shared out. */
+/** How a server's file descriptors are divided. */
 export interface DescriptorShares {
-  /** Connections of clients at a time. */
+  /** Concurrent client connections. */
   readonly clientsMax: number;
-  /** Connections beside them, for peers and for those that have yet to show that they are peers. */
+  /** Additional connections, for peers and for callers that have not yet identified themselves as peers. */
   readonly sparesMax: number;
-  /** Connections for calls that are passed on to one other server. */
+  /** Connections to each peer for forwarded calls. */
   readonly passedOnMax: number;
 }
 
-/** The most calls that are passed on to one other server at a time, however many descriptors there are. */
+/** Limit on concurrent forwarded calls to one peer, however many descriptors there are. */
 const PASSED_ON_MAX = 1_000;
-/** A peer has one append, a few heartbeats and a few late requests under way. */
+/** Connections per peer: one append, a few heartbeats and a few timed-out requests may be in flight. */
 const PER_PEER = 8;
-/** Connections that are looked at before they are refused. */
+/** Spare connections for unidentified callers, whose first request is read before they are rejected. */
 const STRANGERS = 8;
-/** The files of the program, its log and its data directory. */
+/** Descriptors reserved for the files of the program, its log and its data directory. */
 const FILES_MIN = 40;
 const FILES_MAX = 1_024;
 
@@ -35,8 +35,8 @@ export function descriptorLimit(): number {
 }
 
 /**
- * Every call of a client may take two descriptors on a server that does not lead: its own connection, and the one on
- * which it is passed on. The share of peers and files is set aside first.
+ * Divides the descriptors. On a follower each client call may take two: its own connection, and the one on which it is
+ * forwarded. The shares for peers and files are reserved first.
  */
 export function sharesOf(limit: number, peers: number): DescriptorShares {
   const sparesMax = PER_PEER * peers + STRANGERS;

@@ -26,7 +26,7 @@ function levelOf(line: string): number {
   return Number(/^\{"level":(\d+)/.exec(line)?.[1]);
 }
 
-/** Loaded only where it is wanted: it takes a quarter of the time of a start. */
+/** pino-pretty is loaded on demand, because loading it takes a quarter of the startup time. */
 async function formForPeople(): Promise<(line: string) => string> {
   const { prettyFactory } = await import('pino-pretty');
   return prettyFactory({
@@ -38,7 +38,7 @@ async function formForPeople(): Promise<(line: string) => string> {
   });
 }
 
-/** The longest text that is buffered for a reader that does not read, in UTF-16 units. */
+/** Limit on the output buffered for a stalled reader, in UTF-16 code units. */
 const KEPT_MAX = 1024 * 1024;
 const TRY_AGAIN_MS = 100;
 
@@ -51,9 +51,8 @@ export interface LogSink {
 }
 
 /**
- * A log that never blocks the process: a reader that does not read gets what fits into a bounded buffer once it reads
- * again; what a full disk or a closed terminal does not take is dropped. A line says how many were lost as soon as one
- * can be written.
+ * Log output that never blocks the process. Output for a stalled reader is buffered up to a limit, and output that a
+ * full disk or a closed terminal rejects is dropped. As soon as writing works again, a line reports how many were lost.
  */
 export class LogOutput {
   private rest: Buffer = Buffer.alloc(0);
@@ -80,7 +79,7 @@ export class LogOutput {
     return this.rest.length > 0;
   }
 
-  /** Whether the line, and before it the number of those lost, was taken or is on its way. */
+  /** Writes the line, preceded by the count of lost lines if any. Returns whether the sink accepted it. */
   private tryLine(line: string): boolean {
     const note = this.lost === 0 ? '' : withPriority(40, `${lossLine(this.lost)}\n`);
     try {
@@ -127,7 +126,7 @@ function lossLine(lines: number): string {
   });
 }
 
-/** stderr as a sink that never waits, whatever it is connected to. */
+/** A non-blocking sink for stderr, whatever stderr is connected to. */
 function stderrSink(): LogSink {
   const descriptor = descriptorThatNeverWaits();
   return descriptor === undefined ? streamSink(process.stderr) : descriptorSink(descriptor);
@@ -146,7 +145,7 @@ function descriptorSink(descriptor: number): LogSink {
   };
 }
 
-/** For pipes and sockets, on which Node does not wait; it keeps what they do not take yet. */
+/** For pipes and sockets, which Node writes to asynchronously, buffering what they do not accept yet. */
 function streamSink(stream: NodeJS.WriteStream): LogSink {
   return {
     write: (text) => {
@@ -159,8 +158,8 @@ function streamSink(stream: NodeJS.WriteStream): LogSink {
 }
 
 /**
- * A terminal that is stopped (Ctrl-S) blocks its writers, so it is opened once more in a way that does
- * not, which changes nothing for the others that write to it. Files, and devices such as /dev/null, do not block.
+ * A stopped terminal (Ctrl-S) blocks its writers, so it is reopened in non-blocking mode, which does not affect its
+ * other writers. Files, and devices such as /dev/null, do not block.
  */
 function descriptorThatNeverWaits(): number | undefined {
   try {

@@ -1,20 +1,20 @@
 import { constants } from 'node:os';
 
-/** The signals that ask a process to stop. A terminal sends SIGHUP when it is closed. */
+/** The signals that request a graceful shutdown. A terminal sends SIGHUP when it is closed. */
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Signals that arrive this close together are one request: `timeout` signals its child, and then the whole group. */
 const DUPLICATE_MS = 100;
 
 /**
- * Whether the process was started by `nohup ./run-server.sh`. Node gives every signal its default meaning at its start,
- * so the script, which sees that SIGHUP was to be ignored, says so in the environment.
+ * Whether this is SIGHUP in a process started by `nohup ./run-server.sh`. Node resets all signal dispositions at
+ * startup, so the script detects that SIGHUP is ignored and reports that in the environment.
  */
 function isIgnored(signal: NodeJS.Signals): boolean {
   return signal === 'SIGHUP' && process.env['SURFSTORE_NOHUP'] === '1';
 }
 
-/** The exit code that shells report for a program which a signal has ended. */
+/** The exit code that shells report for a program killed by this signal. */
 export function exitCodeOf(signal: NodeJS.Signals): number {
   return 128 + constants.signals[signal];
 }

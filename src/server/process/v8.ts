@@ -13,9 +13,9 @@ const GARBAGE_BYTES = 24 * MIB;
 const GARBAGE_PERCENT = 25;
 
 /**
- * Has V8 optimize a function after about a seventh of the usual work: in Node.js 20 counted in bytes of bytecode, in
- * later versions in calls. One client gets up to a quarter more out of the first seconds of a cluster; once
- * all is optimized nothing changes.
+ * Makes V8 optimize a function after about a seventh of the usual work, which Node.js 20 counts in bytes of bytecode
+ * and later versions in calls. A single client gets up to a quarter more throughput in a cluster's first seconds; after
+ * warm-up there is no difference.
  */
 function earlyOptimization(nodeVersion: number): readonly string[] {
   if (nodeVersion < 22) return ['--interrupt-budget=10000'];
@@ -29,10 +29,10 @@ function earlyOptimization(nodeVersion: number): readonly string[] {
 const TUNABLE_NODE_MAX = 26;
 
 /**
- * Tunes V8 for a server: its work comes in bursts, with any time between them. To be called once, at the start.
+ * Tunes V8 for a server, whose work comes in bursts with idle periods of any length. Call once at startup.
  *
- * Node.js promises nothing about flags that change while it runs, and the limits on garbage cannot be given at the start:
- * they follow the size of the heap. So `SURFSTORE_TUNE_V8=0` leaves V8 alone.
+ * Node.js makes no guarantees about flags that change at run time, but the garbage limits cannot be set on the command
+ * line because they depend on the heap size. So `SURFSTORE_TUNE_V8=0` disables the tuning.
  */
 export function tuneV8(): void {
   const nodeVersion = Number.parseInt(process.versions.node, 10);
@@ -40,15 +40,15 @@ export function tuneV8(): void {
   for (const flag of earlyOptimization(nodeVersion)) setFlagsFromString(flag);
   // Otherwise V8 discards functions that did not run between its last few full collections, as after a pause.
   setFlagsFromString('--no-flush-bytecode');
-  // New objects take only a few megabytes. When several threads share the work of collecting them, agreeing costs a tenth
-  // of the time that JavaScript needs for a write.
+  // The young generation is only a few megabytes. Coordinating several threads to collect it costs a tenth of the
+  // JavaScript time of a write.
   setFlagsFromString('--no-parallel-scavenge');
   limitGarbage();
 }
 
 /**
- * Left to itself, V8 keeps 32 MiB for new objects, and lets garbage grow to the size of what is alive before it
- * collects any: a server with 100,000 keys of 256 bytes then takes 290 MiB, with these limits 180.
+ * By default V8 reserves 32 MiB for new objects, and lets garbage grow to the size of the live heap before a full
+ * collection. A server with 100,000 keys of 256 bytes then uses 290 MiB, compared with 180 MiB under these limits.
  */
 function limitGarbage(): void {
   limitNewSpace();
@@ -60,8 +60,8 @@ function limitGarbage(): void {
 }
 
 /**
- * V8 shrinks the space of a server without work, and enlarges it by a factor when there is work. This is the factor that
- * brings it to about its full size in one step.
+ * V8 shrinks the new space of an idle server, and grows it by a factor under load. This sets the factor so that it
+ * reaches about its full size in one step.
  */
 function limitNewSpace(): void {
   const newSpace = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
@@ -76,7 +76,7 @@ function limitGrowth(): void {
   setFlagsFromString(`--heap-growing-percent=${Math.max(GARBAGE_PERCENT, percent)}`);
 }
 
-/** For an entry of type `gc`: whether everything was collected, and not new objects alone. */
+/** Whether a performance entry of type `gc` describes a major (full) collection. */
 function isMajor(entry: object): boolean {
   const { detail } = entry as { detail?: { kind?: number } };
   return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR;

@@ -4,20 +4,20 @@ import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { JsonValue } from '../../protocol/command.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
 
-/** A record's place in its map, and the objects that hold its value. */
+/** The overhead of a record: its map slot and the objects that hold its value. */
 const RECORD_BYTES = 128;
 const TEXT_BYTES = 16;
 const LIST_BYTES = 48;
 const OBJECT_BYTES = 56;
 const SLOT_BYTES = 8;
 
-/** The sizes of long lists and objects that {@link measure} has found. Values never change. */
+/** The sizes of long lists and objects, cached by {@link measure}. Values are immutable. */
 const measuredBytes = new WeakMap<object, number>();
 const measuredChars = new WeakMap<object, number>();
 
 /**
- * Approximate memory of a value in V8, in bytes. It depends on the value alone, so that all servers count alike,
- * however they received it.
+ * The approximate memory size of a value in V8, in bytes. It depends only on the value, so that all servers compute the
+ * same size however they received it.
  */
 export function bytesOfValue(value: JsonValue): number {
   if (typeof value === 'string') return bytesOfText(value);
@@ -40,7 +40,7 @@ function bytesOfMembers(members: readonly (readonly [string, JsonValue])[]): num
   );
 }
 
-/** About the length of the JSON of these items. */
+/** The approximate length of these items as JSON. */
 export function charsOf(items: readonly JsonValue[]): number {
   return measuredChars.get(items) ?? items.reduce<number>((sum, item) => sum + charsOfItem(item), 0);
 }
@@ -49,7 +49,7 @@ export function charsOfItem(item: JsonValue): number {
   return typeof item === 'string' ? item.length + 3 : JSON.stringify(item).length + 1;
 }
 
-/** Finds the sizes of a long value in slices; from then on the functions above return them immediately. */
+/** Computes and caches the sizes of a long value in slices, so that the functions above return them immediately. */
 export function* measure(value: JsonValue): Sliced<void> {
   if (typeof value !== 'object' || value === null || isShort(value)) return;
   yield* measureBytes(value);
@@ -96,7 +96,7 @@ export function bytesOfRecord(name: string, valueBytes: number): number {
   return RECORD_BYTES + bytesOfText(name) + valueBytes;
 }
 
-/** One character beyond Latin-1 makes all of a text twice as large. */
+/** A single character beyond Latin-1 makes V8 store the whole string with two bytes per character. */
 function bytesOfText(text: string): number {
   return TEXT_BYTES + text.length * (/[^\0-\xff]/.test(text) ? 2 : 1);
 }
@@ -105,11 +105,11 @@ function isList(value: object): value is readonly JsonValue[] {
   return Array.isArray(value);
 }
 
-/** A map that knows the size of all its records together, kept up to date record by record. */
+/** A map that incrementally maintains the total size of its records. */
 export class SizedMap<Value> extends CopyOnWriteMap<Value> {
   private total = 0;
 
-  /** @param bytesOf size of a record; the same for the same record at all times */
+  /** @param bytesOf the size of a record; must always return the same size for the same record */
   constructor(private readonly bytesOf: (key: string, value: Value) => number) {
     super();
   }

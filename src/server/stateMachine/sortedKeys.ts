@@ -1,6 +1,6 @@
 import type { KeyPage } from '../../protocol/command.js';
 
-/** Which keys a page is to have: at most `limit` of those that begin with `prefix` and come after `after`. */
+/** Selects a page: at most `limit` keys that begin with `prefix` and sort after `after`. */
 export interface KeyQuery {
   readonly prefix: string;
   /** Need not exist; empty for the first page. */
@@ -8,18 +8,18 @@ export interface KeyQuery {
   readonly limit: number;
 }
 
-/** A page ends early once its keys have this length together, in UTF-16 units: a key may take 4096 bytes. */
+/** A page ends early once its keys total this many UTF-16 code units, because one key may take 4096 bytes. */
 const PAGE_CHARS = 256 * 1024;
 
-/** A longer run is split. A new key moves half a run, and a split the list of runs. */
+/** A longer run is split. Inserting a key shifts half a run on average, and a split shifts the list of runs. */
 const RUN_MAX = 512;
 
-/** A set of keys in order. The time for a page depends on its length, and hardly on the number of keys. */
+/** A sorted set of keys. The cost of a page depends on its length, and hardly on the total number of keys. */
 export class SortedKeys {
-  /** None is empty; each is sorted, and comes before the next. They hold what {@link sortable} gives. */
+  /** Non-empty sorted runs in ascending order. They hold keys in their {@link sortable} form. */
   private readonly runs: string[][] = [];
 
-  /** @param key one that is not there */
+  /** @param key must not be in the set */
   add(key: string): void {
     const added = sortable(key);
     const { place, run, at } = this.find(added);
@@ -28,7 +28,7 @@ export class SortedKeys {
     if (run.length > RUN_MAX) this.runs.splice(place + 1, 0, run.splice(RUN_MAX / 2));
   }
 
-  /** @param key one that is there */
+  /** @param key must be in the set */
   delete(key: string): void {
     const { place, run, at } = this.find(sortable(key));
     run.splice(at, 1);
@@ -55,7 +55,7 @@ export class SortedKeys {
     for (let next = place + 1; next < this.runs.length; next += 1) yield* this.runs[next] ?? [];
   }
 
-  /** Where the key is, or belongs. */
+  /** The position of the key, or where it would be inserted. */
   private find(key: string): { place: number; run: string[]; at: number } {
     const { runs } = this;
     const place = firstOf(runs.length - 1, (index) => (runs[index]?.at(-1) ?? '') >= key);
@@ -77,7 +77,10 @@ function firstOf(end: number, holds: (index: number) => boolean): number {
 
 const HIGH_UNITS = /[\ud800-\uffff]/g;
 
-/** JavaScript compares code units, where surrogates come before U+E000 to U+FFFF: this swaps the two ranges. */
+/**
+ * Makes keys sort by code point. JavaScript compares code units, which puts surrogates before U+E000 to U+FFFF, so this
+ * swaps the two ranges.
+ */
 function sortable(key: string): string {
   return key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\ue000' ? 0x2000 : -0x800));
 }

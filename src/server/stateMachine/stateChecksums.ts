@@ -6,17 +6,17 @@ export interface StateChecksum {
   readonly crc: string;
 }
 
-/** The record of a snapshot: the running checksum, and the newest sum. */
+/** The snapshot record: the running checksum, and the latest completed one. */
 export interface ResultsRecord {
   readonly results: number;
   readonly newest?: StateChecksum | undefined;
 }
 
 const SUM_EVERY = 1_000;
-/** Enough for busy servers that are asked at slightly different moments to share an index. */
+/** Enough that busy servers, queried at slightly different moments, have an index in common. */
 const SUMS_MAX = 16;
 
-/** Node's `crc32` is missing in a browser, and a call of it costs more than these few characters do. */
+/** Node's `crc32` is not available in a browser, and its call overhead exceeds the work for these few characters. */
 const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
   let crc = byte;
   for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (crc & 1 ? 0xedb88320 : 0);
@@ -24,16 +24,16 @@ const CRC_TABLE = Int32Array.from({ length: 256 }, (_, byte) => {
 });
 
 /**
- * A checksum over the results of the log's entries. Servers with the same log have the same sums, so two that differ at
- * one index prove that their states have drifted apart. Snapshots of level 0 have no record of it: a server that has
- * loaded one keeps no sums until all servers begin anew, at the entry that raises the level.
+ * A running checksum over the results of the log's entries. Servers with the same log have the same checksums, so a
+ * difference at one index proves that their states have diverged. Snapshots of feature level 0 do not include it: a
+ * server that has loaded one keeps no checksums until all servers reset theirs, at the entry that raises the level.
  */
 export class StateChecksums implements StatePart<ResultsRecord> {
   private crc = 0;
   private isKnown = true;
   private kept: readonly StateChecksum[] = [];
 
-  /** The newest sums, the oldest first. */
+  /** The most recent checksums, oldest first. */
   get sums(): readonly StateChecksum[] {
     return this.kept;
   }

@@ -4,14 +4,14 @@ import { writeJson } from '../../wire/slices/writeJson.js';
 import type { FrozenView } from './copyOnWriteMap.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 
-/** A piece of a snapshot, or of the log, that this state machine did not write. The message says what is wrong with it. */
+/** Thrown for snapshot or log data that this state machine did not write. The message says what is wrong with it. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';
 }
 
 /**
- * A command or a part of a snapshot that this version does not know, though it is intact. A server that skipped it
- * would have a different state from the others from then on.
+ * Thrown for an intact command or snapshot record that this version does not know. A server that skipped it would
+ * diverge from the others.
  */
 export class NewerVersionError extends SnapshotError {
   constructor(what: string) {
@@ -22,7 +22,7 @@ export class NewerVersionError extends SnapshotError {
   }
 }
 
-/** A part of a snapshot that is being loaded; nothing changes before `install`. */
+/** Loads one part of the state from a snapshot. Nothing changes until `install` is called. */
 export interface PartLoader<Record> {
   /** @throws SnapshotError when the record cannot be decoded */
   add(record: Record): void;
@@ -31,14 +31,14 @@ export interface PartLoader<Record> {
 
 /** A part of a state machine, with its own records in snapshots. */
 export interface StatePart<Record> {
-  /** Its current contents as values for JSON; changes made while they are read do not show. */
+  /** Its current contents as JSON values. Changes made during the iteration are not visible. */
   records(): Iterator<unknown>;
   load(): PartLoader<Record>;
 }
 
 /**
- * The records of a map, made when they are asked for. No generator: one that was never begun would not release its view
- * when it is ended early.
+ * Generates the records of a map lazily. This is not a generator function, because a generator that is closed before it
+ * has started would not release its view.
  */
 export function recordsFrom<Value>(
   view: FrozenView<Value>,
@@ -63,7 +63,7 @@ export function recordsFrom<Value>(
   };
 }
 
-/** One after another; ending it early ends them all. */
+/** Concatenates iterators. Closing the result early closes them all. */
 export function chained(parts: readonly Iterator<unknown>[]): Iterator<unknown> {
   let current = 0;
   return {
@@ -91,7 +91,7 @@ interface ReadRecord {
 /** Combines records into chunks: JSON arrays. There is always at least one chunk, possibly empty. */
 export class ChunkReader implements SnapshotReader {
   private isFirst = true;
-  /** Read, and too long for the chunk before. */
+  /** A record that was read but did not fit in the previous chunk. */
   private waiting: ReadRecord | undefined;
   private lastRecords: readonly unknown[] = [];
 
@@ -125,7 +125,7 @@ export class ChunkReader implements SnapshotReader {
     this.lastRecords = records;
     if (texts.length === 0 && !this.isFirst) return undefined;
     this.isFirst = false;
-    // A join puts a long record together here, and not in the turn in which the storage encodes it.
+    // `join` flattens a long record now, rather than later when the storage encodes the chunk.
     return ['[', texts.join(','), ']'].join('');
   }
 
@@ -166,5 +166,5 @@ function* parse(chunk: string): Sliced<unknown> {
   }
 }
 
-/** No value takes more than this times the length of its JSON: a list of empty lists is the worst. */
+/** Upper bound on a value's memory size per character of its JSON. A list of empty lists is the worst case. */
 export const BYTES_PER_CHAR_MAX = 20;
