@@ -62,7 +62,7 @@ export async function openBlockService(
     read: metrics.read,
     repaired: (hash, to) => {
       metrics.repaired();
-      log.info({ hash, to }, 'a block was given back to a server that should have it');
+      log.info({ hash, to }, 'read repair: restored a missing copy of a block');
     },
   });
   const backfill: Backfill = new Backfill({
@@ -79,7 +79,7 @@ export async function openBlockService(
       await router.read(BACKFILL_MS).promise;
       return referencedBlocks(state.files.list());
     },
-    copied: (count) => log.info({ blocks: count }, 'blocks that this server should have were copied to it'),
+    copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
   });
   own.onStored = (hash) => backfill.arrived(hash);
   if (!own.isShared) backfill.start();
@@ -131,7 +131,7 @@ async function openStore({ options, log }: ServerSetup, onFailure: () => void): 
   const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;
   if (blocks !== undefined) {
     const store = new S3BlockStore(blockLocationOf(blocks, process.env), {
-      onDamaged: (hash, name) => log.error({ hash, name }, 'a block in the object store is damaged'),
+      onDamaged: (hash, name) => log.error({ hash, name }, 'a block in the object store is corrupt'),
       onFailure,
     });
     // Runs in the background: the server serves everything except blocks without it.
@@ -144,7 +144,8 @@ async function openStore({ options, log }: ServerSetup, onFailure: () => void): 
   try {
     const store = await DirectoryBlockStore.open(directory, {
       limits,
-      onDamaged: (hash, path) => log.error({ hash, path }, 'a block is damaged, and was set aside'),
+      onDamaged: (hash, path) =>
+        log.error({ hash, path }, 'a block is corrupt, and was moved to the folder damaged'),
       onProblem: (reason) =>
         log.error({ reason }, 'the directory of blocks has a problem: check its owner and its disk'),
     });

@@ -31,7 +31,7 @@ export async function leave(
   );
   if (end === null || end.failure === 'noMajority') return;
   if (end.failure !== null && end.failure !== 'absent')
-    log.info(`not handed over: ${handOverText({ ...end, leader: null }, options.electionMinMs)}`);
+    log.info(`leadership transfer failed: ${handOverText({ ...end, leader: null }, options.electionMinMs)}`);
   node.beginLeaving();
   router.beginLeaving();
   const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;

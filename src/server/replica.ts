@@ -133,7 +133,7 @@ export function buildReplica(
     listener,
   };
   const node = new LevelledNode(nodeOptions, levels, () =>
-    log.info(`the cluster is at level ${LEVEL}: older versions can no longer take part`),
+    log.info(`the cluster is at feature level ${LEVEL}: older versions can no longer take part`),
   );
   peers.reached.isKnownById = (sender) => areOneCluster({ cluster: node.status.core.cluster }, sender);
   const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {

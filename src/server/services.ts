@@ -150,7 +150,7 @@ function buildDashboard(
     tokenIn: tokens && tokenIn,
     caFile: options.tls && tlsPathsIn(options.tls).ca,
     peers: peers.dashboardCalls,
-    failed: (error) => log.error({ err: error }, 'the dashboard could not look at this server'),
+    failed: (error) => log.error({ err: error }, 'the dashboard could not sample this server'),
   });
   replica.onChange(() => dashboard.poke());
   return dashboard;

@@ -62,7 +62,7 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
   if (kept !== null)
     log.info(
       { kept },
-      'the data directory of version 26f7e91 was brought over; the old one stays until you remove it',
+      'migrated the data directory of release 0.1; the old database is kept until you remove it',
     );
   const disk = new DiskWatch(dataDir);
   const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName, disk.segmentSizes);

@@ -120,7 +120,7 @@ describe('server: the log of conditions', () => {
       return server.after(3);
     });
     expect(lines).to.deep.equal([
-      'warn: the disk of data has 511 MiB left: make room; when it is nearly full, writes are refused or this server ends',
+      'warn: the disk of data has 511 MiB left: make room; when it is nearly full, writes are refused or this server exits',
       'info: there is room again: the disk of data has 1024 MiB left',
     ]);
   });
@@ -141,7 +141,7 @@ describe('server: the log of conditions', () => {
       return server.after(20);
     };
     const warnings = [
-      'warn: clients are refused: they hold all 234 connections that they may have; raise the limit of open files (ulimit -n)',
+      'warn: clients are refused: the limit of 234 connections is reached; raise the limit of open files (ulimit -n)',
       'warn: writes are refused: no room',
     ];
     expect([...refuse(), ...refuse(), ...refuse()]).to.deep.equal(warnings);

@@ -58,7 +58,10 @@ export class BackupHttp implements Route {
     await waitFor(router.read(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout))), call);
     node.requireRunning();
     if (this.underWay >= UNDER_WAY_MAX)
-      throw new ServiceError('overloaded', `${UNDER_WAY_MAX} backups are under way here; try again later`);
+      throw new ServiceError(
+        'overloaded',
+        `${UNDER_WAY_MAX} backups are already in progress on this server; try again later`,
+      );
     if (call.isGone) return;
     call.request.resume();
     call.reply.writeHead(200, HEADERS);

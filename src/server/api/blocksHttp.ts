@@ -86,7 +86,7 @@ export class BlocksHttp implements Route {
     } else {
       call.begin('blocks', 'unknown');
       const allowed = path === STORED ? 'POST' : 'PUT';
-      call.text(405, 'Blocks are read with GET and stored with PUT; /blocks/stored is asked with POST.', {
+      call.text(405, 'Blocks are read with GET and stored with PUT; /blocks/stored is queried with POST.', {
         Allow: isOne ? 'GET, HEAD, PUT' : allowed,
       });
     }

@@ -56,7 +56,7 @@ export class Changes implements Route {
   handle(call: HttpCall): void {
     call.begin('changes', call.isRead ? 'GET' : 'unknown');
     if (!call.isRead) {
-      call.text(405, 'Changes are asked for with GET.', { Allow: 'GET, HEAD' });
+      call.text(405, 'Method not allowed; use GET.', { Allow: 'GET, HEAD' });
       return;
     }
     try {

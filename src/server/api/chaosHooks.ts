@@ -18,7 +18,7 @@ export function reportingHooks(
     crash: (caller) => {
       const before = node.status.lifecycle;
       node.crash();
-      if (node.status.lifecycle !== before) report(`crashed ${from(caller)}: restore ends it`);
+      if (node.status.lifecycle !== before) report(`crashed ${from(caller)}: call restore to bring it back`);
     },
     restore: (done, caller) => {
       if (node.status.lifecycle === 'crashed') report(`restored ${from(caller)}`);

@@ -66,7 +66,7 @@ export class Collections implements Route {
       readJson(call, BODY_BYTES_MAX, (text) => void this.step(call, text).catch(fail));
     else {
       const allowed = path === USAGE ? 'GET, HEAD' : 'POST';
-      call.text(405, `This is asked with ${allowed}.`, { Allow: allowed });
+      call.text(405, `Method not allowed; use ${allowed}.`, { Allow: allowed });
     }
   }
 
@@ -118,8 +118,8 @@ export class Collections implements Route {
     if (result !== 'applied')
       throw new OutOfStepError(
         repeated
-          ? 'the epoch may have been raised, but a leader was lost meanwhile: begin anew'
-          : `another collection has raised the epoch to ${epoch} already: begin anew`,
+          ? 'the epoch may have been raised, but a leader was lost meanwhile: start again'
+          : `another collection has raised the epoch to ${epoch} already: start again`,
       );
   }
 
@@ -131,7 +131,7 @@ export class Collections implements Route {
     const referenced = await this.neededBlocks(call, () => {
       const { current } = state.epoch;
       if (!isDry && current !== numberIn(fields, 'epoch'))
-        throw new OutOfStepError(`the epoch is ${current}: raise it first, or begin anew`);
+        throw new OutOfStepError(`the epoch is ${current}: raise it first, or start again`);
     });
     const isReferenced = (hash: string): boolean => referenced.has(hash);
     this.swept(call, isDry, await own.sweep({ collection, isReferenced, graceMs, isAbandoned }));

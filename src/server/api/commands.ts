@@ -18,15 +18,15 @@ export function requireKnown(result: CommandResult): CommandResult {
   if (result === 'stale')
     throw new ServiceError(
       'staleRequest',
-      'this session has gone on to a later request; see what became of this one',
+      'this session has already sent a later request; check the outcome of this one',
     );
   if (result === 'reused')
-    throw new ServiceError('requestReused', 'this name of a request was used for a different one before');
+    throw new ServiceError('requestReused', 'this request id was already used for a different request');
   if (result === 'sessionExpired')
     throw new ServiceError(
       'sessionExpired',
       'no session with this clientId is open, or not any more; nothing was done now, but an earlier attempt may ' +
-        'have been; openSession opens a session, and so does sequence 1 of a name that is no long number',
+        'have been; openSession opens a session, and so does sequence 1 with a clientId that is not a long number',
     );
   if (result === 'epochMoved')
     throw new ServiceError(
@@ -74,7 +74,7 @@ export class TooLargeError extends InputError {
 /** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
 export function notJson(what: string, text: string, error: unknown): string {
   if (text.trim() === '') return `${what} is empty`;
-  const hint = /['\u2018-\u201f]/.test(text) ? '; JSON wants straight double quotes' : '';
+  const hint = /['\u2018-\u201f]/.test(text) ? '; JSON requires straight double quotes' : '';
   return `${what} is not JSON: ${(error as Error).message}${hint}`;
 }
 

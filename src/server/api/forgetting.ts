@@ -97,6 +97,6 @@ function levelTooLow({ levels: { heldBackBy, risesInMs = 0 } }: Replica): Servic
       : `it waits for server ${heldBackBy.join(' and ')}: start this version there`;
   return new ServiceError(
     'levelTooLow',
-    `forgetting needs feature level 1, and the cluster is at level 0; ${when}`,
+    `forgetting deleted files needs feature level 1, and the cluster is at level 0; ${when}`,
   );
 }

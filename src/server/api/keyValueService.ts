@@ -136,7 +136,7 @@ export class KeyValueService {
     const startedAt = performance.now();
     if ((await this.get(key, limits)) === undefined)
       throw new InputError(
-        `the key must not be "${key}": HTTP clients take it for a step in the path and leave it out; choose another name`,
+        `the key must not be "${key}": HTTP clients treat it as a relative path segment and drop it; choose another name`,
       );
     const usedMs = Math.round(performance.now() - startedAt);
     return { ...limits, timeoutMs: Math.max(1, limits.timeoutMs - usedMs) };
@@ -193,7 +193,7 @@ export class KeyValueService {
 /** @throws ServiceError when the command was refused for its request id */
 function resultOf({ result, repeated }: RoutedCommand): CommandResult {
   if (result === 'sessionExpired' && repeated)
-    throw new ServiceError('timedOut', 'it may have been done before its client was forgotten');
+    throw new ServiceError('timedOut', 'it may have been done before its session expired');
   return requireKnown(result);
 }
 

@@ -116,7 +116,7 @@ ${rows.join('\n')}
 <p><code>/keys/KEY</code> with GET and POST; a JSON message by POST to <code>/messages</code>;
 or JSON lines on the same port: <code>nc ${escapeText(ownHost)} ${ownPort}</code></p>
 <h2>XML-RPC</h2>
-<p>POST to <code>/RPC2</code> or <code>/</code>. <code>system.methodHelp</code> tells of each:</p>
+<p>POST to <code>/RPC2</code> or <code>/</code>. <code>system.methodHelp</code> describes each method:</p>
 <ul>
 ${methodNames.map((name) => `<li>${escapeText(name)}</li>`).join('\n')}
 </ul>

@@ -66,7 +66,7 @@ export class Proposals {
     const command = yield* decodeLongCommand(text);
     const input = command && definitionOf(command).passedOn?.(command);
     if (command === undefined || input === undefined)
-      throw new InputError('command is no command of the key/value service');
+      throw new InputError('command is not a command of the key/value service');
     input.keys.forEach(checkKey);
     if (command.request !== undefined) checkClientId(command.request.clientId);
     input.values.forEach(checkValue);

@@ -99,8 +99,8 @@ function metadataMethods(
       'write',
       [],
       'string',
-      'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request under ' +
-        'way at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
+      'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
+        'flight at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
       (_args, call) => waitFor(node.propose(encodeOpenSession(salt), 'commit'), call).then(requireOpened),
     ),
     method(
@@ -158,7 +158,7 @@ function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerO
       'operate',
       [server],
       'int',
-      'Hands the leadership over to this server, or to the first that has caught up, and gives the server that leads ' +
+      'Transfers leadership to the given server, or to the first that has caught up, and returns the server that leads ' +
         'then. On the leader only; takes the shortest election timeout at most.',
       ([to]) => transfer({ node, id: status.id, limitMs: electionMinMs }, to),
     ),

@@ -37,10 +37,10 @@ export function handOverText(
   const reasons: Readonly<Record<LeadershipTransferFailure, string>> = {
     noMajority: 'no majority of the servers answers',
     absent: successor === null ? 'no other voter answers' : `server ${successor} does not answer`,
-    learner: `server ${successor ?? ''} is a learner: wait until it is admitted`,
+    learner: `server ${successor ?? ''} is a learner: wait until it is promoted`,
     declined: `${successor === null ? 'no server stands' : `server ${successor} does not stand`} for election (just started, stopping, or an older version)`,
     notCaughtUp: `${successor === null ? 'no server has' : `server ${successor} has not`} caught up within ${limitMs} ms`,
     notElected: `server ${successor ?? ''} was not elected within ${limitMs} ms`,
   };
-  return `${reasons[failure]}${leader === null ? '' : `; server ${leader} leads on`}`;
+  return `${reasons[failure]}${leader === null ? '' : `; server ${leader} remains leader`}`;
 }

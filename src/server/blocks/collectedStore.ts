@@ -28,7 +28,7 @@ export class UnknownCollectionError extends Error {
 
   constructor() {
     super(
-      'this collection is not the one that was begun here last, or the server was restarted since: begin anew',
+      'this collection is not the one that was begun here last, or the server was restarted since: start again',
     );
   }
 }

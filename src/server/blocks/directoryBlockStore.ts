@@ -365,7 +365,7 @@ export class DirectoryBlockStore implements BlockStore {
   private readonly fail = (error: unknown): never => {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     this.skip(error);
-    throw new BlocksUnavailableError(`the directory of blocks refuses: ${messageOf(error)}`);
+    throw new BlocksUnavailableError(`cannot access the block directory: ${messageOf(error)}`);
   };
 
   private countRemoved(bytes: number): void {

@@ -125,7 +125,7 @@ export class S3Http {
       await pause((Math.min(PAUSE_MAX_MS, FIRST_PAUSE_MS * 2 ** (attempt - 1)) * (1 + Math.random())) / 2);
       attempt += 1;
     }
-    throw this.unavailable('is not asked any more: this server stops');
+    throw this.unavailable('was not contacted: this server is shutting down');
   };
 
   /** @param predicate completes the sentence "the object store ...", such as `does not answer` */

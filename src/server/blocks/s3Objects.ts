@@ -149,7 +149,7 @@ export class S3Objects {
     } catch (error) {
       this.options.onFailure?.();
       if (error instanceof BlockStoreFullError || error instanceof BlocksUnavailableError) throw error;
-      throw this.http.unavailable(`does not do it: ${messageOf(error)}`);
+      throw this.http.unavailable(`failed the request: ${messageOf(error)}`);
     }
   }
 }

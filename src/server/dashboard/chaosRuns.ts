@@ -154,6 +154,6 @@ function scenariosIn(list: string): ChaosScenario[] {
   const found = [...list.matchAll(/^(\S+) \(([^)]*)\)\n +(.*)$/gm)].map(
     ([, name = '', needs = '', shows = '']) => ({ name, needs, shows }),
   );
-  const random = { name: 'random', needs: '1 server or more', shows: 'One misfortune after the other.' };
+  const random = { name: 'random', needs: '1 server or more', shows: 'Random faults, one after another.' };
   return [random, ...found.filter(({ needs }) => !needs.includes('--managed'))];
 }

@@ -280,14 +280,14 @@ export class Dashboard implements Route {
     const isKnown = (await this.chaos.scenarios()).some(({ name }) => name === scenario);
     if (scenario === 'stop') {
       this.chaos.stop();
-      call.text(200, 'the chaos monkey is called back: it mends what it broke, and judges what it saw');
+      call.text(200, 'the chaos monkey is stopping: it undoes its faults and checks the history');
     } else if (!isKnown) call.text(404, `There is no scenario ${scenario}.`);
     else if (seconds === undefined || seconds === 0)
       call.text(400, `seconds is a whole number from 1 to ${CHAOS_SECONDS_MAX}.`);
-    else if (this.chaos.isRunning) call.text(409, 'the chaos monkey is at work already');
+    else if (this.chaos.isRunning) call.text(409, 'the chaos monkey is already running');
     else {
       this.chaos.start(scenario, seconds, this.options.tokenIn?.(call.request.headers));
-      call.text(200, `the chaos monkey is let loose: ${scenario}, ${seconds} s`);
+      call.text(200, `the chaos monkey has started: ${scenario}, ${seconds} s`);
     }
   }
 

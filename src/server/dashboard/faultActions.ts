@@ -79,7 +79,7 @@ export class FaultActions {
 
   private async heal(server: number): Promise<ActionResult> {
     await this.ignore(server, []);
-    return this.onOthers(server, 'heard again by', async (other) => {
+    return this.onOthers(server, 'reconnected to', async (other) => {
       const ignored = await this.ignoredBy(other);
       if (ignored.includes(server))
         await this.ignore(

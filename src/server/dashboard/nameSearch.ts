@@ -84,7 +84,7 @@ export class NameSearch {
     const key = `${kind} ${text}`;
     const known = await this.searches.get(key);
     if (known !== undefined && this.clockMs() - known.atMs < FRESH_MS) return known;
-    if (this.waiting >= WAITING_MAX) throw new TooBusyError('many searches are under way; try again');
+    if (this.waiting >= WAITING_MAX) throw new TooBusyError('too many searches are in progress; try again');
     this.waiting += 1;
     const search = this.last.then(() => this.search(kind, text)).finally(() => (this.waiting -= 1));
     this.last = search.catch(() => undefined);

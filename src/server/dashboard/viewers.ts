@@ -43,7 +43,7 @@ export class Viewers {
   /** Opens a stream that begins with this event; refuses when there are too many. */
   add(call: HttpCall, name: string, data: unknown): void {
     if (this.viewers.size >= this.viewersMax) {
-      call.text(503, `overloaded: ${this.viewersMax} browsers look at this server already`, {
+      call.text(503, `overloaded: ${this.viewersMax} dashboard streams are already open on this server`, {
         'Retry-After': '5',
       });
       return;

@@ -23,7 +23,7 @@ interface LeaderChange {
 /** Infers the reason for an election from what the server knew before and after it. */
 function reasonOf({ term, leader, previous, isHandedOver }: LeaderChange): string {
   if (previous === null) return 'no leader was known before';
-  if (isHandedOver) return 'the leader handed over';
+  if (isHandedOver) return 'the leader transferred leadership';
   const lost =
     leader === previous.leader
       ? `server ${leader} was elected again`
@@ -38,7 +38,7 @@ const causes: Readonly<Record<CampaignCause, string>> = {
   electionTimeout: 'its election timeout had passed',
   leaderLost: 'the connections of the leader had closed, and it did not answer',
   requested: 'it was asked to campaign',
-  handOver: 'the leader had handed over to it',
+  handOver: 'the leader had transferred leadership to it',
 };
 
 /** A node listener that records the elections that this server has seen. Elections are rare, so it is always on. */

@@ -54,7 +54,7 @@ export class HealthLog {
     this.checkDisk();
     const { front, diskLimit } = this.parts;
     const { max, refused } = front.connectionCounts;
-    const full = `clients are refused: they hold all ${max} connections that they may have; raise the limit of open files (ulimit -n)`;
+    const full = `clients are refused: the limit of ${max} connections is reached; raise the limit of open files (ulimit -n)`;
     this.checkRefusals('connections', refused, full);
     if (diskLimit !== undefined)
       this.checkRefusals(
@@ -93,7 +93,7 @@ export class HealthLog {
     if (isGone)
       this.begin(
         'gone',
-        `the data directory ${directory} is gone: put it back, or this server ends when it needs a file`,
+        `the data directory ${directory} is gone: put it back, or this server will exit when it next needs a file`,
       );
     if (space === null) return;
     this.end('gone', `the data directory ${directory} is back`);
@@ -102,7 +102,7 @@ export class HealthLog {
     if (freeBytes < LOW_DISK_BYTES)
       this.begin(
         'disk',
-        `${left}: make room; when it is nearly full, writes are refused or this server ends`,
+        `${left}: make room; when it is nearly full, writes are refused or this server exits`,
         {
           freeBytes,
         },

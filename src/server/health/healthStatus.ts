@@ -43,7 +43,12 @@ export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
   if (leader === undefined || whole.level === 'unknown') return whole;
   const notes = notesOf(census).flatMap(({ about, text }) => (about.includes(id) ? text : []));
   if (notes.length > 0)
-    return { ...whole, level: 'degraded', headline: `degraded: server ${id} needs time or help`, notes };
+    return {
+      ...whole,
+      level: 'degraded',
+      headline: `degraded: server ${id} is catching up or needs attention`,
+      notes,
+    };
   const role = leader.id === id ? 'leads' : `follows server ${leader.id}`;
   const headline = `healthy: server ${id} ${role} in term ${leader.term}`;
   return { ...whole, level: 'healthy', headline, next: null, notes };
@@ -187,7 +192,7 @@ function repairs(census: ClusterSummary): string[] {
   if (ended.length > 0) steps.push(`start ${serverNames(ended.map(({ id }) => id))}`);
   if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
   if (failed.length > 0)
-    steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and start it anew`);
+    steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and restart it`);
   const cut = serversToHeal(census.all);
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))

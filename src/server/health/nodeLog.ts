@@ -76,7 +76,7 @@ export class NodeLog implements NodeListener {
   }
 
   peerMismatchChanged({ peer, reason }: PeerMismatch): void {
-    if (reason === null) this.log.warn({ peer }, 'the peer is one of this cluster again');
+    if (reason === null) this.log.warn({ peer }, 'the peer belongs to this cluster again');
     else this.log.warn({ peer, reason }, mismatchText(peer, reason));
   }
 
@@ -85,14 +85,14 @@ export class NodeLog implements NodeListener {
     const isNews = isLearner && !this.wasLearner;
     this.wasLearner = isLearner;
     const text = isLearner
-      ? 'this directory is new to its cluster, or an older copy: it neither votes nor counts until the leader has admitted it'
+      ? 'this data directory is new or was rolled back: the server is a non-voting learner until the leader promotes it'
       : 'the directory belongs to a cluster';
     this.log[isNews ? 'info' : 'debug']({ cluster, directory, standing }, text);
   }
 
   diskSlow(): void {
     this.log.warn(
-      'a write has been on its way to the disk for a second: on disks slower than that no leader may be found in time',
+      'a write to the disk has been pending for a second: on disks this slow, elections may time out',
     );
   }
 

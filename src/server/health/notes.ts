@@ -36,7 +36,9 @@ export function notesOf(census: ClusterSummary): Note[] {
   return [
     ...crashed.flatMap((id) => on(id, [`server ${id} is held down by its crash hook`])),
     ...gone.flatMap((view) => on(view.id, notesOfGone(view))),
-    ...isolated.flatMap((id) => on(id, [`server ${id} is cut off: it was told to ignore everybody else`])),
+    ...isolated.flatMap((id) =>
+      on(id, [`server ${id} is cut off: fault injection isolates it from all other servers`]),
+    ),
     ...up.flatMap((sample) => on(sample.id, notesOfMembership(sample, isolated))),
     ...(leader === undefined ? [] : all.flatMap((view) => on(view.id, notesOfFollower(view, leader)))),
     ...up.flatMap((sample) => on(sample.id, notesOfResources(sample))),
@@ -59,10 +61,11 @@ function notesOfMembership(sample: Sample, isolated: readonly number[]): string[
   const { id, estranged, isLearner, isJoining, concerns } = sample;
   const notes: string[] = [];
   const ignored = ignoredBy(sample, isolated);
-  if (ignored.length > 0) notes.push(`server ${id} ignores ${ignored.join(', ')}: it was told to`);
+  if (ignored.length > 0)
+    notes.push(`server ${id} ignores ${ignored.join(', ')}: fault injection has cut the link`);
   for (const { reason } of estranged) notes.push(`server ${id}: ${reason}`);
   if (isJoining === true) notes.push(`server ${id} waits for its cluster (--join)`);
-  if (isLearner) notes.push(`server ${id} has a new directory and does not count yet`);
+  if (isLearner) notes.push(`server ${id} has a new directory and is not a voter yet`);
   else if (concerns?.isFetchingBlocks === true)
     notes.push(`server ${id} has not finished fetching the blocks that it lacks`);
   return notes;
@@ -72,7 +75,7 @@ function notesOfMembership(sample: Sample, isolated: readonly number[]): string[
 function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sample): string[] {
   if (failure !== null || sample?.lifecycle !== 'running' || id === leader.id) return [];
   if (sample.role === 'leader' && sample.term < leader.term)
-    return [`server ${id} still takes itself for the leader of term ${sample.term}; it reaches no majority`];
+    return [`server ${id} still considers itself the leader of term ${sample.term}; it reaches no majority`];
   const { fencedPeers, clusterLevel = 0 } = leader.concerns ?? {};
   if (fencedPeers?.includes(id) === true)
     return [
@@ -92,7 +95,7 @@ function notesOfResources(sample: Sample): string[] {
   const { id, eventLoopMs, stateBytes, stateBytesMax } = sample;
   const notes: string[] = [];
   if (isFull(sample))
-    notes.push(`server ${id} has a full disk, and ends when a write fails: ${roomText(sample)}`);
+    notes.push(`server ${id} has a full disk, and will exit when a write fails: ${roomText(sample)}`);
   else if (isLow(sample)) notes.push(`server ${id} has ${roomText(sample)}`);
   if (eventLoopMs !== null && eventLoopMs >= STALL_MS)
     notes.push(`server ${id} stalls: its event loop was late by ${Math.round(eventLoopMs)} ms`);
@@ -227,5 +230,5 @@ function count(value: number): string {
 }
 
 function percent(part: number, whole: number): string {
-  return `${Math.round((100 * part) / whole)} % of what they may`;
+  return `${Math.round((100 * part) / whole)} % of --state-bytes-max`;
 }

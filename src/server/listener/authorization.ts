@@ -37,8 +37,8 @@ export class Authorization {
       return true;
     // Do not call the route: it might handle a request for which no permission is declared.
     const allowed = listed.map(({ method }) => (method === 'GET' ? 'GET, HEAD' : method)).join(', ');
-    if (allowed === '') call.text(404, 'Nothing lives here.');
-    else call.text(405, `This path is asked with ${allowed}.`, { Allow: allowed });
+    if (allowed === '') call.text(404, 'Not found.');
+    else call.text(405, `Method not allowed; use ${allowed}.`, { Allow: allowed });
     return false;
   }
 
@@ -75,7 +75,7 @@ export class Authorization {
     const { headers } = call.request;
     this.access.count(headers);
     if (!claimsPeer && headers[this.peerHeader] === undefined) return undefined;
-    return this.access.check(call, 'peer', 'a request in the name of a server');
+    return this.access.check(call, 'peer', 'a request that claims to come from a peer');
   }
 }
 

@@ -26,7 +26,7 @@ export interface ConnectionCounts {
 }
 
 export const TOO_MANY_CONNECTIONS =
-  'overloaded: this server has as many connections as it may have; try again later';
+  'overloaded: this server has reached its connection limit; try again later';
 
 /** A connection beyond the limit must identify itself as a peer's or a monitor's within this time. */
 const SHOW_MS = 2_000;

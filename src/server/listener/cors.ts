@@ -24,7 +24,7 @@ export class PageOrigins {
     if (from === undefined || (!isOwnPage(from, headers) && !this.allowed.has(from))) {
       const reason =
         `Requests from web pages of other sites are refused; this one comes from ${origin.slice(0, 100)}. ` +
-        'Start the server with --allow-origins to let a page of yours in. A proxy before this server must pass on ' +
+        'Start the server with --allow-origins to allow your page (CORS). A proxy in front of this server must forward ' +
         'the host and port that the browser asked for, as Host or X-Forwarded-Host.';
       return { status: 403, reason };
     }

@@ -33,6 +33,6 @@ function jsonWithoutPath({ method, headers }: ServerRequest, path: string): Refu
   if (mediaTypeOf(headers) !== 'application/json') return undefined;
   const reason =
     'Calls here are XML-RPC. JSON goes to /messages or /keys/KEY; "." and ".." cannot be keys, because HTTP clients ' +
-    'take them for steps in the path.';
+    'treat them as relative path segments.';
   return { status: 400, reason };
 }

@@ -32,7 +32,7 @@ export class CallMetrics {
     const handled = new CheapCounters(
       {
         name: 'surfstore_rpc_handled_total',
-        help: 'Calls of clients and peers, by what became of them',
+        help: 'Calls of clients and peers, by outcome',
         labelNames: ['surface', 'method', 'outcome'],
       },
       registry,
@@ -40,7 +40,7 @@ export class CallMetrics {
     const durations = new TallyHistogram(
       {
         name: 'surfstore_rpc_duration_seconds',
-        help: 'Seconds from a call, all of it received, until its answer',
+        help: 'Seconds from receiving a complete call until its response',
         labelNames: ['surface', 'method'],
       },
       CALL_SECONDS,
@@ -146,7 +146,7 @@ export class NodeMetrics implements NodeListener {
       new CheapCounters({ name, help }, registry).labels();
     this.leaderChanges = counter(
       'surfstore_server_leader_changes_seen_total',
-      'Times that this server learned of a leader when it knew none or another',
+      'Leader changes seen by this server, including the first leader',
     );
     this.electionsWon = counter(
       'surfstore_server_elections_won_total',
@@ -154,11 +154,11 @@ export class NodeMetrics implements NodeListener {
     );
     this.snapshotsTaken = counter(
       'surfstore_raft_snapshots_taken_total',
-      'Snapshots of the own state that were taken and stored',
+      'Snapshots that this server has taken and stored',
     );
     this.snapshotsInstalled = counter(
       'surfstore_raft_snapshots_installed_total',
-      'Snapshots of a leader that replaced the own state',
+      'Snapshots received from a leader and installed',
     );
   }
 
@@ -247,7 +247,7 @@ function callSeries(
   outcomes: readonly string[],
 ): Series {
   const name = `surfstore_server_${kind}`;
-  const help = `${what}, by what became of them`;
+  const help = `${what}, by outcome`;
   const counts = new CheapCounters({ name: `${name}s_total`, help, labelNames: ['outcome'] }, registry);
   // Create the series at zero, so that monitoring can see their first increase.
   for (const outcome of outcomes) counts.labels(outcome);
@@ -263,7 +263,7 @@ function requestSeries(registry: Registry): (peer: NodeId) => (type: RequestMess
   const sent = new CheapCounters(
     {
       name: 'surfstore_network_peer_sent_total',
-      help: 'Requests to a peer, by their type and by what became of them',
+      help: 'Requests to a peer, by type and outcome',
       labelNames: ['peer', 'type', 'outcome'],
     },
     registry,

@@ -28,7 +28,7 @@ const gauges: readonly (readonly [
   ],
   [
     'server_recent_leaders_lost',
-    'Leaders that the cluster lost without a handover in the last 10 minutes, also before this server started',
+    'Leaders that the cluster lost without a leadership transfer in the last 10 minutes, also before this server started',
     ({ recentLeadersLost = 0 }) => recentLeadersLost,
   ],
   [
@@ -68,7 +68,7 @@ export function concernMetrics(
   }));
   const lost = new Counter({
     name: 'surfstore_server_leaders_lost_total',
-    help: 'Elections that this server saw after a leader had gone without handing over',
+    help: 'Elections that this server saw after a leader was lost without a leadership transfer',
     registers: [registry],
   });
   return () => {

@@ -15,7 +15,7 @@ const gauges: readonly (readonly [
   read: (use: ResourceUse) => number | undefined,
 ])[] = [
   ['http_connections', 'Open connections of clients', ({ connections }) => connections?.open],
-  ['http_connections_max', 'Connections that clients may have', ({ connections }) => connections?.max],
+  ['http_connections_max', 'Limit on client connections', ({ connections }) => connections?.max],
   ['storage_free_bytes', 'Free space on the disk of the data directory', ({ disk }) => disk?.freeBytes],
   [
     'storage_used_bytes',
@@ -42,7 +42,7 @@ export function resourceMetrics(registry: Registry): (use: ResourceUse) => void 
   }));
   const refused = new Counter({
     name: 'surfstore_http_connections_refused_total',
-    help: 'Connections refused because clients held all that they may have',
+    help: 'Connections refused because the connection limit was reached',
     registers,
   });
   return (use) => {

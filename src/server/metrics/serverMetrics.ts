@@ -110,7 +110,7 @@ export class BlockMetrics implements BlockEvents {
     );
     this.repairs = counter(
       'blocks_repaired_total',
-      'Copies of blocks that this server gave back to a server that should have them, itself included',
+      'Missing copies of blocks that this server restored by read repair, on itself or on a peer',
     );
     this.collectedBlocks = counter('blocks_collected_total', 'Blocks that garbage collections removed here');
     this.collectedBytes = counter(
@@ -157,10 +157,10 @@ export class BlockMetrics implements BlockEvents {
     gauge('block_bytes', 'Bytes of the blocks in the store of this server', async () => (await used()).bytes);
     gauge(
       'blocks_damaged',
-      'Blocks found damaged and set aside since the start of this server',
+      'Corrupt blocks found since the start of this server',
       async () => (await used()).damaged,
     );
-    gauge('blocks_missing', 'Blocks that this server should have and lacked when it last looked', missing);
+    gauge('blocks_missing', 'Blocks assigned to this server that were missing at the last check', missing);
     gauge('blocks_epoch', 'Epoch of the garbage collection in the applied state', epoch);
     gauge('changes_waiting', 'Clients that wait for a change of a file', waiting);
   }

@@ -65,12 +65,12 @@ const simpleGauges: readonly SimpleGauge[] = [
   },
   {
     name: 'surfstore_server_state_bytes',
-    help: 'About what files and keys take in memory, in bytes; the same on all servers',
+    help: 'Approximate memory used by files and keys, in bytes; the same on all servers',
     read: ({ counts }) => counts.stateBytes,
   },
   {
     name: 'surfstore_server_state_bytes_max',
-    help: 'What files and keys may take while this server leads; what would exceed it is refused',
+    help: 'Limit on the size of files and keys while this server leads; writes beyond it are refused',
     read: ({ counts }) => counts.stateBytesMax,
   },
   { name: 'surfstore_raft_term', help: 'Current term', read: ({ status }) => status.core.term },
@@ -91,7 +91,7 @@ const simpleGauges: readonly SimpleGauge[] = [
   },
   {
     name: 'surfstore_raft_first_index',
-    help: 'First entry that the log still holds, or would',
+    help: 'First index of the log; the next index if the log is empty',
     read: ({ status }) => status.core.firstIndex,
   },
   {

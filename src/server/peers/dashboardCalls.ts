@@ -94,7 +94,7 @@ function readLog(value: ParsedValue, server: number): ShownLog {
     Array.isArray(unreachableFrom) &&
     typeof base === 'object' &&
     base !== null;
-  if (!isLog) throw new Error('its answer is no log: is it another version?');
+  if (!isLog) throw new Error('its response is not a log tail: is it another version?');
   return log as unknown as ShownLog;
 }
 
@@ -112,6 +112,6 @@ export function readSample(value: ParsedValue, server: number | undefined): Serv
     typeof sample.role === 'string' &&
     typeof sample.lifecycle === 'string' &&
     (server === undefined || sample.id === server);
-  if (!isSample) throw new Error('its answer is no sample: is it another version?');
+  if (!isSample) throw new Error('its response is not a status sample: is it another version?');
   return sample as unknown as ServerSample;
 }

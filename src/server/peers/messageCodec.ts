@@ -217,7 +217,7 @@ function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
 
 function lifeOf(fields: Fields): Incarnation {
   const { directory, run } = fields;
-  if (!isId(directory) || !isId(run)) throw new MessageError('a life names no directory or run');
+  if (!isId(directory) || !isId(run)) throw new MessageError('an incarnation has no directory id or run id');
   return { directory, starts: count(fields, 'starts'), run };
 }
 
@@ -229,7 +229,7 @@ function admitted(fields: Fields): Pick<Address, 'admitted'> {
 
 function admissionOf(fields: Fields): Promotion {
   const { directory } = fields;
-  if (!isId(directory)) throw new MessageError('an admission names no directory');
+  if (!isId(directory)) throw new MessageError('a promotion has no directory id');
   return { directory, index: count(fields, 'index') };
 }
 
@@ -282,7 +282,7 @@ function admissions(fields: Fields): Pick<InstallSnapshot, 'admissions'> {
 function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T): Readonly<Record<number, T>> {
   const named = Object.entries(fieldsOf(value, what));
   if (named.length > SERVERS_MAX || !named.every(([server]) => /^\d{1,4}$/.test(server)))
-    throw new MessageError(`${what} are not those of a few servers`);
+    throw new MessageError(`${what} has too many or invalid server ids`);
   return Object.fromEntries(named.map(([server, fields]) => [server, read(fieldsOf(fields, what))]));
 }
 

@@ -42,7 +42,7 @@ export class LinkCutError extends Error {
   override readonly name = 'LinkCutError';
 
   constructor(peer: NodeId) {
-    super(`server ${peer} is not heard`);
+    super(`the link to server ${peer} is cut`);
   }
 }
 

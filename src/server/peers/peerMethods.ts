@@ -50,7 +50,7 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tel
       'peer',
       [flag('isInDoubt')],
       'string',
-      'Only for the servers of this cluster: whom this server reaches under the numbers of its cluster file, as JSON. ' +
+      'Only for the servers of this cluster: which servers this one reaches at the addresses in its cluster file, as JSON. ' +
         'Answers when crashed too.',
       ([isInDoubt]) => reached.tell(isInDoubt),
     ),

@@ -205,9 +205,9 @@ function readAnswer(request: RequestMessage, value: ParsedValue | undefined): Se
   try {
     const response = decodeResponse(value);
     if (response.type !== 'refusal' && response.type !== `${request.type}Response`)
-      return { failure: 'the answer is to another question' };
+      return { failure: 'the response is of the wrong type' };
     if (response.from !== request.to || response.to !== request.from) {
-      return { failure: 'the answer is not addressed as it should be' };
+      return { failure: 'the response has the wrong sender or recipient' };
     }
     return { response };
   } catch (error) {

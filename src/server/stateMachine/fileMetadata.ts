@@ -244,8 +244,7 @@ function addRecord(
     hashList !== null &&
     (time === undefined || Number.isSafeInteger(time)) &&
     files.get(name) === undefined;
-  if (!isFile)
-    throw new SnapshotError('a record of the snapshot is no file, or a file that is there already');
+  if (!isFile) throw new SnapshotError('a record of the snapshot is not a valid file, or is a duplicate');
   const file = { version: version as number, hashList: hashList as HashList };
   if (!isTombstone(file.hashList)) {
     files.set(name, file);
@@ -290,7 +289,7 @@ export class CollectionEpoch implements StatePart<EpochRecord> {
     return {
       add: ({ epoch }) => {
         if (!Number.isSafeInteger(epoch) || epoch < 1 || loaded !== undefined)
-          throw new SnapshotError('a record of the snapshot is no epoch, or a second one');
+          throw new SnapshotError('a record of the snapshot is not a valid epoch, or is a duplicate');
         loaded = epoch;
       },
       install: () => {

@@ -192,7 +192,7 @@ function addRecord(
   }
   const { k: key, v: value } = record as { readonly k: unknown; readonly v?: JsonValue };
   if (typeof key !== 'string' || value === undefined || keys.get(key) !== undefined)
-    throw new SnapshotError('a record of the snapshot is no key, or a key that is there already');
+    throw new SnapshotError('a record of the snapshot is not a valid key, or is a duplicate');
   keys.set(key, storedOf(value));
   return key;
 }

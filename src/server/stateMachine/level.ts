@@ -37,7 +37,7 @@ export class ClusterLevel implements StatePart<LevelRecord> {
     return {
       add: ({ level }) => {
         if (!Number.isSafeInteger(level) || level < 1 || loaded !== undefined)
-          throw new SnapshotError('a record of the snapshot is no level, or a second one');
+          throw new SnapshotError('a record of the snapshot is not a valid feature level, or is a duplicate');
         if (level > LEVEL) throw new NewerVersionError(`a snapshot of level ${level}`);
         loaded = level;
       },

@@ -138,7 +138,7 @@ function rememberedIn(fields: unknown): [string, LastRequest] {
     typeof name === 'string' &&
     isChangeResult(result) &&
     [sequence, print, usedAt].every(Number.isSafeInteger);
-  if (!isComplete) throw new SnapshotError('a record of the snapshot is no session');
+  if (!isComplete) throw new SnapshotError('a record of the snapshot is not a valid session');
   return [name, { sequence: sequence as number, result, print: print as number, usedAt: usedAt as number }];
 }
 

@@ -62,7 +62,7 @@ export class StateChecksums implements StatePart<ResultsRecord> {
     return {
       add: (record) => {
         if (!isRecord(record) || loaded !== undefined)
-          throw new SnapshotError('a record of the snapshot is no sum of results, or a second one');
+          throw new SnapshotError('a record of the snapshot is not a valid checksum, or is a duplicate');
         loaded = record;
       },
       install: () => this.install(loaded),

@@ -65,7 +65,7 @@ export async function prepareDirectory(path: string, own: DirectoryOwner): Promi
     throw unusable(
       path,
       'an older version wrote it, in another format',
-      'start its server once, which brings it over',
+      'start its server once to migrate it',
     );
   const hasLog = segmentsAmong(names).length > 0;
   const stored = await readOwner(path).catch((error: unknown) => {

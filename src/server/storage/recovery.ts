@@ -169,7 +169,7 @@ class Replay implements RecoveredLog {
   /** Takes the first record of a segment, which holds the metadata at that point. */
   private begin(record: LogRecord | null, isFirst: boolean, name: string): void {
     if (record?.kind !== 'start')
-      throw new Corruption(`the file ${name} does not begin with all that counts`);
+      throw new Corruption(`the file ${name} does not begin with a metadata record`);
     if (isFirst) {
       this.meta = record.meta;
       this.deletedUpTo = record.meta.last.index;

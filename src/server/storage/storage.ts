@@ -56,7 +56,7 @@ export function storageErrorOf(directory: string, doing: string, error: unknown)
     return new StorageError(
       'damaged',
       `The data directory ${directory} is damaged: ${what}; while all other servers ` +
-        'are up and have everything, remove the whole directory: the server comes back empty and they fill it.',
+        'are up and caught up, remove the whole directory: the server restarts empty and copies their state.',
       { cause: error },
     );
   if (error instanceof NewerData)

@@ -76,7 +76,7 @@ describe('api: whatever a method is called with', () => {
     const service = await Service.leading();
     const fault = await service.fault('propose', 'ping', 1);
     expect(fault.faultCode).to.equal(-32602);
-    expect(fault.faultString).to.contain('no command of the key/value service');
+    expect(fault.faultString).to.contain('not a command of the key/value service');
   });
 
   it('a call by name ends in a value or in a fault, never in another error', async () => {

@@ -94,11 +94,11 @@ describe('api: surfstore.propose', () => {
     '{"type":"kvPut","key":"a","value":1,"request":{"clientId":"me","sequence":-1}}',
   ];
   for (const command of garbage) {
-    it(`refuses what is no command of the key/value service with -32602: ${command}`, async () => {
+    it(`refuses what is not a command of the key/value service with -32602: ${command}`, async () => {
       const { lastIndex } = service.node.status.core;
       const fault = await service.fault('propose', command, 1);
       expect(fault.faultCode).to.equal(-32602);
-      expect(fault.faultString).to.equal('command is no command of the key/value service');
+      expect(fault.faultString).to.equal('command is not a command of the key/value service');
       expect(service.node.status.core.lastIndex).to.equal(lastIndex);
     });
   }

@@ -14,7 +14,7 @@ describe('api: the report of hooks', () => {
     await restore();
     for (const peers of [[], [2, 1], [1, 2], []]) hooks.makeUnreachableFrom(peers, '::1');
     expect(lines).to.deep.equal([
-      'crashed by its hook, called from 192.0.2.7: restore ends it',
+      'crashed by its hook, called from 192.0.2.7: call restore to bring it back',
       'restored by its hook, called from ::1',
       'cut off on purpose from servers 1, 2: makeUnreachableFrom([]) ends it (by its hook, called from ::1)',
       'healed by its hook, called from ::1',

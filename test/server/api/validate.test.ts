@@ -174,7 +174,7 @@ describe('api: arguments', () => {
       for (const value of ['', '{}', encodeUpdateFile('a', 1, [])])
         expect(await service.fault('propose', value, 1)).to.include({
           faultCode: -32602,
-          faultString: 'command is no command of the key/value service',
+          faultString: 'command is not a command of the key/value service',
         });
     });
 

@@ -208,6 +208,6 @@ describe('an object store as real ones are', () => {
       store.close();
       return { connection: 'silent' };
     };
-    expect(await reasonOf(store.check())).to.contain('this server stops');
+    expect(await reasonOf(store.check())).to.contain('this server is shutting down');
   });
 });

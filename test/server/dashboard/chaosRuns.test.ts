@@ -30,7 +30,7 @@ describe('dashboard: runs of the chaos monkey', () => {
 
   it('lists the scenarios that need no processes of their own', async () => {
     expect((await runs.scenarios()).map(({ name, shows }) => [name, shows])).to.deep.equal([
-      ['random', 'One misfortune after the other.'],
+      ['random', 'Random faults, one after another.'],
       ['one-way', 'Links that fail.'],
     ]);
   });

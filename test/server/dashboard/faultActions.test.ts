@@ -56,7 +56,7 @@ describe('dashboard: the hooks of other servers', () => {
     ignored.set(1, [3]);
     expect((await actions.run('isolate', 2)).text).to.equal('server 2: cut off from 0, 1, 3');
     expect(links()).to.deep.equal({ 0: [2], 1: [2, 3], 2: [0, 1, 3], 3: [2] });
-    expect((await actions.run('heal', 2)).text).to.equal('server 2: heard again by 0, 1, 3');
+    expect((await actions.run('heal', 2)).text).to.equal('server 2: reconnected to 0, 1, 3');
     expect(links()).to.deep.equal({ 0: [], 1: [3], 2: [], 3: [] });
   });
 

@@ -78,7 +78,7 @@ describe('dashboard: viewers', () => {
 
   it('beyond the limit are refused', () => {
     for (let number = 0; number < 3; number += 1) add();
-    expect(add().refusal).to.match(/^503 overloaded: 3 browsers look at this server already/);
+    expect(add().refusal).to.match(/^503 overloaded: 3 dashboard streams are already open on this server/);
     expect(viewers.size).to.equal(3);
   });
 

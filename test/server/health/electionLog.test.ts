@@ -62,7 +62,7 @@ describe('dashboard: elections', () => {
       true,
       undefined,
     ]);
-    expect(log.list()[1]?.reason).to.equal('the leader handed over');
+    expect(log.list()[1]?.reason).to.equal('the leader transferred leadership');
     expect(log.leadersLost).to.equal(1);
   });
 

@@ -169,8 +169,8 @@ describe('dashboard: the verdict', () => {
     expect(told.headline).to.equal('degraded: server 2 leads in term 7, 4 of 5 in touch, one more may fail');
     expect(told.next).to.equal('heal server 4');
     expect(told.notes).to.deep.equal([
-      'server 4 is cut off: it was told to ignore everybody else',
-      'server 4 still takes itself for the leader of term 6; it reaches no majority',
+      'server 4 is cut off: fault injection isolates it from all other servers',
+      'server 4 still considers itself the leader of term 6; it reaches no majority',
     ]);
   });
 
@@ -184,7 +184,7 @@ describe('dashboard: the verdict', () => {
   it('names single links that are cut', () => {
     const told = verdict(fiveServers({ 3: viewOf(3, { unreachableFrom: [0] }) }));
     expect(told.next).to.equal('heal server 3');
-    expect(told.notes).to.deep.equal(['server 3 ignores 0: it was told to']);
+    expect(told.notes).to.deep.equal(['server 3 ignores 0: fault injection has cut the link']);
   });
 
   it('notes who lags, whose disk or memory is full, whose event loop stalls, and different versions', () => {
@@ -203,7 +203,7 @@ describe('dashboard: the verdict', () => {
       'server 0 is 12,345 entries behind (6 s)',
       'server 1 has 100 MiB left in /data',
       'server 3 stalls: its event loop was late by 812 ms',
-      'server 4 is nearly full: files and keys take 95 % of what they may',
+      'server 4 is nearly full: files and keys take 95 % of --state-bytes-max',
     ]);
     expect(told.warnings).to.deep.equal(['the servers run different versions: 1.0.0, 0.9.0']);
   });
@@ -218,7 +218,7 @@ describe('dashboard: the verdict', () => {
         headline:
           'degraded: server 2 leads in term 7, 5 of 5 answer, one with a full disk, one more may fail',
         next: 'make room in /data/4 for server 4',
-        notes: ['server 4 has a full disk, and ends when a write fails: 0 MiB left in /data/4'],
+        notes: ['server 4 has a full disk, and will exit when a write fails: 0 MiB left in /data/4'],
         warnings: [],
       });
     });
@@ -240,7 +240,7 @@ describe('dashboard: the verdict', () => {
 
   describe('before a restart', () => {
     for (const [note, spare, changes] of [
-      ['server 0 has a new directory and does not count yet', 'one', { 0: viewOf(0, { isLearner: true }) }],
+      ['server 0 has a new directory and is not a voter yet', 'one', { 0: viewOf(0, { isLearner: true }) }],
       ['server 0 runs, but the leader does not hear from it', 'one', { 2: leaderThatHeard(null) }],
       ['server 0 runs, but the leader does not hear from it', 'one', { 2: leaderThatHeard(1_500) }],
       ['server 0 knows no leader yet', 'two', { 0: viewOf(0, { leader: null }) }],
@@ -346,7 +346,7 @@ describe('dashboard: the verdict', () => {
     expect(on(0, servers)).to.include({ level: 'degraded', next: `start server 0${OR_LOG}` });
     expect(on(1, servers)).to.deep.include({
       level: 'degraded',
-      notes: ['server 1 has a new directory and does not count yet'],
+      notes: ['server 1 has a new directory and is not a voter yet'],
     });
     expect(on(3, fiveServers({ 0: gone(0), 1: gone(1), 2: gone(2) })).level).to.equal('down');
   });

@@ -48,7 +48,7 @@ describe('dashboard: asking another server', () => {
       const failure = await caller.logOf(1).catch((error: unknown) => error);
       expect(failure)
         .to.have.property('message')
-        .that.matches(/^its answer is no log/);
+        .that.matches(/^its response is not a log tail/);
     }
   });
 
@@ -67,6 +67,8 @@ describe('dashboard: asking another server', () => {
     const { term, ...others } = serverSample(1);
     expect(term).to.equal(7);
     for (const answer of [true, 'true', JSON.stringify(others), JSON.stringify(serverSample(2)), '[]'])
-      expect((await failureOf(await serverThat(() => answer))).message).to.match(/^its answer is no sample/);
+      expect((await failureOf(await serverThat(() => answer))).message).to.match(
+        /^its response is not a status sample/,
+      );
   });
 });

@@ -90,7 +90,7 @@ describe('peers: the client of a peer', () => {
     const blocks = new HttpBlockPeer(0, client, HOUR_MS);
     const outcomes = (): Promise<unknown[]> =>
       Promise.all(ask(blocks).map((answer) => answer.catch((error: unknown) => (error as Error).message)));
-    const lost = 'server 1 is not heard';
+    const lost = 'the link to server 1 is cut';
     cutLinks.cut([1]);
     expect(await outcomes()).to.deep.equal([lost, lost, lost, 'dashboard']);
     cutLinks.cut([2]);

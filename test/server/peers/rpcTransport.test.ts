@@ -201,10 +201,10 @@ describe('the transport over XML-RPC', () => {
       ['a request', JSON.stringify(question), `${noMessage}: type is not that of a response`],
       ['a field of a wrong type', other({ granted: 1 }), 'granted is not a boolean'],
       ['a field too few', other({ term: undefined }), 'term is not a whole number'],
-      ['an answer to requestVote', other({ type: 'requestVoteResponse' }), 'to another question'],
-      ['an answer to appendEntries', JSON.stringify(responses.appendEntries), 'to another question'],
-      ['an answer from another server', other({ from: 2 }), 'not addressed'],
-      ['an answer to another server', other({ to: 2 }), 'not addressed'],
+      ['an answer to requestVote', other({ type: 'requestVoteResponse' }), 'of the wrong type'],
+      ['an answer to appendEntries', JSON.stringify(responses.appendEntries), 'of the wrong type'],
+      ['an answer from another server', other({ from: 2 }), 'wrong sender or recipient'],
+      ['an answer to another server', other({ to: 2 }), 'wrong sender or recipient'],
     ];
     for (const [what, value, reason] of values) {
       it(`the value ${what}`, async () => {

@@ -173,7 +173,7 @@ function loadClassicLevel(directory: string): typeof ClassicLevel {
   } catch (error) {
     throw unusable(
       directory,
-      'version 26f7e91 wrote it, and the package classic-level, which reads it, is not installed or does not run here',
+      'release 0.1 wrote it, and the package classic-level, which reads it, is not installed or does not run here',
       'run "npm ci --include=optional", then start the server again',
       error,
     );

@@ -52,7 +52,7 @@ export async function migrate(directory: string, own: DirectoryOwner): Promise<s
       lock.release();
     }
   } catch (error) {
-    throw storageErrorOf(directory, 'bring over', meaningOf(directory, error));
+    throw storageErrorOf(directory, 'migrate', meaningOf(directory, error));
   }
 }
 
