@@ -51,7 +51,7 @@ describe('server: the log of a server', () => {
     expect(seen.map(({ msg }) => msg)).to.deep.equal(['server 2 leads', 'this server leads']);
   });
 
-  it('has changes of role and of life for those who look for a fault', () => {
+  it('has changes of role and of lifecycle state at the debug level', () => {
     const { listener, lines } = watched();
     listener.roleChanged({ role: 'candidate', term: 4, leader: null });
     listener.lifecycleChanged('crashed');
@@ -60,7 +60,7 @@ describe('server: the log of a server', () => {
   });
 
   describe('has a peer that cannot be reached', () => {
-    it('for those who look for a fault while it has not been seen yet: the cluster is starting', () => {
+    it('at the debug level while it has not been seen yet: the cluster is starting', () => {
       const { health, lines } = watched();
       health.failed(1, 'connection refused');
       expect(lines).to.have.length(1);

@@ -115,7 +115,7 @@ describe('api: introspection', () => {
     }
   });
 
-  it('sees whatever methods a surface has', async () => {
+  it('sees whatever methods an API has', async () => {
     const extra = method('surfstore.extra', 'read', [text('word')], 'string', 'Says it.', ([word]) => word);
     const surface = new XmlRpcApi([extra], new FaultTranslator([]));
     expect(await surface.call('system.listMethods', [], nobody)).to.include('surfstore.extra');

@@ -98,7 +98,7 @@ describe('api: JSON messages', () => {
     expect(await messages.send(get('k'))).to.deep.nested.include({ 'payload.value': null });
   });
 
-  it('an append adds one item, and what is no list refuses it', async () => {
+  it('an append adds one item, and a value that is not a list refuses it', async () => {
     const messages = await Messages.leading();
     expect(await messages.send(append('list', 'a'))).to.deep.equal(success);
     expect(await messages.send(append('list', ['b']))).to.deep.equal(success);
@@ -245,7 +245,7 @@ describe('api: JSON messages', () => {
     expect(messages.service.state.keys.size).to.equal(0);
   });
 
-  it('half a character is no key: no URL could name it', async () => {
+  it('a lone surrogate is not a valid key: no URL could name it', async () => {
     const messages = await Messages.leading();
     expect(await messages.send(put('\ud800', 1))).to.deep.nested.include({ 'payload.error': 'invalid' });
     expect(await messages.send(put('\ud83d\ude00', 1))).to.include(success);

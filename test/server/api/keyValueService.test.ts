@@ -126,7 +126,7 @@ describe('api: writes of the key/value service', () => {
     expect(await new Bench(forgottenAfterRepetition).kindOf(own(2))).to.equal('timedOut');
   });
 
-  it('of a client that was forgotten are refused: only the client knows whether it may begin anew', async () => {
+  it('of an expired session are refused: only the client knows whether it may start again', async () => {
     const bench = new Bench(forgotten);
     expect(await bench.kindOf(own(2))).to.equal('sessionExpired');
     expect(bench.requests).to.have.lengthOf(1);

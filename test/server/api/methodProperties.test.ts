@@ -72,7 +72,7 @@ describe('api: whatever a method is called with', () => {
     });
   }
 
-  it('a text that is no command, passed on by a peer, is refused as an invalid parameter', async () => {
+  it('a text that is not a command, forwarded by a peer, is refused as an invalid parameter', async () => {
     const service = await Service.leading();
     const fault = await service.fault('propose', 'ping', 1);
     expect(fault.faultCode).to.equal(-32602);
@@ -91,7 +91,7 @@ describe('api: whatever a method is called with', () => {
     );
   });
 
-  it('a message between servers with any numbers in it is answered or refused, and the node lives on', async () => {
+  it('a message between servers with any numbers in it is answered or refused, and the node keeps running', async () => {
     const number = fc.oneof(fc.nat(4), fc.maxSafeInteger());
     const request: fc.Arbitrary<unknown> = fc.record({
       type: fc.constantFrom('preVote', 'requestVote', 'appendEntries', 'appendEntriesResponse', 'other'),

@@ -71,7 +71,7 @@ describe('api: the method table', () => {
       }
     });
 
-    it('only as a whole: part of a name, another prefix or a member of every object is no method', async () => {
+    it('only as a whole: part of a name, another prefix or a member of every object is not a method', async () => {
       for (const name of [
         'pin',
         'pingg',

@@ -101,7 +101,7 @@ describe('api: system.multicall', () => {
       .match(/^isCrashed/);
   });
 
-  it('gives what is no call a fault in its place', async () => {
+  it('returns a fault in place of an invalid call', async () => {
     const broken: ParsedValue[] = [
       'ping',
       7,

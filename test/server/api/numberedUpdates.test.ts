@@ -83,14 +83,14 @@ describe('api: updatefile with a request', () => {
     });
   }
 
-  it('by a name of its own is no request of a session of that name', async () => {
+  it('by a name of its own is not a request of a session of that name', async () => {
     expect(await service.call('updatefile', 'a', 1, ['h'], me)).to.equal(true);
     expect(await service.call('updatefile', 'a', 2, ['h'], id(me, 1))).to.equal(true);
     expect(await service.call('updatefile', 'a', 1, ['h'], me)).to.equal(true);
     expect(service.state.sessions.size).to.equal(2);
   });
 
-  it('of nil is no request: some clients write that for what they leave out', async () => {
+  it('of nil is not a request: some clients write that for what they leave out', async () => {
     expect(await service.call('updatefile', 'a', 1, ['h'], null)).to.equal(true);
     expect(await service.call('updatefile', 'a', 1, ['h'], null)).to.equal(false);
   });

@@ -153,7 +153,7 @@ interface ServiceOptions {
   readonly sessionsMax?: number;
 }
 
-/** Server 0 of a cluster with its whole XML-RPC surface; its peers are puppets. */
+/** Server 0 of a cluster with its whole XML-RPC API; its peers are puppets. */
 export class Service {
   readonly peers = new PuppetPeers();
   readonly ticker = new ManualTicker();

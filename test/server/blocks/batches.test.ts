@@ -22,7 +22,7 @@ describe('things that are sent together', () => {
     );
   });
 
-  it('are those of one turn, and those that came while requests were under way', async () => {
+  it('are those of one event loop iteration, and those that came while requests were in flight', async () => {
     const results = [1, 1, 2].map((item) => batches.add(item));
     await turn();
     expect(itemsOf()).to.deep.equal([[1, 1, 2]]);

@@ -127,7 +127,7 @@ describe('DirectoryBlockStore', () => {
     });
   }
 
-  it('replaces a damaged block when it is put again', async () => {
+  it('replaces a corrupt block when it is put again', async () => {
     const store = await open();
     await store.put(kelp);
     writeFileSync(pathOf(hash), 'kelq');
@@ -136,7 +136,7 @@ describe('DirectoryBlockStore', () => {
     expect(damaged).to.deep.equal([hash]);
   });
 
-  it('sets a damaged block aside once, however many read it and whoever puts it meanwhile', async () => {
+  it('sets a corrupt block aside once, however many read it and whoever puts it meanwhile', async () => {
     const store = await open();
     await store.put(kelp);
     writeFileSync(pathOf(hash), 'kelq');

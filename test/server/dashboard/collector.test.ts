@@ -149,7 +149,7 @@ describe('dashboard: the collector', () => {
     for (const id of [1, 3, 4]) expect(asked.filter((other) => other === id).length).to.be.at.least(6);
   });
 
-  it('comes to a verdict, and to another one when the leader is gone', async () => {
+  it('reports a health status, and another one when the leader is gone', async () => {
     collector.start();
     await pass(6);
     expect(published.at(-1)?.verdict.headline).to.equal(

@@ -134,7 +134,7 @@ describe('dashboard: what is served under /ui/', () => {
       expect((await fetch(`${at}${path}`)).status, path).to.equal(404);
   });
 
-  it('streams the past and then samples, with the verdict', async () => {
+  it('streams the history and then samples, with the health status', async () => {
     const reply = await fetch(`${at}/ui/events`);
     expect(reply.headers.get('content-type')).to.equal('text/event-stream');
     const text = await readUntil(reply, 'event: sample');

@@ -71,7 +71,7 @@ describe('dashboard: files and keys', () => {
     expect(tookMs).to.be.below(2_000);
   });
 
-  it('fit together while a list is scrolled, and are searched anew after a moment', async () => {
+  it('fit together while a list is scrolled, and are searched again after a moment', async () => {
     state.keys.put({ key: 'a', value: 1 });
     expect((await find({ kind: 'keys' })).matches).to.equal(1);
     state.keys.put({ key: 'b', value: 1 });

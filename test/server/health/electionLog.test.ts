@@ -42,7 +42,7 @@ describe('dashboard: elections', () => {
     ]);
   });
 
-  it('count lost leaders, and no handover, whether this server voted in it or won it', () => {
+  it('count lost leaders, and no leadership transfer, whether this server voted in it or won it', () => {
     change(1, 0);
     change(2, null);
     log.traced([
@@ -66,7 +66,7 @@ describe('dashboard: elections', () => {
     expect(log.leadersLost).to.equal(1);
   });
 
-  it('are recent for 10 minutes, also when a peer tells of them, and a peer may know of a handover', () => {
+  it('are recent for 10 minutes, also when a peer tells of them, and a peer may know of a leadership transfer', () => {
     change(1, 0);
     change(3, 1);
     log.merge([
@@ -79,7 +79,7 @@ describe('dashboard: elections', () => {
     expect(log.recent()).to.deep.equal([{ term: 3, agoMs: 1_001, isHandedOver: true }]);
   });
 
-  it('are handovers for all servers when one of them knows it', () => {
+  it('are leadership transfers for all servers when one of them knows it', () => {
     const seen = { term: 2, leader: 1, atMs: 0, leaderlessMs: 1, previous: 0, reason: '' };
     const [merged] = mergedElections([
       { id: 1, elections: [seen] },

@@ -23,7 +23,7 @@ function answers({ last, applied, stored = applied, leader }: Round): SampleAnsw
   ].map((sample) => ({ id: sample.id, address: `localhost:${9000 + sample.id}`, sample }));
 }
 
-describe('a checkup of a cluster', () => {
+describe('the health check of a cluster', () => {
   it('takes one round when all have everything', () => {
     expect(new HealthCheck().judge(answers({ last: 100, applied: 100 }), 0)?.level).to.equal('healthy');
   });
@@ -53,7 +53,7 @@ describe('a checkup of a cluster', () => {
     expect(new HealthCheck().judge(answers(round), 0)).to.equal(undefined);
   });
 
-  it('begins anew after a round that was not healthy', () => {
+  it('starts again after a round that was not healthy', () => {
     const checkup = new HealthCheck();
     expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     const [, ...others] = answers({ last: 200, applied: 90 });
@@ -72,7 +72,7 @@ describe('a checkup of a cluster', () => {
     expect(checkup.judge(later, 6_000)?.level).to.equal('healthy');
   });
 
-  it('waits only for the server that it judges', () => {
+  it('waits only for the server that it checks', () => {
     const round = answers({ last: 100, applied: 90 });
     expect(new HealthCheck(0).judge(round, 0)).to.equal(undefined);
     expect(new HealthCheck(1).judge(round, 0)?.headline).to.equal(

@@ -31,7 +31,7 @@ function leaderThatHeard(contactMs: number | null, electionTimeoutMs = 900): Ser
   return viewOf(2, { role: 'leader', hasQuorum: true, peers, electionTimeoutMs });
 }
 
-describe('dashboard: the verdict', () => {
+describe('the health status', () => {
   it('is healthy when all servers answer and follow one leader', () => {
     expect(verdict(fiveServers())).to.deep.equal({
       level: 'healthy',
@@ -289,7 +289,7 @@ describe('dashboard: the verdict', () => {
       expect(verdict(fiveServers({ 2: leaderThatHeard(4_000, 10_000) })).level).to.equal('healthy');
     });
 
-    it('stays healthy with warnings, which a restart may be needed to mend', () => {
+    it('stays healthy with warnings, which a restart may be needed to clear', () => {
       const told = verdict(
         fiveServers({
           0: concerned(0, { certificateEndsAtMs: NOW_MS + 14 * DAY_MS, hasOpenHooks: true }),
@@ -323,7 +323,7 @@ describe('dashboard: the verdict', () => {
     });
   });
 
-  it('warns of more than 3 lost leaders in 10 minutes, without handovers and what a starting server found', () => {
+  it('warns of more than 3 lost leaders in 10 minutes, ignoring leadership transfers and leaders that a starting server discovered', () => {
     const warnings = (last: Partial<ClusterElection>): readonly string[] => {
       const lost = { leader: 2, atMs: NOW_MS, leaderlessMs: 100, previous: 1, reason: '', seenBy: 5 };
       const elections = [{}, {}, {}, last].map((changes, term) => ({ ...lost, term, ...changes }));

@@ -42,13 +42,13 @@ class Loop {
 describe('api: connections that arrive together', () => {
   afterEach(closeListeners);
 
-  it('serves a connection at once when the turn before brought none', () => {
+  it('serves a connection at once when the previous event loop iteration accepted none', () => {
     const loop = new Loop();
     expect(loop.turns('c')).to.deep.equal([0]);
     expect(loop.turns('-c')).to.deep.equal([0, 1]);
   });
 
-  it('holds the others of a crowd until a turn brings no more, and then sleeps', () => {
+  it('defers the rest of a burst until an event loop iteration accepts no more, and then sleeps', () => {
     const loop = new Loop();
     expect(loop.turns('cccc')).to.deep.equal([0]);
     expect(loop.turns('-')).to.deep.equal([0, 1, 2, 3]);
@@ -71,7 +71,7 @@ describe('api: connections that arrive together', () => {
     expect(loop.turns('-')).to.deep.equal([0, 1, 3]);
   });
 
-  it('answers all clients of a real crowd, and closes the connections of those that have left without a word', async () => {
+  it('answers all clients of a real burst, and closes the connections of those that disconnected without sending anything', async () => {
     const front = listenerOf({ lines: linesOf((line) => Promise.resolve(line)) });
     const port = await listen(front);
     const answers = new Set<string>();

@@ -106,7 +106,7 @@ describe('the limit of connections', () => {
       });
   });
 
-  it('counts each refused connection once, on every surface', async () => {
+  it('counts each refused connection once, on every API', async () => {
     await exchangeRaw(port, get('/keys/a'));
     await rawTo(port, '{}\n').closed;
     await client().call('ping').catch(String);

@@ -24,7 +24,7 @@ function failure(message: string, error = 'invalid', outcome = 'notDone'): strin
   return `${JSON.stringify({ code: 'fail', payload: { message, error, outcome } })}\n`;
 }
 
-/** A surface whose answers the test gives. */
+/** A JSON lines API whose answers the test gives. */
 class Desk {
   readonly asked: string[] = [];
   readonly calls: Caller[] = [];
@@ -461,7 +461,7 @@ describe('api: a connection of JSON lines', () => {
     });
   });
 
-  describe('when the front closes', () => {
+  describe('when the listener closes', () => {
     it('ends idle connections at once, also those with a part of a message', async () => {
       const front = listenerOf({ lines: linesOf(echo) });
       const port = await listen(front);

@@ -53,7 +53,7 @@ async function refusal(listening: Promise<unknown>): Promise<ListenError> {
   throw new Error('it listens', { cause: error });
 }
 
-describe('api: the HTTP front', () => {
+describe('api: the HTTP listener', () => {
   afterEach(closeListeners);
 
   describe('listens', () => {
@@ -126,7 +126,7 @@ describe('api: the HTTP front', () => {
       );
     });
 
-    it('on a name that is no address', async () => {
+    it('on a name that is not an address', async () => {
       const error = await refusal(listenerOf().listen('localhost', await freePort(), 'name.invalid'));
       expect(error.message).to.match(/^cannot listen on name\.invalid port \d+: .+/);
     });

@@ -9,14 +9,14 @@ import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServe
 const fronts: HttpListener[] = [];
 const sockets: Socket[] = [];
 
-/** A front that {@link closeListeners} closes. */
+/** A listener that {@link closeListeners} closes. */
 export function listenerOf(surfaces: Partial<Apis> = {}, timeouts?: Partial<SwitchTimeouts>): HttpListener {
   const front = new HttpListener({ xmlrpc: { dispatch: () => true }, ...surfaces }, timeouts);
   fronts.push(front);
   return front;
 }
 
-/** A surface of lines that answers with the text that this function gives. */
+/** A JSON lines API that answers with the text that this function gives. */
 export function linesOf(
   answer: (line: string, call: ClientCall) => Promise<string>,
   more: Partial<LineApi> = {},

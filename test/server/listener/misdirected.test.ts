@@ -181,7 +181,7 @@ describe('api: requests without what HTTP/1.1 asks for', () => {
   });
 });
 
-describe('api: JSON that is posted where only XML-RPC lives', () => {
+describe('api: JSON that is posted to the XML-RPC path', () => {
   afterEach(closeListeners);
 
   it('is told where JSON goes, with 400', async () => {

@@ -191,7 +191,7 @@ describe('api: one port for HTTP and for lines', () => {
       await until(() => client.received() === 'line {1}\n');
     });
 
-    it('is closed at once when the front closes', async () => {
+    it('is closed at once when the listener closes', async () => {
       const front = listenerOf(surfaces);
       const at = await listen(front);
       const silent = rawTo(at);
@@ -204,7 +204,7 @@ describe('api: one port for HTTP and for lines', () => {
     });
   });
 
-  it('without a surface for lines, every connection is HTTP', async () => {
+  it('without a JSON lines API, every connection is HTTP', async () => {
     const client = rawTo(await listen(listenerOf({ xmlrpc: surfaces.xmlrpc })), '{}\n');
     await client.closed;
     expect(client.received()).to.match(/^HTTP\/1\.1 400 /);

@@ -134,7 +134,7 @@ describe('metrics', () => {
     );
   });
 
-  it('count calls by surface, canonical name and outcome', async () => {
+  it('count calls by API, canonical name and outcome', async () => {
     const scrape = await (await busyServer()).scrape();
     for (const [surface, method, outcome, count] of [
       ['xmlrpc', 'surfstore.updatefile', 'ok', 2],

@@ -64,7 +64,7 @@ describe('peers: calls to the leader', () => {
       expect(await deaf.stateOf(1)).to.equal('silent');
     });
 
-    it('may be anything when the number is no peer’s', async () => {
+    it('may be anything when the id is not a peer’s', async () => {
       const calls = await answeredBy(() => true);
       for (const stranger of [0, 2, -1]) expect(await calls.stateOf(stranger)).to.equal('silent');
     });
@@ -138,7 +138,7 @@ describe('peers: calls to the leader', () => {
     expect(await errorOf(calls.readIndex(1))).to.include({ kind: 'noLeader' });
   });
 
-  it('a server that is no peer is an error of the program', async () => {
+  it('a server that is not a peer is a programming error', async () => {
     const calls = await answeredBy(() => 'applied');
     expect(() => calls.propose(2, 'x')).to.throw('server 2 is not a peer');
   });

@@ -190,7 +190,7 @@ describe('message codec', () => {
     );
   });
 
-  it('so do the lives and the admissions that a leader passes on', () => {
+  it('so do the incarnations and the promotions that a leader sends', () => {
     fc.assert(
       fc.property(ofServers(life), ofServers(admission), (lives, admissions) => {
         const [append, chunk] = [

@@ -56,13 +56,13 @@ describe('a server with another cluster file', () => {
       expect(server.taken).to.have.length(0);
     });
 
-  it('is judged by the core when the numbers are those of a peer', () => {
+  it('is left to the core when the ids are those of a peer', () => {
     const server = new CheckedServer();
     expect(server.ask(1, 0)).to.equal(undefined);
     expect(server.taken).to.have.length(1);
   });
 
-  it('is no stranger when it has the same list: the message has lost its way', () => {
+  it('is not misconfigured when it has the same peer list: the message was misrouted', () => {
     const server = new CheckedServer();
     expect(server.ask(1, 2, 'ours')).to.equal(undefined);
     expect(server.taken).to.have.length(1);

@@ -66,7 +66,7 @@ describe('characters that XML cannot carry', () => {
     });
   }
 
-  it('in a command that is passed on to the leader are the same there, whatever they are', () => {
+  it('in a command that is forwarded to the leader are the same there, whatever they are', () => {
     fc.assert(
       fc.property(oddText, fc.array(oddValue), (key, items) => {
         const command = encodeAppend(key, items, { clientId: 'me', sequence: 1 });

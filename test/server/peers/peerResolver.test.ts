@@ -45,7 +45,7 @@ class Net {
     this.servers.delete(name);
   }
 
-  /** How `to` judges a request of that number and list: as one of its own, as a stranger's, or not yet. */
+  /** How `to` classifies a request with that id and peer list: own cluster, other cluster, or undecided. */
   judges(to: string, from: number, roster: string): 'same' | 'other' | undefined {
     const sender = { roster, cluster: null, standing: 'voter', directory: '', starts: 1, run: 'r' } as const;
     const request: RequestMessage = {
@@ -56,7 +56,7 @@ class Net {
     return judged.sender?.roster === roster ? 'other' : 'same';
   }
 
-  /** The first verdict, while the sender tries again and again. */
+  /** The first decision, while the sender keeps retrying. */
   async verdict(to: string, from: number, roster: string): Promise<'same' | 'other'> {
     for (;;) {
       const judged = this.judges(to, from, roster);

@@ -140,7 +140,7 @@ describe('the transport over XML-RPC', () => {
     expect(outcomes).to.deep.equal(terms.map((term) => ({ response: { ...responses.preVote, term } })));
   });
 
-  it('reaches the node behind the HTTP front of a server', async () => {
+  it('reaches the node behind the HTTP listener of a server', async () => {
     const node: PeerRequestHandler = {
       receive: ({ type }, reply) => process.nextTick(reply, responses[type]),
     };
@@ -178,7 +178,7 @@ describe('the transport over XML-RPC', () => {
     expect(remotePorts.size).to.equal(1);
   });
 
-  it('is told of a server that is no peer by an error: it is a mistake of the caller', () => {
+  it('is told of a server that is not a peer by an error: it is a mistake of the caller', () => {
     const transport = transportTo(1);
     expect(() => transport.send({ ...question, to: 7 }, () => undefined)).to.throw('server 7 is not a peer');
   });

@@ -75,7 +75,7 @@ describe('chunks of a snapshot', () => {
   });
 
   for (const chunk of ['', 'x', '[', '[1', '{}', 'null', '1', '"[]"', '[1]]']) {
-    it(`t54 refuses what is no array: ${chunk}`, () => {
+    it(`t54 refuses what is not an array: ${chunk}`, () => {
       expect(() => recordsIn(chunk)).to.throw(SnapshotError);
     });
   }

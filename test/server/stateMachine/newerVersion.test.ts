@@ -12,7 +12,7 @@ describe('ServiceState: what a newer version wrote', () => {
       expect(() => apply(command), command).to.throw(NewerVersionError, 'a newer version wrote entry 812');
   });
 
-  it('takes any other text that is no command for nothing', () => {
+  it('treats any other text that is not a command as a no-op', () => {
     for (const command of ['', 'x', '{', 'null', '[]', '{}', '{"type":7}', '{"type":"kvPut"}', '"kvSwap"'])
       expect(apply(command), command).to.equal('none');
   });

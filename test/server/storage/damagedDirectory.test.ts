@@ -24,7 +24,7 @@ const SEED = 7;
 const STEPS = 1500;
 const DAMAGES = 300;
 
-describe('a damaged data directory', function () {
+describe('a corrupt data directory', function () {
   this.timeout(60_000);
   const newDirectory = temporaryDirectories();
   const whole = { directory: '', state: undefined as StoredState | undefined };
@@ -49,11 +49,11 @@ describe('a damaged data directory', function () {
     expect(whole.state?.snapshot?.chunks.length).to.be.above(100);
   });
 
-  it('loads as it was written while nothing is damaged', async () => {
+  it('loads as it was written while nothing is corrupt', async () => {
     expect(await outcomeOf(copy())).to.deep.equal(whole.state);
   });
 
-  it('is refused, now and later, or loads exactly as it was written, whatever file is damaged', async () => {
+  it('is refused, now and later, or loads exactly as it was written, whatever file is corrupt', async () => {
     let refused = 0;
     for (let damage = 1; damage <= DAMAGES; damage += 1) {
       const directory = copy();
@@ -80,7 +80,7 @@ describe('a damaged data directory', function () {
     expect(bytesOf(directory)).to.deep.equal(before);
   });
 
-  it('says which file is damaged, and at which byte', async () => {
+  it('says which file is corrupt, and at which byte', async () => {
     const directory = copy();
     const [first = 'none'] = segmentsOf(directory);
     flipByte(join(directory, first), 3000);
@@ -170,7 +170,7 @@ describe('every byte of a small data directory', function () {
     });
 });
 
-describe('a log with a torn end', function () {
+describe('a log with a torn tail', function () {
   this.timeout(60_000);
   const newDirectory = temporaryDirectories();
 

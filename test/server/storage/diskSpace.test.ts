@@ -18,7 +18,7 @@ describe('the measurement of a disk', () => {
     expect(watch.segmentSizes.max).to.equal(watch.space?.segmentBytes);
   });
 
-  it('keeps the bytes that were announced while it was under way', async () => {
+  it('keeps the bytes that were announced while it was in progress', async () => {
     const watch = new DiskWatch(newDirectory());
     watch.announce(100);
     const measured = watch.measure();

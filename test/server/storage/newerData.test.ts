@@ -12,7 +12,7 @@ describe('a data directory that a newer version wrote to', () => {
   const owner: DirectoryOwner = { ...identity, isKnown: ({ command }) => !isNewerCommand(command) };
 
   for (const novelty of novelties)
-    it(`is refused in words, and left as it is: ${novelty.name}`, async () => {
+    it(`is refused with an explanation, and left as it is: ${novelty.name}`, async () => {
       const directory = newDirectory();
       await writeNewer(directory, identity, novelty);
       const before = bytesOf(directory);

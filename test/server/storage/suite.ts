@@ -88,7 +88,7 @@ function itKeepsTermVoteAndLog(withStorage: WithStorage): void {
   );
 
   it(
-    'appends anew what was dropped',
+    'appends again at indexes that were dropped',
     withStorage(async (writer) => {
       await writer.persist({ appended: entriesOf([1, 1, 1]) });
       await writer.persist({ truncateFrom: 2 });
@@ -117,7 +117,7 @@ function itKeepsOrder(withStorage: WithStorage): void {
   );
 
   it(
-    'takes more from whoever is called back',
+    'accepts a new batch from within a callback',
     withStorage(async (writer) => {
       await new Promise<void>((resolve, reject) => {
         const next = (error: Error | null): void => {

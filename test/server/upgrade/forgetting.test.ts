@@ -83,7 +83,7 @@ describe('the notes of status on levels', () => {
     ]);
   });
 
-  it('say how long the way back is open', async () => {
+  it('say how long a downgrade remains possible', async () => {
     expect(await notesOf({ levelRisesInSeconds: 3_590 }, {})).to.deep.equal([
       'level 1 begins in 60 min; until then you can go back',
     ]);

@@ -117,7 +117,7 @@ describe('the wait for a level', () => {
   });
 });
 
-describe('an older program', () => {
+describe('an older version', () => {
   it('takes part until the level rises; then its answers count as lost, with one warning', () => {
     const watch = new Watch();
     expect(watch.ask(1, older)).to.have.property('response');
@@ -201,7 +201,7 @@ describe('a request that opens its own session', () => {
       expect(await outcomeOf(command, false, newer)).to.deep.equal(['applied', 0]);
   });
 
-  it('is refused beside an older program, which would refuse it too', async () => {
+  it('is refused beside an older version, which would refuse it too', async () => {
     for (const command of [byServer, byClient])
       expect(await outcomeOf(command, false, older)).to.deep.equal(['sessionExpired', 0]);
   });

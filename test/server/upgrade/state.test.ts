@@ -42,7 +42,7 @@ describe('the level of a state', () => {
     ]);
   });
 
-  it('leaves snapshots of level 0 as older programs read them', () => {
+  it('leaves snapshots of level 0 as older versions read them', () => {
     const state = stateAfter(write('a', 1, ['0']), put('k', 1));
     expect(allOf(state.snapshot(1000))).to.deep.equal(['[["a",1,["0"]],{"k":"k","v":1}]']);
   });
@@ -61,7 +61,7 @@ describe('the level of a state', () => {
     );
   });
 
-  it('ends a server when it is higher than that of its program', () => {
+  it('stops a server whose version does not support it', () => {
     const higher: Command = { type: 'raiseLevel', level: LEVEL + 1 };
     expect([raise, higher].map(encodeCommand).map(isNewerCommand)).to.deep.equal([false, true]);
     expect(() => stateAfter(higher)).to.throw(NewerVersionError, `level ${LEVEL + 1}`);

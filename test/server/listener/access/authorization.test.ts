@@ -185,7 +185,7 @@ describe('a server with tokens', () => {
   });
 });
 
-describe('the gate', () => {
+describe('authorization', () => {
   const tokens = { current: parseTokens(ALL_TOKENS.join('\n'), 'tokens') };
   const route: Route = {
     needs: { 'GET /a/*': 'read', 'POST /a/b/*': 'operate', 'GET /metrics': 'read' },

@@ -64,7 +64,7 @@ describe('making certificates', () => {
     expect(certificate.checkIP('::ffff:10.0.0.7')).to.equal('::ffff:10.0.0.7');
   });
 
-  it('refuses what is no host before it writes anything', async () => {
+  it('refuses an invalid host name before it writes anything', async () => {
     const folder = TestFolder.empty();
     for (const host of ['a:9001', 'https://a', 'a b', 'a,b', ''])
       expect((await errorOf(() => folder.create([host], 1))).message).to.include(

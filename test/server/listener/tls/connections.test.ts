@@ -154,7 +154,7 @@ describe('connections with TLS', function () {
       );
     });
 
-    it('begin only a few handshakes in each turn of the event loop, and none for a client that has left', async () => {
+    it('begin only a few handshakes in each event loop iteration, and none for a client that has left', async () => {
       const { context } = watchTlsFiles(folder.path, 'localhost').current;
       let begun = 0;
       const offer = { isRequired: true, context: () => ((begun += 1), context) };

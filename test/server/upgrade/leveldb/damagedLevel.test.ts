@@ -14,7 +14,7 @@ import { identity, inMemory, temporaryDirectories } from '../../storage/dataDire
 const SEED = 7;
 const DAMAGES = 120;
 
-describe('a damaged data directory of 26f7e91', function () {
+describe('a corrupt data directory of release 0.1', function () {
   this.timeout(120_000);
   const newDirectory = temporaryDirectories(inMemory);
 
@@ -29,7 +29,7 @@ describe('a damaged data directory of 26f7e91', function () {
     return { ...stored, snapshot: stored.snapshot && { last: stored.snapshot.last, chunks } };
   }
 
-  it('is refused in words and left as it was found, or brought over whole, whatever file is damaged', async () => {
+  it('is refused with an explanation and left as it was found, or migrated completely, whatever file is corrupt', async () => {
     const data = newDirectory();
     unpackData('26f7e91', data);
     const whole = newDirectory();

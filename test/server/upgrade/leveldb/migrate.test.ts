@@ -20,7 +20,7 @@ import { identity, inMemory, temporaryDirectories } from '../../storage/dataDire
 
 const OLD = '26f7e91';
 
-describe('a data directory of 26f7e91', function () {
+describe('a data directory of release 0.1', function () {
   this.timeout(60_000);
   const newDirectory = temporaryDirectories(inMemory);
   const { servers } = identity;
@@ -210,7 +210,7 @@ describe('a data directory of 26f7e91', function () {
     expect((await refusal(directory)).message).to.include('other files, such as level/castle.map');
   });
 
-  it('is brought over when nothing was ever stored in it', async () => {
+  it('is migrated when nothing was ever stored in it', async () => {
     const directory = newDirectory();
     mkdirSync(join(directory, 'level'));
     await migrate(directory, identity);
