@@ -11,23 +11,22 @@ import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { namesOf } from '../../wire/slices/values.js';
 
 /**
- * The result of a change that took effect or was refused for what it asks.
- *
- * @throws ServiceError when it was refused for its request id
+ * Returns the result of a command that was applied, or rejected because of its content.
+ * @throws ServiceError when it was rejected because of its request id or its garbage collection epoch
  */
 export function requireKnown(result: CommandResult): CommandResult {
   if (result === 'stale')
     throw new ServiceError(
       'staleRequest',
-      'this session has gone on to a later request; see what became of this one',
+      'this session has already sent a later request; check the outcome of this one',
     );
   if (result === 'reused')
-    throw new ServiceError('requestReused', 'this name of a request was used for a different one before');
+    throw new ServiceError('requestReused', 'this request id was already used for a different request');
   if (result === 'sessionExpired')
     throw new ServiceError(
       'sessionExpired',
       'no session with this clientId is open, or not any more; nothing was done now, but an earlier attempt may ' +
-        'have been; openSession opens a session, and so does sequence 1 of a name that is no long number',
+        'have been; openSession opens a session, and so does sequence 1 with a clientId that is not a long number',
     );
   if (result === 'epochMoved')
     throw new ServiceError(
@@ -72,10 +71,10 @@ export class TooLargeError extends InputError {
   override readonly name = 'TooLargeError';
 }
 
-/** An explanation of a text that JSON.parse refuses with this error; it names common mistakes. */
+/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
 export function notJson(what: string, text: string, error: unknown): string {
   if (text.trim() === '') return `${what} is empty`;
-  const hint = /['\u2018-\u201f]/.test(text) ? '; JSON wants straight double quotes' : '';
+  const hint = /['\u2018-\u201f]/.test(text) ? '; JSON requires straight double quotes' : '';
   return `${what} is not JSON: ${(error as Error).message}${hint}`;
 }
 
@@ -92,9 +91,8 @@ export function checkKey(key: unknown): string {
 }
 
 /**
- * The parameters of a listing; null counts as left out. A name that is not known is refused: with a mistake in
- * `prefix` the client would get all keys, and might delete them.
- *
+ * Validates the parameters of a listing; null counts as omitted. Unknown parameters are rejected, because a client that
+ * misspells `prefix` would get all keys, and might delete them.
  * @throws InputError
  */
 export function checkKeyQuery({
@@ -124,7 +122,10 @@ function checkBound(name: string, text: unknown): string {
   throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
 }
 
-/** A value as JSON.parse returns it, unless it is missing or too deep. @throws InputError */
+/**
+ * Validates a value from JSON.parse: it must be present and not nested too deeply.
+ * @throws InputError
+ */
 export function checkValue(value: unknown): JsonValue {
   if (value === undefined) throw new InputError('the value is missing');
   checkParts(value, DEPTH_MAX);

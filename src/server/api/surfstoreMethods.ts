@@ -25,7 +25,7 @@ import {
   version,
 } from './validate.js';
 
-/** The blocks of the cluster, or a store of one's own. */
+/** The cluster's blocks, or a single local store. */
 interface BlocksOfCluster {
   put(block: Uint8Array): Promise<unknown>;
   get(hash: string): Promise<Uint8Array | undefined>;
@@ -34,12 +34,12 @@ interface BlocksOfCluster {
 
 /** The methods that only other servers call, from `src/server/peers`. */
 export interface MethodsForPeers {
-  /** Questions about this server, which it answers when crashed too. */
+  /** Status queries, which a crashed server answers too. */
   readonly reports: readonly Method[];
   readonly requests: readonly Method[];
 }
 
-/** The table of the service's methods (wire contract of the assignment). */
+/** The table of XML-RPC methods, including those that the course assignment specifies. */
 export function surfstoreMethods(
   replica: Replica,
   blocks: BlocksOfCluster,
@@ -99,8 +99,8 @@ function metadataMethods(
       'write',
       [],
       'string',
-      'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request under ' +
-        'way at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
+      'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
+        'flight at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
       (_args, call) => waitFor(node.propose(encodeOpenSession(salt), 'commit'), call).then(requireOpened),
     ),
     method(
@@ -158,7 +158,7 @@ function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerO
       'operate',
       [server],
       'int',
-      'Hands the leadership over to this server, or to the first that has caught up, and gives the server that leads ' +
+      'Transfers leadership to the given server, or to the first that has caught up, and returns the server that leads ' +
         'then. On the leader only; takes the shortest election timeout at most.',
       ([to]) => transfer({ node, id: status.id, limitMs: electionMinMs }, to),
     ),

@@ -8,9 +8,9 @@ import { NewerVersionError } from '../stateMachine/stateMachine.js';
 import { StorageError } from '../storage/storage.js';
 
 /**
- * Logs the events of a node. As information: each change of leader. An outage of a peer is a warning at its
- * beginning, and information at its end; a peer that has not been seen yet (the cluster is starting) or that was
- * crashed on purpose is neither. All other events are for debugging.
+ * Logs the events of a node. Leader changes are logged at `info`. A peer outage is logged at `warn` when it begins and
+ * at `info` when it ends, except for a peer that has not been seen yet (the cluster is starting) or that was crashed on
+ * purpose. Routine events are logged at `debug`.
  */
 export class NodeLog implements NodeListener {
   /** Called after a failure has been logged. */
@@ -28,7 +28,7 @@ export class NodeLog implements NodeListener {
     private readonly tickMs: number,
   ) {}
 
-  /** Says nothing of leaders until the server is ready: until then it may still fail to start. */
+  /** Suppresses messages about leaders until `ready` is called, because the server may still fail to start. */
   holdBack(): void {
     this.isHeldBack = true;
   }
@@ -76,7 +76,7 @@ export class NodeLog implements NodeListener {
   }
 
   peerMismatchChanged({ peer, reason }: PeerMismatch): void {
-    if (reason === null) this.log.warn({ peer }, 'the peer is one of this cluster again');
+    if (reason === null) this.log.warn({ peer }, 'the peer belongs to this cluster again');
     else this.log.warn({ peer, reason }, mismatchText(peer, reason));
   }
 
@@ -85,14 +85,14 @@ export class NodeLog implements NodeListener {
     const isNews = isLearner && !this.wasLearner;
     this.wasLearner = isLearner;
     const text = isLearner
-      ? 'this directory is new to its cluster, or an older copy: it neither votes nor counts until the leader has admitted it'
+      ? 'this data directory is new or was rolled back: the server is a non-voting learner until the leader promotes it'
       : 'the directory belongs to a cluster';
     this.log[isNews ? 'info' : 'debug']({ cluster, directory, standing }, text);
   }
 
   diskSlow(): void {
     this.log.warn(
-      'a write has been on its way to the disk for a second: on disks slower than that no leader may be found in time',
+      'a write to the disk has been pending for a second: on disks this slow, elections may time out',
     );
   }
 

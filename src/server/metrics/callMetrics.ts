@@ -21,7 +21,7 @@ const CALL_SECONDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25
 /** The outcome of a call whose client hung up first. */
 const ABANDONED = 'abandoned';
 
-/** Counts and times the calls of clients and peers, on every surface: a listener to their events. */
+/** Counts and times the calls of clients and peers on every API, by listening to their events. */
 export class CallMetrics {
   private readonly seriesOf: (surface: string) => (method: string) => Series;
 
@@ -32,7 +32,7 @@ export class CallMetrics {
     const handled = new CheapCounters(
       {
         name: 'surfstore_rpc_handled_total',
-        help: 'Calls of clients and peers, by what became of them',
+        help: 'Calls of clients and peers, by outcome',
         labelNames: ['surface', 'method', 'outcome'],
       },
       registry,
@@ -40,7 +40,7 @@ export class CallMetrics {
     const durations = new TallyHistogram(
       {
         name: 'surfstore_rpc_duration_seconds',
-        help: 'Seconds from a call, all of it received, until its answer',
+        help: 'Seconds from receiving a complete call until its response',
         labelNames: ['surface', 'method'],
       },
       CALL_SECONDS,
@@ -74,7 +74,7 @@ export class CallMetrics {
   }
 }
 
-/** The label for an error, from a bounded set: that of the table of errors, or what kind of fault it is. */
+/** The label for an error, from a bounded set: its word in the error table, or the kind of fault. */
 function outcomeOf(error: unknown): string {
   if (error instanceof ServiceError) return errorTable[error.kind].word;
   if (error instanceof XmlRpcFault) return wordOfFault(error.faultCode);
@@ -146,7 +146,7 @@ export class NodeMetrics implements NodeListener {
       new CheapCounters({ name, help }, registry).labels();
     this.leaderChanges = counter(
       'surfstore_server_leader_changes_seen_total',
-      'Times that this server learned of a leader when it knew none or another',
+      'Leader changes seen by this server, including the first leader',
     );
     this.electionsWon = counter(
       'surfstore_server_elections_won_total',
@@ -154,11 +154,11 @@ export class NodeMetrics implements NodeListener {
     );
     this.snapshotsTaken = counter(
       'surfstore_raft_snapshots_taken_total',
-      'Snapshots of the own state that were taken and stored',
+      'Snapshots that this server has taken and stored',
     );
     this.snapshotsInstalled = counter(
       'surfstore_raft_snapshots_installed_total',
-      'Snapshots of a leader that replaced the own state',
+      'Snapshots received from a leader and installed',
     );
   }
 
@@ -195,7 +195,7 @@ export class NodeMetrics implements NodeListener {
 
   requestSent(sent: RequestInFlight): void {
     sent.startedAt = this.now();
-    // Its series are there from now on, so that their first change can be watched.
+    // Create the series now, so that monitoring can see their first increase.
     this.requestsTo(sent.request.to)(sent.request.type);
   }
 
@@ -235,7 +235,7 @@ export class NodeMetrics implements NodeListener {
   }
 }
 
-/** The result of a command in one of a few words: the id of a session that was opened would be a series of its own. */
+/** The label for a command's result. Session ids are dropped, because each would create a new series. */
 function wordOf(result: unknown): string {
   return String(result).startsWith('opened:') ? 'opened' : String(result);
 }
@@ -247,9 +247,9 @@ function callSeries(
   outcomes: readonly string[],
 ): Series {
   const name = `surfstore_server_${kind}`;
-  const help = `${what}, by what became of them`;
+  const help = `${what}, by outcome`;
   const counts = new CheapCounters({ name: `${name}s_total`, help, labelNames: ['outcome'] }, registry);
-  // Series that exist from the start can be watched for their first change.
+  // Create the series at zero, so that monitoring can see their first increase.
   for (const outcome of outcomes) counts.labels(outcome);
   const durations = new TallyHistogram(
     { name: `${name}_duration_seconds`, help: `${what}: seconds until the result` },
@@ -263,7 +263,7 @@ function requestSeries(registry: Registry): (peer: NodeId) => (type: RequestMess
   const sent = new CheapCounters(
     {
       name: 'surfstore_network_peer_sent_total',
-      help: 'Requests to a peer, by their type and by what became of them',
+      help: 'Requests to a peer, by type and outcome',
       labelNames: ['peer', 'type', 'outcome'],
     },
     registry,

@@ -1,7 +1,7 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { DiskReading } from '../storage/diskSpace.js';
 
-/** The resources that a server can run out of, at one time; a part is missing where it has none, or does not know. */
+/** The current use of a server's limited resources. A part is missing if it does not apply or is unknown. */
 export interface ResourceUse {
   readonly connections?: { readonly open: number; readonly max: number; readonly refused: number };
   readonly disk?: DiskReading | null | undefined;
@@ -15,7 +15,7 @@ const gauges: readonly (readonly [
   read: (use: ResourceUse) => number | undefined,
 ])[] = [
   ['http_connections', 'Open connections of clients', ({ connections }) => connections?.open],
-  ['http_connections_max', 'Connections that clients may have', ({ connections }) => connections?.max],
+  ['http_connections_max', 'Limit on client connections', ({ connections }) => connections?.max],
   ['storage_free_bytes', 'Free space on the disk of the data directory', ({ disk }) => disk?.freeBytes],
   [
     'storage_used_bytes',
@@ -42,7 +42,7 @@ export function resourceMetrics(registry: Registry): (use: ResourceUse) => void 
   }));
   const refused = new Counter({
     name: 'surfstore_http_connections_refused_total',
-    help: 'Connections refused because clients held all that they may have',
+    help: 'Connections refused because the connection limit was reached',
     registers,
   });
   return (use) => {

@@ -65,12 +65,12 @@ const simpleGauges: readonly SimpleGauge[] = [
   },
   {
     name: 'surfstore_server_state_bytes',
-    help: 'About what files and keys take in memory, in bytes; the same on all servers',
+    help: 'Approximate memory used by files and keys, in bytes; the same on all servers',
     read: ({ counts }) => counts.stateBytes,
   },
   {
     name: 'surfstore_server_state_bytes_max',
-    help: 'What files and keys may take while this server leads; what would exceed it is refused',
+    help: 'Limit on the size of files and keys while this server leads; writes beyond it are refused',
     read: ({ counts }) => counts.stateBytesMax,
   },
   { name: 'surfstore_raft_term', help: 'Current term', read: ({ status }) => status.core.term },
@@ -91,7 +91,7 @@ const simpleGauges: readonly SimpleGauge[] = [
   },
   {
     name: 'surfstore_raft_first_index',
-    help: 'First entry that the log still holds, or would',
+    help: 'First index of the log; the next index if the log is empty',
     read: ({ status }) => status.core.firstIndex,
   },
   {
@@ -158,7 +158,7 @@ interface Value {
   readonly value: number;
 }
 
-/** A few of the counters in a registry, as the dashboard wants them. */
+/** Extracts the dashboard's counters from a registry. */
 export async function readingsOf(registry: Registry): Promise<Readings> {
   const valuesOf = async (name: string): Promise<readonly Value[]> => {
     const metric = await registry.getSingleMetric(name)?.get();
@@ -187,7 +187,7 @@ function callReading(values: readonly Value[]): CallReading {
   };
 }
 
-/** The buckets of a histogram of one series; each counts all values up to its bound. */
+/** The cumulative buckets of a histogram with one series. */
 function bucketsOf(values: readonly Value[]): { readonly bound: number; readonly total: number }[] {
   return values
     .filter(({ metricName }) => metricName?.endsWith('_bucket') === true)
