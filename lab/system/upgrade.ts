@@ -111,7 +111,7 @@ export class Upgrade {
       cluster.wipe(id);
     }
     await cluster.startServer(id);
-    const warning = `server ${id} runs an older version, of level 0, and is shut out`;
+    const warning = `server ${id} runs an older version, of level 0, and is fenced`;
     await until('the leader warns of it', () => cluster.stderr.includes(warning), PATIENCE_MS);
     await this.statusSays(`server ${id}: runs an older version, and is fenced at feature level 1`);
     await this.progress();

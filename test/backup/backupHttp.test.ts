@@ -114,7 +114,7 @@ describe('GET /admin/backup', () => {
     const server = await largeServer();
     const seen = watch(server);
     const answers = [await begin(server), await begin(server)];
-    expect(await (await fetch(server.url)).text()).to.match(/^overloaded: 2 backups are under way/);
+    expect(await (await fetch(server.url)).text()).to.match(/^overloaded: 2 backups are already in progress/);
     for (const answer of answers) answer.destroy();
     await until('both views are released', () => seen.open === 0);
     expect((await fetch(server.url, { method: 'HEAD' })).status).to.equal(200);

@@ -46,7 +46,7 @@ describe('command line: the value of a key', () => {
     for (const [text, reason] of [
       ['cat', /^"cat" is not JSON: /],
       ['', /^"" is empty$/],
-      ['{\u201ca\u201d: 1}', /is not JSON: .*; JSON wants straight double quotes$/],
+      ['{\u201ca\u201d: 1}', /is not JSON: .*; JSON requires straight double quotes$/],
       ['[1,\u00a02]', /^"\[1,\\u00a02\]" is not JSON: /],
       ['1e999', /a number is too large to be stored$/],
     ] as const)

@@ -112,7 +112,7 @@ describe('a server whose disk breaks', function () {
     expect(server.stderr)
       .to.match(/^surfstore: .+\n$/)
       .and.match(
-        /The data directory .* is damaged: .*; while all other servers are up and have everything, remove the whole directory/,
+        /The data directory .* is damaged: .*; while all other servers are up and caught up, remove the whole directory/,
       );
     return 'refused';
   }

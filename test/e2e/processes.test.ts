@@ -59,7 +59,7 @@ describe('a server process', function () {
         crashed
           .filter((one) => one === id)
           .flatMap(() => [
-            'crashed by its hook, called from 127.0.0.1: restore ends it',
+            'crashed by its hook, called from 127.0.0.1: call restore to bring it back',
             'restored by its hook, called from 127.0.0.1',
           ]),
       );

@@ -51,7 +51,7 @@ describe('a transfer of the leadership', () => {
     const call = transferAt(cluster, 0, 2);
     const held = cluster.update(0, 'b', 1);
     expect(await endOf(cluster, call)).to.equal(
-      'notHandedOver: server 2 has not caught up within 600 ms; server 0 leads on',
+      'notHandedOver: server 2 has not caught up within 600 ms; server 0 remains leader',
     );
     await cluster.until(() => held.outcome === true, 50, 'the held write');
   });
@@ -62,7 +62,7 @@ describe('a transfer of the leadership', () => {
     cluster.server(2).node.beginLeaving();
     const startMs = cluster.nowMs;
     expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.equal(
-      'notHandedOver: server 1 does not answer; server 0 leads on',
+      'notHandedOver: server 1 does not answer; server 0 remains leader',
     );
     expect(await endOf(cluster, transferAt(cluster, 0, 2))).to.match(
       /^notHandedOver: server 2 does not stand/,
@@ -76,7 +76,7 @@ describe('a transfer of the leadership', () => {
     cluster.crash(1, 2);
     const call = transferAt(cluster, 0);
     await cluster.settle();
-    expect(String(call.outcome)).to.include('no majority of the servers answers; server 0 leads on');
+    expect(String(call.outcome)).to.include('no majority of the servers answers; server 0 remains leader');
   });
 
   it('deposes nobody when the transfer request arrives after the transfer was aborted', async () => {
@@ -84,7 +84,7 @@ describe('a transfer of the leadership', () => {
     cluster.onSent = (request) => {
       if (request.type === 'heartbeat' && request.handOver !== undefined) cluster.network.hold(0, 1);
     };
-    expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.match(/^notHandedOver: .*server 0 leads on$/);
+    expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.match(/^notHandedOver: .*server 0 remains leader$/);
     await cluster.advance(20);
     cluster.network.release();
     await cluster.advance(2000);

@@ -79,7 +79,7 @@ function notesOfFollower({ id, lag, sample, failure }: ServerView, leader: Sampl
   const { fencedPeers, clusterLevel = 0 } = leader.concerns ?? {};
   if (fencedPeers?.includes(id) === true)
     return [
-      `server ${id} runs an older version, and is shut out at level ${clusterLevel}: start the newer version there`,
+      `server ${id} runs an older version, and is fenced at feature level ${clusterLevel}: start the newer version there`,
     ];
   // A link that was cut on purpose is reported separately.
   if (hearEachOther(leader, sample)) {

@@ -118,7 +118,7 @@ export class Levels {
       this.excluded.delete(from);
       return undefined;
     }
-    const reason = `server ${from} runs an older version, of level ${reported}, and is shut out: the cluster is at level ${level.current}; start the newer version there`;
+    const reason = `server ${from} runs an older version, of level ${reported}, and is fenced: the cluster is at level ${level.current}; start the newer version there`;
     if (!this.excluded.has(from)) shutOut?.(from, reason);
     this.excluded.add(from);
     return reason;

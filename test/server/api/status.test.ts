@@ -223,7 +223,7 @@ describe('api: the trace of a server', () => {
     const trace = (await service.call('surfstore.trace')) as Struct[];
     expect(trace.map((step) => step.get('text'))).to.deep.equal([
       'running',
-      'asks whether it would win term 1: it was asked to, no leader was heard since it started',
+      'requests pre-votes for term 1: an election was requested, no leader was heard since it started',
       'pre-candidate in term 0',
       'candidate in term 1',
       'elected in term 1 by the votes of 0, 1',

@@ -265,7 +265,7 @@ describe('the health status', () => {
       const { sample } = leaderThatHeard(null);
       const concerns = concerned(2, { fencedPeers: [0], clusterLevel: 1 }).sample?.concerns;
       expect(verdict(fiveServers({ 2: viewOf(2, { ...sample, concerns }) })).notes).to.deep.equal([
-        'server 0 runs an older version, and is shut out at level 1: start the newer version there',
+        'server 0 runs an older version, and is fenced at feature level 1: start the newer version there',
       ]);
     });
 

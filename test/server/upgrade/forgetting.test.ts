@@ -85,13 +85,13 @@ describe('the notes of status on levels', () => {
 
   it('say how long a downgrade remains possible', async () => {
     expect(await notesOf({ levelRisesInSeconds: 3_590 }, {})).to.deep.equal([
-      'level 1 begins in 60 min; until then you can go back',
+      'level 1 begins in 60 min; until then a downgrade is possible',
     ]);
   });
 
-  it('name a server that is shut out', async () => {
+  it('name a server that is fenced', async () => {
     expect(await notesOf({ clusterLevel: 1 }, { programLevel: 0 })).to.deep.equal([
-      'server 1: runs an older version, and is shut out at level 1: start the newer version there',
+      'server 1: runs an older version, and is fenced at feature level 1: start the newer version there',
     ]);
   });
 });

@@ -110,7 +110,7 @@ describe('making certificates', () => {
     await new CertificateFolder(old.path, old.caKey).renew([], 365);
     expect(endOf(old.certificate)).to.equal(endOf(certificatesIn(old.text('ca'))[0]));
     const later = new CertificateFolder(old.path, old.caKey, Date.now() + 11 * DAY_MS);
-    expect((await errorOf(() => later.renew([], 1))).message).to.match(/the authority ended .* --new-ca/);
+    expect((await errorOf(() => later.renew([], 1))).message).to.match(/the authority expired .* --new-ca/);
   });
 
   it('rolls to a new authority in three steps, and only in their order', async () => {
