@@ -33,7 +33,7 @@ export class CoreHost extends Host {
     if (snapshot !== null && snapshot.last.index > this.applied.index)
       this.install([...snapshot.chunks], snapshot.last.index);
     const recovered = { ...this.durable, applied: this.applied.index };
-    this.running = new RaftCore(this.config, recovered, drawElectionTicks, this.idSource());
+    this.running = new RaftCore(this.config, recovered, randomElectionTicks, this.idSource());
   }
 
   protected input(input: Input, request?: number): void {
@@ -113,6 +113,6 @@ export class CoreHost extends Host {
   }
 }
 
-function drawElectionTicks(): number {
+function randomElectionTicks(): number {
   return ELECTION_TICKS;
 }

@@ -85,7 +85,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     elapsed: always(0),
     timeout: always(ELECTION_TICKS),
     isShortened: always(false),
-    drawTicks: 'ignored',
+    randomTicks: 'ignored',
   },
   Elections: all('ignored', 'state', 'identityGuard', 'roles'),
   Roles: {
@@ -108,12 +108,12 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'successor',
     ),
     ...all('ignored', 'state', 'identityGuard', 'hadQuorum'),
-    isAppendPutOff: always(false),
+    isAppendDeferred: always(false),
     heartbeatElapsed: always(0),
     heartbeatLastIndex: { atRest: (_index, { state }) => state.log.lastIndex },
   },
   LeadershipTransfer: {
-    ...all('kept', 'to', 'isLeaving', 'declined', 'firstRound', 'offerRound'),
+    ...all('kept', 'to', 'isLeaving', 'declined', 'firstRound', 'transferRound'),
     ...all('ignored', 'state', 'roles', 'isOver'),
     ...all({ as: (calls: readonly object[]) => calls.length }, 'held', 'refused'),
     // Of a leadership that has ended, nothing else is read.
@@ -128,7 +128,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
   IdentityGuard: {
     ...all('kept', 'identity', 'life', 'admitted', 'identityIndex', 'acknowledgements', 'strangers'),
     ...all('kept', 'isRecognised', 'isReplaced'),
-    ...all('ignored', 'state', 'drawId', 'mismatches'),
+    ...all('ignored', 'state', 'generateId', 'mismatches'),
     identityBatch: { as: writesUntil },
     // Only the entry that founds a cluster reads it.
     sighted: {
@@ -162,8 +162,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     // They are only compared, by reference, with the newest lives.
     ...all(
       { as: (lives: object | null, { identityGuard }) => lives && lives === identityGuard.identity?.met },
-      'tellingLives',
-      'toldLives',
+      'incarnationsInFlight',
+      'ackedIncarnations',
     ),
     silentTicks: { atRest: (ticks: number) => (ticks < SILENT_TICKS ? 0 : SILENT_TICKS) },
     hasAnswered: always(true),

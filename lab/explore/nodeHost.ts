@@ -137,8 +137,8 @@ export class NodeHost extends Host {
         return () => this.deferred.delete(piece);
       },
       snapshots: { entriesMax: Infinity, bytesMax: Infinity, chunkChars: Infinity },
-      drawElectionTicks: () => ELECTION_TICKS,
-      drawId: this.idSource(),
+      randomElectionTicks: () => ELECTION_TICKS,
+      generateId: this.idSource(),
       replyAfter: 'majority',
       waitingCallsMax: Infinity,
     });

@@ -4,7 +4,7 @@ import type { WorldSetup } from './setup.js';
 import type { Flight } from './view.js';
 
 /** A run that brings a bug to light; a cluster without the bug survives it. */
-interface Recipe {
+interface BugDemo {
   /** The run in words. */
   readonly text: string;
   /** The end of its film, with the bug and without it. */
@@ -14,7 +14,7 @@ interface Recipe {
   play(script: Script): void;
 }
 
-const five: Recipe['setup'] = { seed: 21, servers: 5, mode: 'paper' };
+const five: BugDemo['setup'] = { seed: 21, servers: 5, mode: 'paper' };
 
 const isFrom =
   (server: number) =>
@@ -41,7 +41,7 @@ function laggard(script: Script): Script {
     .say('x=1 is committed, but server 4 does not have it. Now it will ask for votes.');
 }
 
-export const recipes: Readonly<Record<string, Recipe>> = {
+export const recipes: Readonly<Record<string, BugDemo>> = {
   'votes-twice': {
     text: 'Two servers time out at the same moment.',
     harm: 'A voter says yes to both candidates of term 1. That way both could win it.',
@@ -371,7 +371,7 @@ export const recipes: Readonly<Record<string, Recipe>> = {
 };
 
 /** @throws Error when the bug has no recipe */
-export function recipeFor(bug: string): Recipe {
+export function bugDemoFor(bug: string): BugDemo {
   const recipe = recipes[bug];
   if (recipe === undefined) throw new Error(`nothing shows the bug "${bug}"`);
   return recipe;

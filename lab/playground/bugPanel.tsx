@@ -7,7 +7,7 @@ import { corrected } from './film.js';
 import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
-import { recipeFor } from './bugDemos.js';
+import { bugDemoFor } from './bugDemos.js';
 import type { BrokenRule, Scene } from './view.js';
 
 /** The run of correct servers is played once for each violation. */
@@ -31,7 +31,7 @@ export function BugPanel({ model }: { model: PageModel }): JSX.Element | null {
       </p>
       {isPlanted && !isSeen && film === undefined && (
         <p class="about">
-          <b>Watch it, or try it yourself:</b> <Prose text={recipeFor(bug.id).text} />
+          <b>Watch it, or try it yourself:</b> <Prose text={bugDemoFor(bug.id).text} />
         </p>
       )}
       <div class="buttons">
@@ -67,7 +67,7 @@ export function Comparison({ model }: { model: PageModel }): JSX.Element | null 
     ...[world, correct].flatMap((scene) => scene.views().map(({ log }) => log.length)),
   );
   const broken = properties.find(({ id }) => id === violation.property);
-  const instead = topic?.isFilm === true ? recipeFor(topic.bug).instead : 'Nothing is broken.';
+  const instead = topic?.isFilm === true ? bugDemoFor(topic.bug).instead : 'Nothing is broken.';
   const sides = [
     ['logs', 'broken', '✗ With the bug', `Broken: ${broken?.name ?? ''} (${broken?.text ?? ''}).`, world],
     ['correct-logs', 'holds', '✓ Without it, same actions', instead, correct],

@@ -1,5 +1,5 @@
 import { History, type PlacedAction } from './history.js';
-import { recipeFor } from './bugDemos.js';
+import { bugDemoFor } from './bugDemos.js';
 import { Script, type Caption } from './script.js';
 import { withoutBug, type WorldSetup } from './setup.js';
 import type { Scene } from './view.js';
@@ -40,7 +40,7 @@ export function readingMs(scene: Scene, hasLogs: boolean): number {
 
 /** The recipe of a bug, played to its end: in servers with the bug, or with the same actions in correct ones. */
 export function filmOf(bug: string, isPlanted: boolean): { history: History; film: Film } {
-  const recipe = recipeFor(bug);
+  const recipe = bugDemoFor(bug);
   const script = new Script(new History({ ...recipe.setup, bug }), true);
   recipe.play(script);
   const broken = script.history;

@@ -1,4 +1,4 @@
-import { logTales } from './logLessons.js';
+import { logLessons } from './logLessons.js';
 import { linksOf, partition } from './actions.js';
 import { leaderIn } from './script.js';
 import {
@@ -274,7 +274,7 @@ const once: Story = {
 
 /** The stories beyond the assignment. */
 export const tales: readonly Story[] = [
-  ...logTales,
+  ...logLessons,
   read,
   prevotePaper,
   prevoteShipped,

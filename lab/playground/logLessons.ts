@@ -188,4 +188,4 @@ const split: Story = {
 };
 
 /** Stories of elections and logs. */
-export const logTales: readonly Story[] = [repair, figure8, split];
+export const logLessons: readonly Story[] = [repair, figure8, split];

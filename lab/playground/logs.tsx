@@ -3,7 +3,7 @@ import type { Entry } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { termColour } from '../../src/dashboard/roleShape.js';
 import type { ServerPicture } from './view.js';
-import type { VoiceLine } from './narration.js';
+import type { NarrationLine } from './narration.js';
 
 const CELL = 54;
 const ROW = 46;
@@ -31,7 +31,7 @@ interface LogsProps {
   /** Whether the leader's match index and next index are marked. */
   readonly hasPointers?: boolean;
   /** Its servers are lit, or their entry if it speaks of one. */
-  readonly line?: VoiceLine | undefined;
+  readonly line?: NarrationLine | undefined;
   /** @default as many as the longest log needs */
   readonly columns?: number;
 }

@@ -4,7 +4,7 @@ import { Address } from './address.js';
 import { BugPanel, Comparison, isCompared } from './bugPanel.js';
 import { Clients } from './clients.js';
 import { settings, Transport } from './controls.js';
-import { Doors } from './startMenu.js';
+import { StartMenu } from './startMenu.js';
 import { onKey } from './keys.js';
 import { Legend } from './legend.js';
 import { Menu } from './menu.js';
@@ -33,7 +33,7 @@ function Page(): JSX.Element {
       <header>
         <h1>Raft, seen</h1>
         {isTouring || <Verdict world={world} />}
-        <Doors model={model} />
+        <StartMenu model={model} />
       </header>
       <main>
         <div class="picture">

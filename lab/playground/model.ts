@@ -6,7 +6,7 @@ import type { Action } from './actions.js';
 import { corrected, filmOf, paceOf, readingMs, type Film } from './film.js';
 import { type Branch, History } from './history.js';
 import { linkTo, MOMENT_PREFIX, type LinkedMoment, type Selection, type Topic } from './permalink.js';
-import { recipeFor } from './bugDemos.js';
+import { bugDemoFor } from './bugDemos.js';
 import { recordRun } from './recorder.js';
 import { Recording } from './recording.js';
 import { recordingOf } from './replayed.js';
@@ -17,7 +17,7 @@ import type { Story } from './storyParts.js';
 import { NO_GUESS, StoryRun } from './storyRun.js';
 import { challenge, tour } from './tour.js';
 import { isElection, type Scene } from './view.js';
-import { lineAt, type VoiceLine } from './narration.js';
+import { lineAt, type NarrationLine } from './narration.js';
 
 /** Free play begins with the rules that lectures teach. */
 export const FREE_PLAY: WorldSetup = { seed: 1, servers: 5, mode: 'paper' };
@@ -106,7 +106,7 @@ export class PageModel {
     return said?.text ?? this.story?.captionAt(position);
   }
 
-  get line(): VoiceLine | undefined {
+  get line(): NarrationLine | undefined {
     return lineAt(this.world, this.isStepping, this.has('logs'));
   }
 
@@ -255,7 +255,7 @@ export class PageModel {
 
   /** A world with this bug in it, in which nothing has happened. */
   plant(bug: string): void {
-    this.open({ ...recipeFor(bug).setup, bug });
+    this.open({ ...bugDemoFor(bug).setup, bug });
   }
 
   /** Plays the film of a bug, or the same actions in correct servers. */

@@ -13,7 +13,7 @@ export const TURN = 2;
 const BROKEN = 3;
 
 /** A sentence about the run, and the things that it names. */
-export interface VoiceLine {
+export interface NarrationLine {
   readonly text: string;
   readonly weight: number;
   readonly atMs: number;
@@ -37,8 +37,8 @@ const HAPPENINGS_MAX = 300;
  * @param isDetailed single messages are told, too
  * @param hasLogs false while the reader has not been shown any entries
  */
-export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): VoiceLine | undefined {
-  const isWanted = ({ weight, entry }: VoiceLine): boolean =>
+export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): NarrationLine | undefined {
+  const isWanted = ({ weight, entry }: NarrationLine): boolean =>
     (isDetailed || weight > DETAIL) && (hasLogs || entry === undefined);
   const told = latest(scene, isWanted);
   const since = told?.atMs ?? -1;
@@ -50,14 +50,14 @@ export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): Voice
 }
 
 /** The sentences of these happenings, the oldest first. */
-export function linesOf(happenings: readonly Happening[], size: number): VoiceLine[] {
+export function linesOf(happenings: readonly Happening[], size: number): NarrationLine[] {
   return happenings.flatMap((happening) => {
     const moment = happenings.filter(({ position }) => position === happening.position);
     return lineOf(happening, moment, size) ?? [];
   });
 }
 
-function latest(scene: Scene, isWanted: (line: VoiceLine) => boolean): VoiceLine | undefined {
+function latest(scene: Scene, isWanted: (line: NarrationLine) => boolean): NarrationLine | undefined {
   const happenings = scene.happenings.slice(-HAPPENINGS_MAX);
   const size = scene.views().length;
   while (happenings.length > 0) {
@@ -82,7 +82,7 @@ function latest(scene: Scene, isWanted: (line: VoiceLine) => boolean): VoiceLine
 type Saying = readonly [text: string, weight: number, others?: readonly NodeId[]];
 
 /** Undefined when another happening of the moment says it better. */
-function lineOf(happening: Happening, moment: readonly Happening[], size: number): VoiceLine | undefined {
+function lineOf(happening: Happening, moment: readonly Happening[], size: number): NarrationLine | undefined {
   const { record, server, atMs, entry } = happening;
   const saying =
     record === undefined || server === null
@@ -215,7 +215,7 @@ function causeOf({ cause, silentTicks }: Extract<TraceRecord, { kind: 'campaign'
   return `has heard no leader for ${seconds(silentTicks * TICK_MS)}`;
 }
 
-function quietLine(scene: Scene): VoiceLine | undefined {
+function quietLine(scene: Scene): NarrationLine | undefined {
   const running = scene.views().filter(({ condition }) => condition === 'running');
   const leader = running.find(({ role }) => role === 'leader');
   // Of real servers neither logs nor heartbeats are seen.
@@ -229,7 +229,7 @@ function quietLine(scene: Scene): VoiceLine | undefined {
   return { text, weight: DETAIL, atMs: scene.nowMs, servers: [leader.id], reason: reasons.heartbeat };
 }
 
-function appliedLine({ applied }: Scene): VoiceLine | undefined {
+function appliedLine({ applied }: Scene): NarrationLine | undefined {
   if (applied === undefined) return undefined;
   const { server, index, atMs } = applied;
   const text = `Server ${server} learns that entry ${index} is committed, and applies it.`;
@@ -237,7 +237,7 @@ function appliedLine({ applied }: Scene): VoiceLine | undefined {
 }
 
 /** The messages that have left last. */
-function flightLine(flights: readonly Flight[]): VoiceLine | undefined {
+function flightLine(flights: readonly Flight[]): NarrationLine | undefined {
   const newest = flights.at(-1);
   if (newest === undefined) return undefined;
   const { message, leftMs: atMs } = newest;

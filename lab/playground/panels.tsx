@@ -7,7 +7,7 @@ import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
 import type { ServerState } from './view.js';
-import { linesOf, TURN, type VoiceLine } from './narration.js';
+import { linesOf, TURN, type NarrationLine } from './narration.js';
 
 const EVENTS_SHOWN = 60;
 /** The position at which “Why?” was opened: it closes when time moves. */
@@ -15,7 +15,7 @@ const whyAt = signal(-1);
 const areEventsOpen = signal(false);
 
 /** One large sentence about this moment, and the rule behind it. */
-export function Voice({ model, line }: { model: PageModel; line: VoiceLine | undefined }): JSX.Element {
+export function Voice({ model, line }: { model: PageModel; line: NarrationLine | undefined }): JSX.Element {
   const { caption, world, setup } = model;
   const isBroken = line?.happening?.kind === 'broken';
   const isPlaying = model.isPlaying.value;
@@ -59,7 +59,7 @@ export function Voice({ model, line }: { model: PageModel; line: VoiceLine | und
   );
 }
 
-function Why({ line: { reason, happening } }: { line: VoiceLine }): JSX.Element {
+function Why({ line: { reason, happening } }: { line: NarrationLine }): JSX.Element {
   return (
     <>
       <p>
@@ -164,7 +164,7 @@ export function LogsPanel({
   line,
 }: {
   model: PageModel;
-  line: VoiceLine | undefined;
+  line: NarrationLine | undefined;
 }): JSX.Element | null {
   const views = model.world.views();
   const entries = views.flatMap(({ log }) => log.slice(-9));

@@ -7,7 +7,7 @@ import { onActivation } from './controls.js';
 import type { PageModel } from './model.js';
 import type { Selection } from './permalink.js';
 import type { Flight, ServerPicture } from './view.js';
-import type { VoiceLine } from './narration.js';
+import type { NarrationLine } from './narration.js';
 
 const SIZE = 600;
 const CENTRE = SIZE / 2;
@@ -70,7 +70,7 @@ function scaleFor(count: number): number {
 }
 
 /** The servers in a ring, the messages between them, and their timers; lit are those that the voice speaks of. */
-export function Ring({ model, line }: { model: PageModel; line: VoiceLine | undefined }): JSX.Element {
+export function Ring({ model, line }: { model: PageModel; line: NarrationLine | undefined }): JSX.Element {
   const { world } = model;
   const views = world.views();
   const due = model.isTouring && model.film === undefined ? serverOf(model.dueAction) : undefined;

@@ -58,7 +58,7 @@ export function settingsOf(
     serverCount: servers,
     raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0 },
     tickMs: TICK_MS,
-    putOffMax: 0,
+    deferredTicksMax: 0,
     electionMinTicks: defaultRaftConfig.electionMinTicks,
     exchange: { timeoutMs: 500 },
     waitingCallsMax: WAITING_CALLS_MAX,

@@ -40,7 +40,7 @@ const keys = {
 };
 
 /** The ways to everything that is not needed right now. */
-export function Doors({ model }: { model: PageModel }): JSX.Element {
+export function StartMenu({ model }: { model: PageModel }): JSX.Element {
   const opener = (name: typeof door.value & string): JSX.Element => (
     <Button
       label={name}

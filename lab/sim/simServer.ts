@@ -25,7 +25,7 @@ export interface SimServerSettings {
   readonly raft: Omit<RaftConfig, 'id' | 'servers'>;
   readonly tickMs: number;
   /** The number of ticks that may be put off; 0 where each is to be seen. @default as in production */
-  readonly putOffMax?: number;
+  readonly deferredTicksMax?: number;
   readonly electionMinTicks: number;
   readonly exchange: ExchangeSettings;
   readonly waitingCallsMax: number;
@@ -40,7 +40,7 @@ export interface SimServerSettings {
   /** Whether it stores whose directory it has, and so knows one that was emptied. @default true */
   readonly hasDirectory?: boolean;
   /** A new election timeout of a server. @default drawn */
-  readonly drawElectionTicks?: (id: NodeId) => number;
+  readonly randomElectionTicks?: (id: NodeId) => number;
   /** Lets a piece of long work of a server wait for its turn. @default it waits for a drawn time */
   readonly defer?: (id: NodeId, host: SimHost, run: () => void) => () => void;
   /**
@@ -252,14 +252,14 @@ export class SimServer implements WatchedServer, AtPlace {
       storage: this.disk.open(host),
       transport: this.network.transportFor(this, host, settings.exchange),
       stateMachine: this.watched(state),
-      ticker: new GridTicker(settings.tickMs, host.clock, settings.putOffMax),
+      ticker: new GridTicker(settings.tickMs, host.clock, settings.deferredTicksMax),
       defer: (run) => settings.defer?.(this.id, host, run) ?? host.after(PIECE_MS_MAX * pieces.next(), run),
       endOfTurn: (run) => (settings.turnMs === undefined ? atOnce(run) : host.after(settings.turnMs, run)),
       ...((settings.turnMs ?? 0) > 0 ? { clock: host.clock } : {}),
       snapshots: settings.snapshots,
-      drawId: () => `${this.id}.${ids.between(0, 1e9)}`,
-      drawElectionTicks: () =>
-        settings.drawElectionTicks?.(this.id) ??
+      generateId: () => `${this.id}.${ids.between(0, 1e9)}`,
+      randomElectionTicks: () =>
+        settings.randomElectionTicks?.(this.id) ??
         random.between(settings.electionMinTicks, settings.raft.electionMaxTicks),
       replyAfter: settings.replyAfter ?? 'majority',
       waitingCallsMax: settings.waitingCallsMax,

@@ -5,7 +5,7 @@ import type { Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
-import { drawId, openDirectory } from '../server/dataDirectory.js';
+import { generateId, openDirectory } from '../server/dataDirectory.js';
 import { close, persist, stage } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
@@ -50,7 +50,7 @@ export async function restoreBackup(
   target: RestoreTarget,
 ): Promise<RestoreResult> {
   const { cluster, bucket, reusePrefix = false } = target;
-  const id = drawId();
+  const id = generateId();
   const directories = new Map<ServerAddress, NewDirectory>();
   try {
     for (const [server, path] of target.directories) directories.set(server, await NewDirectory.begin(path));
@@ -142,7 +142,7 @@ async function writeLog(
       number: 1,
       hardState: { term: last.term, votedFor: null },
       identity: {
-        ...bootstrapIdentityOf(drawId(), clusterId),
+        ...bootstrapIdentityOf(generateId(), clusterId),
         standing: isWholeCluster ? 'voter' : 'founder',
       },
       snapshot: last,

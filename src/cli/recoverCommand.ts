@@ -7,7 +7,7 @@ import type { StorageBatch } from '../raft/output.js';
 import type { Entry } from '../raft/types.js';
 import { close, load, persist } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
-import { drawId, openDirectory } from '../server/dataDirectory.js';
+import { generateId, openDirectory } from '../server/dataDirectory.js';
 import { CommandError, EXIT, print, readCluster } from './command.js';
 
 interface RecoverFlags {
@@ -112,7 +112,7 @@ function rewritten({ base, entries, hardState }: StoredState): StorageBatch {
   return {
     number: 1,
     hardState,
-    identity: bootstrapIdentityOf(drawId(), drawId()),
+    identity: bootstrapIdentityOf(generateId(), generateId()),
     snapshot: null,
     truncateFrom: appended[0]?.index ?? null,
     compactTo: null,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { ConfigError, readClusterFile } from '../config/clusterFile.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
-import { brakeKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
+import { safetyCheckKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
 import { parseAddress } from '../client/serverList.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
@@ -61,7 +61,7 @@ export function syncCommand(program: Command): void {
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
       new Option('--allow <what...>', 'sync even if this safety check fails')
-        .choices(brakeKinds)
+        .choices(safetyCheckKinds)
         .default([], 'none'),
     )
     .option(

@@ -30,7 +30,7 @@ export const systemClock: Clock = {
  * The maximum number of deferred ticks. A stalled process cannot tell how many of them it has missed, and each one
  * brings an election closer even though messages may be waiting to be read.
  */
-const PUT_OFF_MAX = 15;
+const DEFERRED_TICKS_MAX = 15;
 
 /**
  * Ticks on a fixed schedule, so that timer delays do not accumulate. Ticks missed while the process was stalled are
@@ -52,7 +52,7 @@ export class GridTicker implements Ticker {
   constructor(
     private readonly tickMs: number,
     private readonly clock: Clock = systemClock,
-    private readonly putOffMax = PUT_OFF_MAX,
+    private readonly deferredTicksMax = DEFERRED_TICKS_MAX,
   ) {}
 
   start(onTick: () => void): void {
@@ -68,7 +68,7 @@ export class GridTicker implements Ticker {
   }
 
   putOff(quietTicks: number): void {
-    this.neededMs = this.nextMs + Math.min(quietTicks, this.putOffMax) * this.tickMs;
+    this.neededMs = this.nextMs + Math.min(quietTicks, this.deferredTicksMax) * this.tickMs;
     const isLate = this.ticksBetween(this.neededMs, this.wakeMs) > 0;
     if (isLate && this.onTick !== undefined && !this.isTicking) this.sleep();
   }
@@ -137,7 +137,7 @@ export const atOnce: Defer = (run) => {
 };
 
 /** Collects the items added during one event-loop iteration, and delivers them as one batch. */
-export class TurnBatch<Item> {
+export class EventLoopBatch<Item> {
   private items: Item[] = [];
 
   constructor(

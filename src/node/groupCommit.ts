@@ -1,4 +1,4 @@
-import { type Clock, type Defer, atOnce, TurnBatch } from './clock.js';
+import { type Clock, type Defer, atOnce, EventLoopBatch } from './clock.js';
 
 /**
  * The batching window in milliseconds. It is extended as long as each window brings back `RETURNING` (1/8) of the
@@ -46,7 +46,7 @@ export interface GroupOptions {
  * for them.
  */
 export class GroupCommit<Request> {
-  private readonly turn: TurnBatch<Request>;
+  private readonly turn: EventLoopBatch<Request>;
   private held: readonly Request[] = [];
   /** The number of requests in flight: passed to the core and not yet answered. */
   private underWay = 0;
@@ -66,7 +66,7 @@ export class GroupCommit<Request> {
     private readonly options: GroupOptions,
     private readonly handOver: (group: readonly Request[]) => void,
   ) {
-    this.turn = new TurnBatch(options.endOfTurn ?? atOnce, (requests) => {
+    this.turn = new EventLoopBatch(options.endOfTurn ?? atOnce, (requests) => {
       this.held = this.held.length === 0 ? requests : [...this.held, ...requests];
       this.consider();
     });
@@ -82,7 +82,7 @@ export class GroupCommit<Request> {
     if (answered <= 0) return;
     this.underWay = underWay;
     if (underWay > 0) return;
-    this.judgeWait();
+    this.evaluateWait();
     this.expected = answered + this.held.length;
     if (this.held.length > 0) this.consider();
   }
@@ -125,18 +125,18 @@ export class GroupCommit<Request> {
       else if (this.held.length - length >= RETURNING * this.expected) this.waitFor(clock, ms, true);
       else {
         this.release();
-        this.waitedInVain();
+        this.backOffWaiting();
       }
     });
     this.timer = { isForClients, cancel };
   }
 
   /** Once a group is answered, checks whether its wait paid off. It may have been ended only by unrelated clients. */
-  private judgeWait(): void {
+  private evaluateWait(): void {
     const { waited, options } = this;
     this.idleBefore = this.waited = undefined;
     if (waited === undefined || options.clock === undefined) return;
-    if (waited.idleMs > WORTH * (options.clock.now() - waited.until)) this.waitedInVain();
+    if (waited.idleMs > WORTH * (options.clock.now() - waited.until)) this.backOffWaiting();
     else this.groupsWithoutWaitNext = Math.max(1, DECAY * this.groupsWithoutWaitNext);
   }
 
@@ -144,7 +144,7 @@ export class GroupCommit<Request> {
     return this.options.idleMs?.() ?? clock.now();
   }
 
-  private waitedInVain(): void {
+  private backOffWaiting(): void {
     this.groupsWithoutWait = this.groupsWithoutWaitNext;
     this.groupsWithoutWaitNext = Math.min(WITHOUT_WAIT_MAX, GROWTH * this.groupsWithoutWaitNext);
   }

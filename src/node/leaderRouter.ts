@@ -72,7 +72,7 @@ interface RouterLimits {
  * leader changes until the deadline. A call may be sent more than once, so a command must carry a request id.
  */
 export class LeaderRouter<Result> {
-  private readonly open = new SlotMap<{ readonly isUnplaced: boolean; reconsider(): void }>();
+  private readonly open = new SlotMap<{ readonly isWaitingForLeader: boolean; reconsider(): void }>();
   private readonly readIndexes = new Map<NodeId, SharedReadIndex>();
 
   private waitingChars = 0;
@@ -120,7 +120,7 @@ export class LeaderRouter<Result> {
   /** The number of calls that wait because this server knows no leader. */
   get leaderlessCalls(): number {
     let calls = 0;
-    for (const [, { isUnplaced }] of this.open.all()) if (isUnplaced) calls += 1;
+    for (const [, { isWaitingForLeader }] of this.open.all()) if (isWaitingForLeader) calls += 1;
     return calls;
   }
 
@@ -129,7 +129,7 @@ export class LeaderRouter<Result> {
   }
 
   /** Starts draining for a graceful shutdown: new calls are refused, and calls in flight are completed. */
-  beginLeaving(): void {
+  beginDraining(): void {
     this.isLeaving = true;
   }
 
@@ -206,7 +206,7 @@ class RoutedCall<T> {
   }
 
   /** Whether the call is waiting for a leader. */
-  get isUnplaced(): boolean {
+  get isWaitingForLeader(): boolean {
     return this.attempt === undefined;
   }
 

@@ -44,7 +44,7 @@ export interface NodeListener {
   /** At the first answer of a peer, and at the first one after an outage. */
   peerReachable?(peer: NodeId): void;
   /** A peer mismatch was detected or resolved. */
-  peerMismatchChanged?(estrangement: PeerMismatch): void;
+  peerMismatchChanged?(peerMismatch: PeerMismatch): void;
   /** The identity of this server's directory has changed. */
   identityChanged?(identity: Identity): void;
   /** A disk write has been in flight for this many ticks. Reported once per stall. */

@@ -26,9 +26,9 @@ export interface RaftNodeOptions<Result> extends GroupOptions {
   readonly defer: Defer;
   readonly snapshots: SnapshotPolicy;
   /** Returns a new random election timeout, in ticks. */
-  readonly drawElectionTicks: () => number;
+  readonly randomElectionTicks: () => number;
   /** Generates a cluster, directory or incarnation id; needed only with a data directory. */
-  readonly drawId?: () => string;
+  readonly generateId?: () => string;
   readonly replyAfter: ReplyAfter;
   /** Calls that may wait at the same time; more are refused as `overloaded`. */
   readonly waitingCallsMax: number;

@@ -4,7 +4,7 @@ import type { Transport } from './transport.js';
 import type { NodeListener, RequestInFlight } from './listener.js';
 
 /** The peer events that are passed to the core. */
-interface PeerNews {
+interface PeerEvents {
   /** An answer, possibly a late one. */
   answered(response: ResponseMessage): void;
   /** A request whose loss matters has failed. */
@@ -20,7 +20,7 @@ export class Peers {
     ids: readonly NodeId[],
     transport: Transport,
     private readonly cutLinks: CutLinks,
-    private readonly news: PeerNews,
+    private readonly news: PeerEvents,
     listener: NodeListener,
   ) {
     this.health = new PeerHealth(listener);
@@ -49,7 +49,7 @@ export class Peers {
   private reportsOf(peer: NodeId): ChannelReports {
     const failed = (request: RequestMessage, reason: string): void => {
       this.health.failed(peer, reason);
-      if (isFailureNews(request)) this.news.unreachable(peer);
+      if (mustReportFailure(request)) this.news.unreachable(peer);
     };
     return {
       failed,
@@ -191,7 +191,7 @@ class Lane {
 }
 
 /** Whether the core must be told that this request failed. Heartbeats and pre-votes are repeated anyway. */
-function isFailureNews({ type }: RequestMessage): boolean {
+function mustReportFailure({ type }: RequestMessage): boolean {
   return type === 'appendEntries' || type === 'installSnapshot' || type === 'requestVote';
 }
 

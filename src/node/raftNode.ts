@@ -64,7 +64,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private lastTail: LogTail = { base: { term: 0, index: 0 }, entries: [] };
   private leading = false;
   private isLeaving = false;
-  private readonly handOverCallers: ((end: LeadershipTransferResult | null) => void)[] = [];
+  private readonly transferCallbacks: ((end: LeadershipTransferResult | null) => void)[] = [];
   /** Remaining ticks in which this process does not vote, because it may have forgotten a vote. */
   private voteDelayTicks: number;
 
@@ -208,7 +208,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.cutLinks.deliver(request.from, () => {
       this.requireRunning();
       this.peers.called(request.from);
-      this.post({ type: 'receive', message: this.isLeaving ? withoutOffer(request) : request }, reply);
+      this.post({ type: 'receive', message: this.isLeaving ? withoutTransferRequest(request) : request }, reply);
     });
   }
 
@@ -241,13 +241,13 @@ export class RaftNode<Result> implements PeerRequestHandler {
     done: (end: LeadershipTransferResult | null) => void = () => undefined,
     isLeaving = false,
   ): void {
-    this.handOverCallers.push(done);
+    this.transferCallbacks.push(done);
     if (this.lifecycle.state === 'running') this.post({ type: 'handOver', to, isLeaving });
-    else this.endHandOver(null);
+    else this.endLeadershipTransfer(null);
   }
 
   /** Starts a graceful shutdown: calls in flight complete, but new calls and leadership transfers are refused. */
-  beginLeaving(): void {
+  beginDraining(): void {
     this.isLeaving = true;
   }
 
@@ -285,8 +285,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
     if (this.isLeaving && this.leading) throw shuttingDown();
   }
 
-  private endHandOver(end: LeadershipTransferResult | null): void {
-    for (const done of this.handOverCallers.splice(0)) done(end);
+  private endLeadershipTransfer(end: LeadershipTransferResult | null): void {
+    for (const done of this.transferCallbacks.splice(0)) done(end);
   }
 
   private fail(error: Error): void {
@@ -313,7 +313,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.options.transport.disconnect();
     this.pending.failAll(() => new ServiceError(kind, explanation));
     for (const [number] of this.openReplies.all()) this.answer(number, null);
-    this.endHandOver(null);
+    this.endLeadershipTransfer(null);
     this.listener.lifecycleChanged?.(state);
     return true;
   }
@@ -334,10 +334,10 @@ export class RaftNode<Result> implements PeerRequestHandler {
 
   /** Starts the core. Returns an error if the stored state is inconsistent. */
   private run(raft: RaftConfig, stored: StoredState, presumeLeader: boolean): Error | null {
-    const { drawElectionTicks, drawId, ticker } = this.options;
+    const { randomElectionTicks, generateId, ticker } = this.options;
     const past = { ...stored, applied: this.lastApplied, presumeLeader };
     try {
-      this.core = new RaftCore(raft, past, drawElectionTicks, drawId);
+      this.core = new RaftCore(raft, past, randomElectionTicks, generateId);
     } catch (error) {
       return errorOf(error);
     }
@@ -388,7 +388,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     output.messages.forEach(deliver);
     if (reply !== undefined && !answersRequest(output)) this.answer(reply, null);
     this.applyAndSettle(output);
-    if (output.leadershipTransferResult !== null) this.endHandOver(output.leadershipTransferResult);
+    if (output.leadershipTransferResult !== null) this.endLeadershipTransfer(output.leadershipTransferResult);
     if (input.type === 'snapshotStaged') this.snapshots.settled(input.snapshot);
   }
 
@@ -406,7 +406,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       pending.fail(request, notTaken(reason, options.raft.id, leader));
     this.proposals.answered(pending.loggedWrites);
     this.reads.answered(this.core?.waitingReads ?? 0);
-    for (const estrangement of output.estranged) this.listener.peerMismatchChanged?.(estrangement);
+    for (const peerMismatch of output.estranged) this.listener.peerMismatchChanged?.(peerMismatch);
     if (output.identity !== null) this.listener.identityChanged?.(output.identity);
     if (output.trace.length > 0) this.listener.traced?.(output.trace);
     if (output.role === null) return;
@@ -442,6 +442,6 @@ export class RaftNode<Result> implements PeerRequestHandler {
   }
 }
 
-function withoutOffer(request: RequestMessage): RequestMessage {
+function withoutTransferRequest(request: RequestMessage): RequestMessage {
   return request.type === 'heartbeat' ? { ...request, handOver: undefined } : request;
 }

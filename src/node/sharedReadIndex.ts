@@ -22,7 +22,7 @@ interface Round {
 export class SharedReadIndex {
   private underWay: Round | undefined;
   private next: Round | undefined;
-  private cancelImpatience: () => void = () => undefined;
+  private cancelOverlapTimer: () => void = () => undefined;
 
   /** @param ask asks the leader; once its call is cancelled the promise need not settle */
   constructor(
@@ -46,13 +46,13 @@ export class SharedReadIndex {
     const round = { readers: new Set<Reader>(), cancel: () => undefined };
     this.next = round;
     if (this.underWay !== undefined)
-      this.cancelImpatience = this.clock.schedule(PATIENCE_MS, () => this.startNext());
+      this.cancelOverlapTimer = this.clock.schedule(PATIENCE_MS, () => this.startNext());
     return round;
   }
 
   private startNext(): void {
     const round = this.next;
-    this.cancelImpatience();
+    this.cancelOverlapTimer();
     this.underWay = round;
     this.next = undefined;
     if (round === undefined) return;
@@ -78,7 +78,7 @@ export class SharedReadIndex {
     round.cancel();
     if (this.next === round) {
       this.next = undefined;
-      this.cancelImpatience();
+      this.cancelOverlapTimer();
     } else if (this.underWay === round) this.startNext();
   }
 }

@@ -181,7 +181,7 @@ export class SnapshotTaker {
 
   private take(last: EntryId): void {
     const reader: SnapshotReader = this.stateMachine.snapshot(this.policy.chunkChars);
-    const chunks = new RemadeChunks();
+    const chunks = new ReencodedChunks();
     let reading: Sliced<string | undefined> | undefined;
     const stop = inPieces(this.defer, () => {
       reading ??= nextChunk(reader);
@@ -231,7 +231,7 @@ function* addChunk(loader: SnapshotLoader, chunk: string): Sliced<void> {
  * Chunks that are re-encoded on every access. They share values with the state, so an in-memory snapshot needs little
  * extra memory until those values are overwritten.
  */
-class RemadeChunks implements SnapshotChunks {
+class ReencodedChunks implements SnapshotChunks {
   chars = 0;
   private readonly makers: (() => string)[] = [];
 

@@ -45,7 +45,7 @@ export const SINGLE = 0;
 
 /**
  * Identifies one request of one client across retries (section 8: "serial numbers"). The client id is either a session
- * id (see `OpenSession`) or a name that the client chose (see {@link mayNameItself}). A client's sequence numbers
+ * id (see `OpenSession`) or a name that the client chose (see {@link mayBeClientChosen}). A client's sequence numbers
  * increase from 1, and it has one request in flight at a time. With sequence {@link SINGLE}, the client id identifies
  * the request itself and belongs to no session.
  */
@@ -118,7 +118,7 @@ export function sessionIn(result: CommandResult): string | undefined {
 export const NO_SALT = '0000000000';
 
 /** Whether a client may have chosen this name. Longer numbers are the ids of sessions that servers have opened. */
-function mayNameItself(clientId: string): boolean {
+function mayBeClientChosen(clientId: string): boolean {
   return clientId.length <= NO_SALT.length || /[^0-9]/.test(clientId);
 }
 
@@ -126,7 +126,7 @@ function mayNameItself(clientId: string): boolean {
 export function named(request: RequestId | undefined): { readonly request?: RequestId } {
   if (request === undefined) return {};
   const { clientId, sequence } = request;
-  const opens = request.opens ?? ((sequence === 1 && mayNameItself(clientId)) || undefined);
+  const opens = request.opens ?? ((sequence === 1 && mayBeClientChosen(clientId)) || undefined);
   return { request: { clientId, sequence, ...(opens === undefined ? {} : { opens }) } };
 }
 

@@ -75,23 +75,23 @@ export class RaftCore {
   private handOver: LeadershipTransfer | null = null;
 
   /**
-   * @param drawElectionTicks returns a new election timeout, in ticks, each time it is called
-   * @param drawId generates a cluster, directory or incarnation id; needed only with a data directory
+   * @param randomElectionTicks returns a new election timeout, in ticks, each time it is called
+   * @param generateId generates a cluster, directory or incarnation id; needed only with a data directory
    * @throws Error when the configuration is invalid
    * @throws InvariantViolation when the recovered state contradicts itself
    */
   constructor(
     config: RaftConfig,
     recovered: RecoveredState,
-    drawElectionTicks: () => number,
-    drawId: () => string = () => '',
+    randomElectionTicks: () => number,
+    generateId: () => string = () => '',
   ) {
     validateRaftConfig(config);
     const log = new RaftLog(recovered.entries, recovered.base);
     const { hardState, identity = null, snapshot = null, applied } = recovered;
-    this.state = new RaftState(config, log, hardState, snapshot, applied, drawElectionTicks);
+    this.state = new RaftState(config, log, hardState, snapshot, applied, randomElectionTicks);
     if (recovered.presumeLeader === true) this.state.leaderContactTicks = 0;
-    this.identityGuard = new IdentityGuard(this.state, identity, drawId);
+    this.identityGuard = new IdentityGuard(this.state, identity, generateId);
     this.follower = new Follower(this.state, this.identityGuard);
     this.roles = new Roles(this.state, this.identityGuard, this.follower);
     this.election = new Elections(this.state, this.identityGuard, this.roles);

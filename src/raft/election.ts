@@ -50,7 +50,7 @@ export class Elections {
     if (this.isStickyAgainst(request)) return 'leaderAlive';
     if (!this.identityGuard.isVoter) return 'learner';
     if (state.votedFor !== null && state.votedFor !== request.from) return 'votedForOther';
-    return this.whyNoBallot(request);
+    return this.commonVoteRefusal(request);
   }
 
   /** The answer is sent only when the vote is durable. */
@@ -77,7 +77,7 @@ export class Elections {
     const granted = refusal === null;
     this.traceBallot(request, refusal);
     // A server that yields campaigns again at its next election timeout, as if it had received no response.
-    if (granted && roles.preCandidacy?.isInTurn === true && request.from < state.id) roles.stepDown();
+    if (granted && roles.preCandidacy?.isInElectionSlot === true && request.from < state.id) roles.stepDown();
     else if (granted) state.electionTimer.postpone(2 * state.config.turnTicks);
     state.send({
       type: 'preVoteResponse',
@@ -95,11 +95,11 @@ export class Elections {
     if (!this.identityGuard.isVoter) return 'learner';
     // A higher term would waste the vote that a slow disk is still writing, and the same would happen to the next vote.
     if (state.isVoting) return 'voteBeingWritten';
-    return this.whyNoBallot(request);
+    return this.commonVoteRefusal(request);
   }
 
   /** The reasons that hold for votes and pre-votes alike. */
-  private whyNoBallot(request: PreVote | RequestVote): VoteRefusal | null {
+  private commonVoteRefusal(request: PreVote | RequestVote): VoteRefusal | null {
     if (!this.identityGuard.mayElect(request)) return 'learner';
     if (this.mayHaveForgottenVote) return 'startedRecently';
     return this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex) ? null : 'olderLog';

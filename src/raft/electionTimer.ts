@@ -5,7 +5,7 @@ export class ElectionTimer {
   /** Whether the timeout was shortened because the leader is lost. */
   isShortened = false;
 
-  constructor(private readonly drawTicks: () => number) {
+  constructor(private readonly randomTicks: () => number) {
     this.reset();
   }
 
@@ -16,13 +16,13 @@ export class ElectionTimer {
   /** Restarts the timer with a new random timeout, so that servers do not time out together. */
   reset(): void {
     this.elapsed = 0;
-    this.timeout = this.drawTicks();
+    this.timeout = this.randomTicks();
     this.isShortened = false;
   }
 
   /** Makes the timer expire after `ticks` plus jitter, unless it would expire earlier anyway. */
   shorten(ticks: number): void {
-    const jitter = this.drawTicks() % 2;
+    const jitter = this.randomTicks() % 2;
     this.timeout = Math.min(this.timeout, this.elapsed + ticks + jitter);
     this.isShortened = true;
   }

@@ -39,7 +39,7 @@ export class Leader {
   private readonly admissions = new Map<NodeId, Promotion>();
   private readonly pacing: Pacing;
   /** Whether an append waits for the next tick. */
-  private isAppendPutOff = false;
+  private isAppendDeferred = false;
   private heartbeatElapsed = 0;
   /** The last log index, and whether this leader had a quorum, at the last heartbeat. */
   private heartbeatLastIndex = 0;
@@ -80,7 +80,7 @@ export class Leader {
   /** The number of coming ticks in which no timer fires. */
   get quietTicks(): number {
     const { log, config } = this.state;
-    if (log.stableIndex < log.lastIndex || this.isAppendPutOff) return 0;
+    if (log.stableIndex < log.lastIndex || this.isAppendDeferred) return 0;
     return config.heartbeatTicks - this.heartbeatElapsed - 1;
   }
 
@@ -231,8 +231,8 @@ export class Leader {
   tick(): boolean {
     const { config } = this.state;
     for (const progress of this.followers.values()) progress.tick(config.inFlightTicksMax);
-    const isAppendDue = this.pacing.tick() || this.isAppendPutOff;
-    this.isAppendPutOff = false;
+    const isAppendDue = this.pacing.tick() || this.isAppendDeferred;
+    this.isAppendDeferred = false;
     this.heartbeatElapsed += 1;
     if (this.heartbeatElapsed < config.heartbeatTicks) return isAppendDue;
     this.contactAll();
@@ -262,7 +262,7 @@ export class Leader {
   }
 
   /** Sends the leadership transfer request (TimeoutNow) to this follower immediately; null withdraws the request. */
-  offerTo(successor: NodeId | null): void {
+  requestTransferTo(successor: NodeId | null): void {
     this.successor = successor;
     for (const [peer, progress] of this.followers) if (peer === successor) this.sendHeartbeat(peer, progress);
   }
@@ -364,7 +364,7 @@ export class Leader {
       const isAwaited =
         this.hasWork(progress) || progress.mayNotKnow(Math.min(commitIndex, pacing.awaitedIndex));
       if (!isAwaited && !progress.mayNotKnow(commitIndex)) continue;
-      if (pacing.mayWait(peer, progress, isAwaited, this.acknowledged)) this.isAppendPutOff = true;
+      if (pacing.mayWait(peer, progress, isAwaited, this.acknowledged)) this.isAppendDeferred = true;
       else this.sendAppend(peer, progress);
     }
   }
@@ -391,7 +391,7 @@ export class Leader {
     const entriesMax = progress.isProbing ? PROBE_ENTRIES_MAX : config.appendEntriesMax;
     const sendable = this.pacing.sendableIndex;
     const entries = log.batch(progress.nextIndex, sendable, entriesMax, config.appendBytesMax);
-    const known = this.forSuccessor(progress, entries);
+    const known = this.metadataForNextLeader(progress, entries);
     const lastIndex = prevLogIndex + entries.length;
     progress.isBehind = lastIndex < sendable;
     const commitOnceStored = this.committedWith(progress, lastIndex);
@@ -419,7 +419,7 @@ export class Leader {
    * incarnations that the follower has not received yet, sent immediately. Without this metadata, a bootstrap member
    * that no append has reached would not count as a voter.
    */
-  private forSuccessor(
+  private metadataForNextLeader(
     progress: Progress,
     entries: readonly Entry[],
   ): Pick<AppendEntries, 'acknowledgements' | 'lives'> {

@@ -33,7 +33,7 @@ export class LeadershipTransfer {
    * was sent after that point.
    */
   private readonly firstRound: number;
-  private offerRound: number | null = null;
+  private transferRound: number | null = null;
   private elapsed = 0;
 
   /**
@@ -59,11 +59,11 @@ export class LeadershipTransfer {
   tick(): void {
     this.elapsed += 1;
     const isDue = this.elapsed % this.state.config.heartbeatTicks === 0;
-    if (isDue && this.isLeading) this.leader.offerTo(this.leader.successor);
+    if (isDue && this.isLeading) this.leader.requestTransferTo(this.leader.successor);
   }
 
   handleResponse({ from, readRound, takesOver }: HeartbeatResponse): void {
-    const isAnswer = from === this.leader.successor && readRound >= (this.offerRound ?? Infinity);
+    const isAnswer = from === this.leader.successor && readRound >= (this.transferRound ?? Infinity);
     if (isAnswer && takesOver !== true) this.declined.add(from);
   }
 
@@ -86,12 +86,12 @@ export class LeadershipTransfer {
     const voters = [...leader.followers].filter(([, each]) => each.isVoter && this.isPresent(each));
     const eligible = voters.filter(([peer]) => peer === (this.to ?? peer) && !this.declined.has(peer));
     if (!this.isMajority(voters)) this.abortTransfer('noMajority');
-    else if (eligible.length === 0 || !this.canGoOn(voters)) this.abortTransfer(this.whyNobody);
+    else if (eligible.length === 0 || !this.wouldKeepQuorum(voters)) this.abortTransfer(this.noTargetReason);
     else if (this.isOverdue) this.abortTransfer(leader.successor === null ? 'notCaughtUp' : 'notElected');
     else if (!eligible.some(([peer]) => peer === leader.successor)) {
-      const hasMajority = this.canGoOn(voters.filter(([, each]) => this.hasAnswered(each)));
-      const [ready] = eligible.find(([, each]) => this.hasAnswered(each) && this.isLevel(each)) ?? [];
-      this.offerTo(hasMajority && leader.hasAnsweredAllWrites ? ready : undefined);
+      const hasMajority = this.wouldKeepQuorum(voters.filter(([, each]) => this.hasAnswered(each)));
+      const [ready] = eligible.find(([, each]) => this.hasAnswered(each) && this.hasFullLog(each)) ?? [];
+      this.requestTransferTo(hasMajority && leader.hasAnsweredAllWrites ? ready : undefined);
     }
   }
 
@@ -100,7 +100,7 @@ export class LeadershipTransfer {
   }
 
   /** Whether the new leader would have a quorum. Without one it could not commit, and its clients would block. */
-  private canGoOn(followers: readonly unknown[]): boolean {
+  private wouldKeepQuorum(followers: readonly unknown[]): boolean {
     return this.isLeaving ? followers.length >= this.state.majority : this.isMajority(followers);
   }
 
@@ -108,7 +108,7 @@ export class LeadershipTransfer {
     return ackedRound >= this.firstRound;
   }
 
-  private isLevel({ matchIndex }: Progress): boolean {
+  private hasFullLog({ matchIndex }: Progress): boolean {
     return matchIndex === this.state.log.lastIndex;
   }
 
@@ -118,29 +118,29 @@ export class LeadershipTransfer {
    */
   private isPresent(follower: Progress): boolean {
     if (follower.silentTicks >= this.state.config.electionMinTicks) return false;
-    return !follower.isPaused || (this.hasAnswered(follower) && !this.isLevel(follower));
+    return !follower.isPaused || (this.hasAnswered(follower) && !this.hasFullLog(follower));
   }
 
-  private get whyNobody(): LeadershipTransferFailure {
+  private get noTargetReason(): LeadershipTransferFailure {
     if (this.declined.size > 0) return 'declined';
     return this.to !== null && this.leader.followers.get(this.to)?.isVoter === false ? 'learner' : 'absent';
   }
 
-  private offerTo(successor: NodeId | undefined): void {
+  private requestTransferTo(successor: NodeId | undefined): void {
     const { state, leader } = this;
     if (successor !== undefined) {
-      this.offerRound = leader.reads.nextRound();
+      this.transferRound = leader.reads.nextRound();
       state.trace({ kind: 'handOver', term: state.term, successor });
     }
-    leader.offerTo(successor ?? null);
+    leader.requestTransferTo(successor ?? null);
   }
 
   private abortTransfer(failure: LeadershipTransferFailure): void {
     const { leader } = this;
     this.end(failure);
-    leader.offerTo(null);
+    leader.requestTransferTo(null);
     // A server without this entry cannot win a pre-vote, which invalidates any transfer request still in flight.
-    if (this.offerRound !== null) leader.append('noop', '', 'commit');
+    if (this.transferRound !== null) leader.append('noop', '', 'commit');
     for (const proposal of this.held) leader.propose(proposal);
     leader.advance();
   }
@@ -150,7 +150,7 @@ export class LeadershipTransfer {
     for (const { request } of this.held.splice(0))
       this.refused.push({ request, reason: 'notLeader', leader: null });
     for (const refusal of draft.dropped.splice(0)) this.refused.push(refusal);
-    if (leaderId === null && this.offerRound !== null && !this.isOverdue) return;
+    if (leaderId === null && this.transferRound !== null && !this.isOverdue) return;
     for (const refusal of this.refused) draft.dropped.push({ ...refusal, leader: leaderId });
     this.end(leaderId === null ? 'notElected' : null);
   }

@@ -55,8 +55,8 @@ export class Progress {
   /** Ticks since the follower's last response, or since this leader was elected. */
   silentTicks = 0;
   /** The incarnations in the append in flight, and those that the follower has acknowledged. */
-  private tellingLives: Incarnations | null = null;
-  private toldLives: Incarnations | null = null;
+  private incarnationsInFlight: Incarnations | null = null;
+  private ackedIncarnations: Incarnations | null = null;
 
   private replication: Replication = { mode: 'probe', isPaused: false };
   private inFlight: InFlight | null = null;
@@ -128,13 +128,13 @@ export class Progress {
   /** Notes that an append is sent whose last entry is `lastIndex`; returns its sequence number. */
   sent(lastIndex: number, commitIndex: number, readRound: number, promised = 0): number {
     this.sentCommit = commitIndex;
-    return this.takeOff(lastIndex, readRound, promised);
+    return this.markInFlight(lastIndex, readRound, promised);
   }
 
   /** Whether the next append must carry these incarnations, because the follower has not received them yet. */
   tells(lives: Incarnations): boolean {
-    if (this.toldLives === lives) return false;
-    this.tellingLives = lives;
+    if (this.ackedIncarnations === lives) return false;
+    this.incarnationsInFlight = lives;
     return true;
   }
 
@@ -147,7 +147,7 @@ export class Progress {
 
   /** Notes that a chunk of the snapshot is sent; returns its sequence number. */
   sentChunk(readRound: number): number {
-    return this.takeOff(0, readRound, 0);
+    return this.markInFlight(0, readRound, 0);
   }
 
   /** Notes that a heartbeat is sent alongside the request in flight; returns its sequence number. */
@@ -169,7 +169,7 @@ export class Progress {
     const { inFlight } = this;
     if (sequence !== inFlight?.sequence) return null;
     this.inFlight = null;
-    this.toldLives = this.tellingLives ?? this.toldLives;
+    this.ackedIncarnations = this.incarnationsInFlight ?? this.ackedIncarnations;
     this.resume();
     return inFlight;
   }
@@ -177,7 +177,7 @@ export class Progress {
   /** The append in flight or its response was lost. Appends stay small until one succeeds. */
   unreachable(): void {
     this.inFlight = null;
-    this.tellingLives = null;
+    this.incarnationsInFlight = null;
     if (this.replication.mode === 'snapshot') this.replication = { ...this.replication, isPaused: true };
     else this.replication = { mode: 'probe', isPaused: true };
     this.sentCommit = this.commitIndex;
@@ -257,7 +257,7 @@ export class Progress {
   /** The server answers from another directory, which may lack everything that the previous one acknowledged. */
   startOver(directory: string): void {
     this.directory = directory;
-    this.toldLives = null;
+    this.ackedIncarnations = null;
     this.matchIndex = 0;
     this.reportedCommit = 0;
     this.ackedRound = 0;
@@ -265,7 +265,7 @@ export class Progress {
     this.unreachable();
   }
 
-  private takeOff(lastIndex: number, readRound: number, promised: number): number {
+  private markInFlight(lastIndex: number, readRound: number, promised: number): number {
     this.sequence += 1;
     this.isInUse = true;
     this.sentRound = readRound;

@@ -9,7 +9,7 @@ interface PreCandidacy {
   /** The servers that granted a pre-vote. A set: a voter counts once. */
   readonly preVotes: Set<NodeId>;
   /** Whether this server is campaigning in its election slot after the loss of the leader. */
-  readonly isInTurn: boolean;
+  readonly isInElectionSlot: boolean;
   /** Whether this campaign is part of a leadership transfer. */
   readonly isHandedOver: boolean;
 }
@@ -93,12 +93,12 @@ export class Roles {
    * Polls the others before raising the term, so that a server that cannot win does no harm (dissertation, section
    * 9.6).
    */
-  becomePreCandidate(isInTurn: boolean, isHandedOver: boolean): PreCandidacy {
+  becomePreCandidate(isInElectionSlot: boolean, isHandedOver: boolean): PreCandidacy {
     const { state } = this;
     this.require('preCandidate', ['follower', 'preCandidate', 'candidate']);
     state.electionTimer.reset();
     this.enter('preCandidate', null);
-    this.preCandidacy = { preVotes: new Set([state.id]), isInTurn, isHandedOver };
+    this.preCandidacy = { preVotes: new Set([state.id]), isInElectionSlot, isHandedOver };
     return this.preCandidacy;
   }
 

@@ -63,7 +63,7 @@ export class RaftState {
     /** The latest snapshot that is durable, or will be once the pending batches are written. */
     public snapshot: Snapshot | null,
     applied: number,
-    drawElectionTicks: () => number,
+    randomElectionTicks: () => number,
   ) {
     this.term = hardState.term;
     this.votedFor = hardState.votedFor;
@@ -71,7 +71,7 @@ export class RaftState {
     this.applyingIndex = applied;
     this.peers = config.servers.filter((server) => server !== config.id);
     this.majority = majorityOf(config.servers.length);
-    this.electionTimer = new ElectionTimer(drawElectionTicks);
+    this.electionTimer = new ElectionTimer(randomElectionTicks);
   }
 
   get id(): NodeId {

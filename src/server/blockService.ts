@@ -6,7 +6,7 @@ import { codeOf } from '../util/errors.js';
 import { BlocksHttp } from './api/blocksHttp.js';
 import { Changes } from './api/changes.js';
 import { Collections, referencedBlocks } from './api/collections.js';
-import type { Route } from './api/surfaces.js';
+import type { Route } from './api/apis.js';
 import { Backfill } from './blocks/backfill.js';
 import { MemoryBlockStore, type BlockStore } from './blocks/blockStore.js';
 import { ClusterBlocks, type BlockPeer } from './blocks/clusterBlocks.js';

@@ -11,7 +11,7 @@ import { WriteAheadLog } from './storage/writeAheadLog.js';
 const ID_BYTES = 9;
 
 /** Generates a random, unique id for a cluster, a data directory or an incarnation. */
-export function drawId(): string {
+export function generateId(): string {
   return randomBytes(ID_BYTES).toString('base64url');
 }
 

@@ -3,7 +3,7 @@ import { systemClock, type Clock } from '../node/clock.js';
 import type { LeaderRouter } from '../node/leaderRouter.js';
 import type { RaftNode } from '../node/raftNode.js';
 import type { LeadershipTransferResult } from '../raft/output.js';
-import { handOverText } from './api/transfer.js';
+import { transferFailureText } from './api/transfer.js';
 
 /** How long a graceful shutdown waits for in-flight calls. */
 const FINISH_MS = 500;
@@ -11,10 +11,10 @@ const FINISH_STEP_MS = 2;
 
 /** The parts of a replica that hold in-flight calls. */
 interface DrainingReplica {
-  readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginLeaving' | 'knownLeader'> & {
+  readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginDraining' | 'knownLeader'> & {
     readonly status: { readonly waitingCalls: number };
   };
-  readonly router: Pick<LeaderRouter<unknown>, 'beginLeaving' | 'waitingCalls'>;
+  readonly router: Pick<LeaderRouter<unknown>, 'beginDraining' | 'waitingCalls'>;
 }
 
 /**
@@ -31,9 +31,9 @@ export async function leave(
   );
   if (end === null || end.failure === 'noMajority') return;
   if (end.failure !== null && end.failure !== 'absent')
-    log.info(`leadership transfer failed: ${handOverText({ ...end, leader: null }, options.electionMinMs)}`);
-  node.beginLeaving();
-  router.beginLeaving();
+    log.info(`leadership transfer failed: ${transferFailureText({ ...end, leader: null }, options.electionMinMs)}`);
+  node.beginDraining();
+  router.beginDraining();
   const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;
   const endsAt = clock.now() + FINISH_MS;
   while (isBusy() && node.knownLeader !== null && clock.now() < endsAt)

@@ -11,12 +11,12 @@ import type { PeerNetwork } from './peers/peerNetwork.js';
 import { PeerReports } from './peers/peerReports.js';
 import { RaftReceiver } from './peers/raftReceiver.js';
 import { defaultRaftConfig, type RaftConfig } from '../raft/config.js';
-import { areOneCluster } from '../raft/identity/bootstrap.js';
+import { haveSameClusterId } from '../raft/identity/bootstrap.js';
 import type { StatusSource } from './api/adminStatus.js';
 import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
 import { ElectionLog } from './health/electionLog.js';
-import { drawId } from './dataDirectory.js';
+import { generateId } from './dataDirectory.js';
 import { ChecksumComparison } from './health/checksumComparison.js';
 import { LevelledNode } from './upgrade/levelledNode.js';
 import { Levels } from './upgrade/levels.js';
@@ -72,7 +72,7 @@ const SILENT_TIMEOUTS = 5;
 const TEN_DIGITS = 1_000_000_000;
 
 /** Generates ten random digits for session ids. */
-export function drawDigits(): string {
+export function randomSessionDigits(): string {
   return String(randomInt(TEN_DIGITS, TEN_DIGITS * 10));
 }
 
@@ -126,8 +126,8 @@ export function buildReplica(
       },
       chunkChars: SNAPSHOT_CHUNK_CHARS,
     },
-    drawId,
-    drawElectionTicks: () => randomInt(options.electionMinMs / options.tickMs, raft.electionMaxTicks + 1),
+    generateId,
+    randomElectionTicks: () => randomInt(options.electionMinMs / options.tickMs, raft.electionMaxTicks + 1),
     replyAfter: options.replyAfter,
     waitingCallsMax: options.waitingCallsMax,
     listener,
@@ -135,7 +135,7 @@ export function buildReplica(
   const node = new LevelledNode(nodeOptions, levels, () =>
     log.info(`the cluster is at feature level ${LEVEL}: older versions can no longer take part`),
   );
-  peers.reached.isKnownById = (sender) => areOneCluster({ cluster: node.status.core.cluster }, sender);
+  peers.reached.isKnownById = (sender) => haveSameClusterId({ cluster: node.status.core.cluster }, sender);
   const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
@@ -150,7 +150,7 @@ export function buildReplica(
     ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
     raiseIfDue: () => node.raiseIfDue(),
     proposals: new Proposals(state, options.bodyBytesMax),
-    salt: drawDigits(),
+    salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
     status: statusSource(setup, stored, { node, levels }, receiver, peers),
     onChange: (follow) => void followers.push(follow),

@@ -15,16 +15,16 @@ import { KeyValueHttp } from './api/keyValueHttp.js';
 import { KeyValueService } from './api/keyValueService.js';
 import { FaultTranslator } from './api/method.js';
 import { MetricsPage, probePages } from './api/pages.js';
-import type { Apis } from './api/surfaces.js';
+import type { Apis } from './api/apis.js';
 import { surfstoreMethods } from './api/surfstoreMethods.js';
-import { XmlRpcApi } from './api/xmlrpcSurface.js';
+import { XmlRpcApi } from './api/xmlrpcApi.js';
 import type { ClusterBlocks } from './blocks/clusterBlocks.js';
 import { openBlockService } from './blockService.js';
 import { alertConditionsOf } from './health/alertConditions.js';
 import { Dashboard } from './dashboard/dashboard.js';
 import type { AlertConditions, FailedCall } from './health/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
-import { drawDigits, type Replica } from './replica.js';
+import { randomSessionDigits, type Replica } from './replica.js';
 import { RestartCheck } from './health/restartCheck.js';
 import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
@@ -109,7 +109,7 @@ function buildKeyValueService({ node, levels, router, state, salt, proposals }: 
     router,
     keys: state.keys,
     sessions: new ClientSessions(),
-    ownDigits: drawDigits() + drawDigits(),
+    ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
     salt,

@@ -1,8 +1,8 @@
 import { PEER_HEADER } from './peers/peerClient.js';
 import { PeerNetwork } from './peers/peerNetwork.js';
 import { HttpListener } from './listener/listener.js';
-import { checkRegularly } from './health/checks.js';
-import { keepUp } from './upgrade/upkeep.js';
+import { startPeriodicChecks } from './health/checks.js';
+import { startLeaderTasks } from './upgrade/leaderTasks.js';
 import { leave } from './gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { buildServices, type Services } from './services.js';
@@ -74,8 +74,8 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     disk: stored.disk?.space,
     stateBytesMax: stored.diskLimit?.stateBytesMax,
   }));
-  const stopChecks = checkRegularly(setup, stored, replica, peers, front);
-  const stopUpkeep = keepUp(replica);
+  const stopChecks = startPeriodicChecks(setup, stored, replica, peers, front);
+  const stopUpkeep = startLeaderTasks(replica);
   const stopFollowingTls = followTlsFiles(setup);
   const stop = async (): Promise<void> => {
     stopChecks();

@@ -15,7 +15,7 @@ import {
   requestWithIdleTimeout,
 } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
-import { travelMsOf } from '../wire/net/silence.js';
+import { transferMsOf } from '../wire/net/silence.js';
 import { hashOf } from './fileSystem.js';
 import type { StoredBlocks } from './store.js';
 
@@ -194,7 +194,7 @@ export class HttpBlocks implements BlockTransport {
     const bytes = request.body[0]?.length ?? BLOCK_BYTES_MAX;
     const ping = (): Promise<boolean> =>
       isAnswered(client, questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
-    const patience = { silenceMs, signal, busy: { forMs: travelMsOf(bytes), ping } };
+    const patience = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
     return this.connections.run(0, () => requestWithIdleTimeout(client, request, patience));
   }
 }
@@ -270,7 +270,7 @@ export class CourseBlocks implements BlockTransport {
   /** The deadline of these calls covers the whole transfer, so it grows until a block gets through a slow link. */
   private limitsIn(round: number): { deadlineMs: number; signal: AbortSignal } {
     return {
-      deadlineMs: Math.min(SILENCE_MS * 4 ** round, travelMsOf(BLOCK_BYTES_MAX)),
+      deadlineMs: Math.min(SILENCE_MS * 4 ** round, transferMsOf(BLOCK_BYTES_MAX)),
       signal: this.signal,
     };
   }

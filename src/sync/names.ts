@@ -90,7 +90,7 @@ function isLonger(text: string, bytes: number): boolean {
 }
 
 /** Removes the files that must be skipped from the trees, and returns them with their reasons. */
-export function judgeNames(
+export function checkNames(
   trees: Trees,
   profile: Profile,
 ): { readonly trees: Trees; readonly refused: LeftFile[] } {

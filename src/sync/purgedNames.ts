@@ -13,7 +13,7 @@ const FORGOTTEN = 0;
  *
  * @returns the map, with a tombstone for each purged file that the folder may still have
  */
-export function followForgetting(state: SyncState, map: RemoteMap): RemoteMap {
+export function applyPurges(state: SyncState, map: RemoteMap): RemoteMap {
   const { forgotten: now } = map;
   if (now === undefined) return map;
   const { names = 0, cluster = now.cluster } = state.header.forgotten ?? {};
@@ -36,7 +36,7 @@ export function followForgetting(state: SyncState, map: RemoteMap): RemoteMap {
 }
 
 /** Records the store's purge counter, unless a pending update could still add a purged name to the base. */
-export function noteForgetting(state: SyncState, { forgotten }: RemoteMap): void {
+export function recordPurges(state: SyncState, { forgotten }: RemoteMap): void {
   if (forgotten === undefined || state.intents.size > 0) return;
   state.setHeader({ forgotten: { names: forgotten.names, cluster: forgotten.cluster } });
 }

@@ -2,7 +2,7 @@ import { counted } from '../util/format.js';
 import { isSame, type BaseFile, type SyncOperation, type Trees } from './plan.js';
 
 /** Reasons to stop a sync before it changes anything, unless `--allow` names them. */
-export const brakeKinds = [
+export const safetyCheckKinds = [
   'mass-deletion',
   'empty-folder',
   'other-folder',
@@ -12,7 +12,7 @@ export const brakeKinds = [
   'lost-base',
 ] as const;
 
-export type SafetyCheckKind = (typeof brakeKinds)[number];
+export type SafetyCheckKind = (typeof safetyCheckKinds)[number];
 
 /** Why the sync stops: a sentence for the user. */
 export interface SafetyCheck {

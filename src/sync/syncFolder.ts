@@ -11,13 +11,13 @@ import {
 import { baseOfCopy, isCopy } from './copiedFolder.js';
 import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
 import type { FolderRegistry } from './folder.js';
-import { followForgetting, noteForgetting } from './purgedNames.js';
+import { applyPurges, recordPurges } from './purgedNames.js';
 import { followIgnoreRules } from './ignoredPaths.js';
 import type { IgnoreRules } from './ignoreRules.js';
 import { IncomingRules } from './incomingRules.js';
 import { IndexFile } from './indexFile.js';
 import {
-  judgeNames,
+  checkNames,
   treesOf,
   isOutside,
   problemOfName,
@@ -162,7 +162,7 @@ class Sync {
       const { scan, map, selection } = view;
       view = undefined;
       this.renewStamps(scan.files);
-      noteForgetting(state, map);
+      recordPurges(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
       const judged = selection ?? this.judge(scan, map, state);
       ({ left } = judged);
@@ -336,7 +336,7 @@ class Sync {
     let scan = await scanNow();
     const listed = await store.readMap();
     this.index.know(base.keys());
-    const map = followForgetting(state, listed);
+    const map = applyPurges(state, listed);
     const paths = [...scan.files.keys(), ...scan.folders.keys()];
     const unknown = paths.filter((path) => spellings.otherFormOf(path) === undefined);
     spellings.addFiles(map.files);
@@ -364,7 +364,7 @@ class Sync {
       { local: scan.files, remote: map.files, base },
       (name) => !excluded.has(name) && !scan.isIgnored(name),
     );
-    const { trees, refused } = judgeNames(sound, profile);
+    const { trees, refused } = checkNames(sound, profile);
     const isWanted = (name: string): boolean =>
       !isOutside(name, profile) && problemOfName(name, profile) === undefined;
     const wanted = refused.length === 0 ? trees : treesOf(sound, isWanted);

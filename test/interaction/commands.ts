@@ -67,7 +67,7 @@ const table: Readonly<Record<string, Command | undefined>> = {
   campaign: (world, [id]) => world.server(id).node.campaign(),
   /** draw I 700ms: from its next timeout on, I draws this election timeout. */
   draw: (world, [id, time]) => {
-    world.drawTicks.set(world.server(id).id, milliseconds(time) / 10);
+    world.randomTicks.set(world.server(id).id, milliseconds(time) / 10);
   },
 
   update: (world, [id, name = '', version]) => {

@@ -11,7 +11,7 @@ export class World {
   /** Requests that left since they were last counted. */
   sent: RequestMessage[] = [];
   /** Election timeouts set by the script, in ticks. */
-  readonly drawTicks = new Map<number, number>();
+  readonly randomTicks = new Map<number, number>();
 
   private current: ManualCluster | undefined;
   private seenLeader = 'no leader';
@@ -25,8 +25,8 @@ export class World {
   }
 
   create(size: number, options: ConstructorParameters<typeof ManualCluster>[1]): void {
-    const drawElectionTicks = (id: number): number => this.drawTicks.get(id) ?? 60 + 6 * id;
-    const cluster = new ManualCluster(size, { ...options, drawElectionTicks });
+    const randomElectionTicks = (id: number): number => this.randomTicks.get(id) ?? 60 + 6 * id;
+    const cluster = new ManualCluster(size, { ...options, randomElectionTicks });
     this.current = cluster;
     cluster.onSent = (request) => {
       this.sent.push(request);

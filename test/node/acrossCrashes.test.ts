@@ -45,7 +45,7 @@ function nodeOn(disk: HandDisk): { node: RaftNode<CommandResult>; events: string
     defer: systemDefer,
     endOfTurn: systemDefer,
     snapshots: noSnapshots,
-    drawElectionTicks: () => 3,
+    randomElectionTicks: () => 3,
     replyAfter: 'majority',
     waitingCallsMax: 5,
     listener: {

@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { inPieces, systemDefer, TurnBatch } from '../../src/node/clock.js';
+import { inPieces, systemDefer, EventLoopBatch } from '../../src/node/clock.js';
 import { ManualDefer } from '../support/manualParts.js';
 
 describe('the items of one event-loop iteration', () => {
   it('are delivered together, in order', () => {
     const turns = new ManualDefer();
     const handed: (readonly string[])[] = [];
-    const batch = new TurnBatch<string>(turns.defer, (items) => handed.push(items));
+    const batch = new EventLoopBatch<string>(turns.defer, (items) => handed.push(items));
     for (const item of ['a', 'b']) batch.add(item);
     expect([handed, turns.size]).to.deep.equal([[], 1]);
     turns.work();
@@ -18,7 +18,7 @@ describe('the items of one event-loop iteration', () => {
   it('are discarded when the batch is cleared, and later ones are not', () => {
     const turns = new ManualDefer();
     const handed: (readonly string[])[] = [];
-    const batch = new TurnBatch<string>(turns.defer, (items) => handed.push(items));
+    const batch = new EventLoopBatch<string>(turns.defer, (items) => handed.push(items));
     batch.add('a');
     batch.clear();
     batch.add('b');

@@ -16,7 +16,7 @@ describe('a server that is about to stop', () => {
     const node = {
       handOver: (_to: unknown, done?: (end: LeadershipTransferResult) => void) =>
         done?.({ leader: bench.knownLeader, successor: null, failure: failed }),
-      beginLeaving: () => undefined,
+      beginDraining: () => undefined,
       knownLeader: bench.knownLeader,
       status: { waitingCalls: 0 },
     };
@@ -69,7 +69,7 @@ describe('a server that is about to stop', () => {
     const cluster = new ManualCluster(1);
     await cluster.advance(100);
     const accepted = cluster.update(0, 'a', 1);
-    cluster.server(0).node.beginLeaving();
+    cluster.server(0).node.beginDraining();
     const late = [cluster.update(0, 'b', 1), cluster.read(0, 'a')];
     await cluster.settle();
     expect([accepted.outcome, ...late.map(errorKind)]).to.deep.equal([true, 'stopped', 'stopped']);

@@ -178,7 +178,7 @@ describe('leader router: calls that are redirected', () => {
 
   it('names the leader while it stops, too', () => {
     const bench = RouterBench.knowing(2);
-    bench.router.beginLeaving();
+    bench.router.beginDraining();
     expect(() => bench.router.requireLeading(1_000))
       .to.throw(ServiceError)
       .with.property('leader', 2);

@@ -59,7 +59,7 @@ describe('a transfer of the leadership', () => {
   it('does not wait for a server that is down, or about to stop', async () => {
     const cluster = await ledByZero(5);
     cluster.crash(1);
-    cluster.server(2).node.beginLeaving();
+    cluster.server(2).node.beginDraining();
     const startMs = cluster.nowMs;
     expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.equal(
       'notHandedOver: server 1 does not answer; server 0 remains leader',

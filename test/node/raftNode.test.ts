@@ -45,7 +45,7 @@ class Bench {
       ticker: this.ticker,
       defer: systemDefer,
       snapshots: noSnapshots,
-      drawElectionTicks: () => {
+      randomElectionTicks: () => {
         this.draws += 1;
         return ELECTION_TICKS;
       },

@@ -3,7 +3,7 @@ import { ManualCluster } from '../support/manualCluster.js';
 
 describe('a restored server', () => {
   it('does not help at once to depose a leader that it has not heard yet', async () => {
-    const cluster = new ManualCluster(5, { drawElectionTicks: () => 60 });
+    const cluster = new ManualCluster(5, { randomElectionTicks: () => 60 });
     await cluster.campaign(0);
     cluster.cut(0, 4);
     await cluster.advance(5000);

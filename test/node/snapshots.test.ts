@@ -41,7 +41,7 @@ class Process {
       ticker: this.ticker,
       defer: this.turns.defer,
       snapshots: { entriesMax: 4, bytesMax: Infinity, chunkChars: 1 },
-      drawElectionTicks: () => 80,
+      randomElectionTicks: () => 80,
       replyAfter: 'majority',
       waitingCallsMax: 5,
       listener: {

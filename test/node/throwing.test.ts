@@ -23,7 +23,7 @@ function nodeOf(
     ticker,
     defer: systemDefer,
     snapshots: noSnapshots,
-    drawElectionTicks: () => 3,
+    randomElectionTicks: () => 3,
     replyAfter: 'majority',
     waitingCallsMax: 5,
     listener: listeners([listener], listenerThrew),

@@ -209,7 +209,7 @@ describe('5.2 leader election', () => {
 
   it('each timeout is randomized, so that servers do not stay in step', () => {
     let draws = 0;
-    const harness = new CoreHarness({ term: 1, drawElectionTicks: () => 100 + (draws += 1) });
+    const harness = new CoreHarness({ term: 1, randomElectionTicks: () => 100 + (draws += 1) });
     const timeouts = [harness.status.electionTimeoutTicks];
     const note = (): number => timeouts.push(harness.status.electionTimeoutTicks);
     harness.receive(append(harness.status, 1));

@@ -21,7 +21,7 @@ function record(seed: number): Recorded {
     if (id === 0) recorded.draws.push(ticks);
     return ticks;
   };
-  const cores = [0, 1, 2].map((id) => newCore({ id, drawElectionTicks: () => draw(id) }));
+  const cores = [0, 1, 2].map((id) => newCore({ id, randomElectionTicks: () => draw(id) }));
   const wires: Message[] = [];
   const step = (core: RaftCore, id: number, input: Input): void => {
     const output = core.step(input);
@@ -61,7 +61,7 @@ describe('determinism of the core', () => {
       const committed = outputs.flatMap((output) => output.committed);
       expect(committed, 'the run must have been worth recording').to.have.length.above(20);
       const replayedDraws = [...draws];
-      const core = newCore({ id: 0, drawElectionTicks: () => replayedDraws.shift() ?? Number.NaN });
+      const core = newCore({ id: 0, randomElectionTicks: () => replayedDraws.shift() ?? Number.NaN });
       for (const [position, input] of inputs.entries()) {
         expect(core.step(input)).to.deep.equal(outputs[position]);
       }

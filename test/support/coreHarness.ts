@@ -27,7 +27,7 @@ export interface CoreSetup {
   readonly entries?: readonly Entry[];
   readonly applied?: number;
   readonly config?: Partial<RaftConfig>;
-  readonly drawElectionTicks?: () => number;
+  readonly randomElectionTicks?: () => number;
   /** Whether storage batches become durable within the step that writes them; else `persist` does it. */
   readonly isDiskFast?: boolean;
 }
@@ -60,7 +60,7 @@ export function newCore(setup: CoreSetup = {}): RaftCore {
   return new RaftCore(
     { ...defaultRaftConfig, id, servers, ...config },
     { hardState: { term, votedFor }, base, entries, snapshot: deepFreeze(snapshot), applied },
-    setup.drawElectionTicks ?? (() => ELECTION_TICKS),
+    setup.randomElectionTicks ?? (() => ELECTION_TICKS),
   );
 }
 

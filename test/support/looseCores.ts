@@ -183,7 +183,7 @@ export class LooseCores {
       ...hardState,
       entries: [...entries],
       config,
-      drawElectionTicks: () => this.prng.between(60, 120),
+      randomElectionTicks: () => this.prng.between(60, 120),
     });
   }
 }

@@ -27,7 +27,7 @@ interface ClusterOptions {
   /** @default no server takes one */
   readonly snapshots?: SnapshotPolicy;
   /** A new election timeout of a server, in ticks. @default server I always draws 600 + 60 I milliseconds */
-  readonly drawElectionTicks?: (id: NodeId) => number;
+  readonly randomElectionTicks?: (id: NodeId) => number;
 }
 
 /**
@@ -55,7 +55,7 @@ export class ManualCluster {
       snapshots: options.snapshots ?? { ...noSnapshots, bytesMax: Infinity },
       replyAfter: options.replyAfter ?? 'majority',
       hasDirectory: false,
-      drawElectionTicks: options.drawElectionTicks ?? ((id) => 60 + 6 * id),
+      randomElectionTicks: options.randomElectionTicks ?? ((id) => 60 + 6 * id),
       turnMs: 0,
       defer: (id, host, run) => this.server(id).defer(host, run),
     });

@@ -22,7 +22,7 @@ export class Soak {
     this.size = this.prng.pick([1, 2, 3, 3, 4, 5, 5, 6, 7, 10]);
     const { prng } = this;
     this.cluster = new ManualCluster(this.size, {
-      drawElectionTicks: () => prng.between(60, 120),
+      randomElectionTicks: () => prng.between(60, 120),
       replyAfter: prng.chance(0.8) ? 'majority' : 'commit',
       rpcTimeoutMs: 500,
       raft: {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { judgeNames, problemOfName } from '../../src/sync/names.js';
+import { checkNames, problemOfName } from '../../src/sync/names.js';
 import type { Trees } from '../../src/sync/plan.js';
 
 function trees(local: readonly string[], remote: readonly string[], base: readonly string[] = []): Trees {
@@ -13,7 +13,7 @@ function trees(local: readonly string[], remote: readonly string[], base: readon
 }
 
 const refusedIn = (drawn: Trees, profile: 'classic' | 'tree' = 'classic'): string[] =>
-  judgeNames(drawn, profile).refused.map(({ name }) => name);
+  checkNames(drawn, profile).refused.map(({ name }) => name);
 
 describe('names from other clients', () => {
   const hostile: readonly (readonly [string, string])[] = [
@@ -58,7 +58,7 @@ describe('names from other clients', () => {
   });
 
   it('index.txt and what begins with a dot is nobody’s business in the classic profile', () => {
-    const { trees: kept, refused } = judgeNames(
+    const { trees: kept, refused } = checkNames(
       trees(['.git', 'index.txt', 'a'], ['.x', 'index.txt']),
       'classic',
     );
@@ -67,7 +67,7 @@ describe('names from other clients', () => {
   });
 
   it('nothing gets into the folder of the client itself', () => {
-    const { trees: kept } = judgeNames(trees([], ['.surfstore/base', '.surfstore', '.git/config']), 'tree');
+    const { trees: kept } = checkNames(trees([], ['.surfstore/base', '.surfstore', '.git/config']), 'tree');
     expect([...kept.remote.keys()]).to.deep.equal(['.git/config']);
   });
 
@@ -91,7 +91,7 @@ describe('names from other clients', () => {
   });
 
   it('refused files are in no tree of the plan', () => {
-    const { trees: kept, refused } = judgeNames(trees(['CON', 'a'], ['CON', 'a'], ['CON', 'a']), 'classic');
+    const { trees: kept, refused } = checkNames(trees(['CON', 'a'], ['CON', 'a'], ['CON', 'a']), 'classic');
     expect([...kept.local.keys(), ...kept.remote.keys(), ...kept.base.keys()]).to.deep.equal(['a', 'a', 'a']);
     expect(refused).to.deep.equal([{ name: 'CON', reason: 'the name is that of a device on Windows' }]);
   });

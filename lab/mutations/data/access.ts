@@ -4,7 +4,7 @@ const ours = 'our own';
 const access = 'src/server/listener/access.ts';
 const gate = 'src/server/listener/authorization.ts';
 const admission = 'src/server/listener/connectionLimit.ts';
-const surface = 'src/server/api/xmlrpcSurface.ts';
+const surface = 'src/server/api/xmlrpcApi.ts';
 const watched = 'src/config/watchedFiles.ts';
 
 function mutation(id: string, title: string, file: string, find: string, replace: string): Mutation {

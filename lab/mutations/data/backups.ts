@@ -23,8 +23,8 @@ const rows: readonly Row[] = [
   [
     'a restored cluster keeps the old id',
     restore,
-    'const id = drawId();',
-    'const id = backup.header.cluster ?? drawId();',
+    'const id = generateId();',
+    'const id = backup.header.cluster ?? generateId();',
   ],
   ['a backup needs no last line', reader, 'if (!this.isSealed)', 'if (this.number === 0)'],
   ['a block that a backup lacks goes unnoticed', blocks, 'if (!absent.has(hash)) count.lost.add(hash);', ''],

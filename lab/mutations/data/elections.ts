@@ -277,8 +277,8 @@ export const elections: readonly Mutation[] = [
     edits: [
       {
         file: electionTimer,
-        find: 'this.timeout = this.drawTicks();',
-        replace: 'if (this.timeout === 0) this.timeout = this.drawTicks();',
+        find: 'this.timeout = this.randomTicks();',
+        replace: 'if (this.timeout === 0) this.timeout = this.randomTicks();',
       },
     ],
   },

@@ -222,8 +222,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: '    this.toldLives = null;\n    this.matchIndex = 0;\n',
-        replace: '    this.toldLives = null;\n',
+        find: '    this.ackedIncarnations = null;\n    this.matchIndex = 0;\n',
+        replace: '    this.ackedIncarnations = null;\n',
       },
     ],
   },
@@ -445,7 +445,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: '    if (request.lives !== undefined) this.meetAll(request.lives);\n',
+        find: '    if (request.lives !== undefined) this.recordIncarnations(request.lives);\n',
         replace: '',
       },
     ],
@@ -481,7 +481,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'if (granted && roles.preCandidacy?.isInTurn === true && request.from < state.id) roles.stepDown();\n    else if (granted)',
+        find: 'if (granted && roles.preCandidacy?.isInElectionSlot === true && request.from < state.id) roles.stepDown();\n    else if (granted)',
         replace: 'if (granted)',
       },
     ],
@@ -493,8 +493,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'roles.preCandidacy?.isInTurn === true && request.from < state.id',
-        replace: 'roles.preCandidacy?.isInTurn === true',
+        find: 'roles.preCandidacy?.isInElectionSlot === true && request.from < state.id',
+        replace: 'roles.preCandidacy?.isInElectionSlot === true',
       },
     ],
   },
@@ -505,7 +505,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'roles.preCandidacy?.isInTurn === true && request.from < state.id',
+        find: 'roles.preCandidacy?.isInElectionSlot === true && request.from < state.id',
         replace: "state.role === 'preCandidate' && request.from < state.id",
       },
     ],

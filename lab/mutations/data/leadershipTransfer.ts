@@ -48,7 +48,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'a server that lags is chosen to take over',
       'openraft#2088',
       handOver,
-      'this.hasAnswered(each) && this.isLevel(each)',
+      'this.hasAnswered(each) && this.hasFullLog(each)',
       'this.hasAnswered(each)',
     ],
     ho07: [
@@ -69,7 +69,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'an offer stays valid when the leader has given up',
       ours,
       handOver,
-      "    if (this.offerRound !== null) leader.append('noop', '', 'commit');\n",
+      "    if (this.transferRound !== null) leader.append('noop', '', 'commit');\n",
       '',
     ],
     ho10: [

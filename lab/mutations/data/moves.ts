@@ -57,8 +57,8 @@ export const moveMutations: readonly Mutation[] = [
     'mv08',
     'servers of one cluster refuse each other during a move',
     membership,
-    'if (this.isOtherList(sender) && !areOneCluster(',
-    'if (this.isOtherList(sender) || this.isOtherList(sender) && !areOneCluster(',
+    'if (this.isOtherList(sender) && !haveSameClusterId(',
+    'if (this.isOtherList(sender) || this.isOtherList(sender) && !haveSameClusterId(',
   ),
   mutation(
     'mv09',

@@ -117,7 +117,7 @@ export const nodes: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: '    if (log.stableIndex < log.lastIndex || this.isAppendPutOff) return 0;\n',
+        find: '    if (log.stableIndex < log.lastIndex || this.isAppendDeferred) return 0;\n',
         replace: '',
       },
     ],

@@ -182,7 +182,7 @@ export const readsAndClients: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/progress.ts',
-        find: '    this.inFlight = null;\n    this.tellingLives = null;\n    if',
+        find: '    this.inFlight = null;\n    this.incarnationsInFlight = null;\n    if',
         replace: '    if',
       },
     ],

@@ -174,7 +174,7 @@ export const replication: readonly Mutation[] = [
     title: 'a follower that was put off gets its entries with the next heartbeat, not at the next tick',
     source: 'our own',
     edits: [
-      { file: leader, find: 'this.pacing.tick() || this.isAppendPutOff', replace: 'this.pacing.tick()' },
+      { file: leader, find: 'this.pacing.tick() || this.isAppendDeferred', replace: 'this.pacing.tick()' },
     ],
   },
   {

@@ -78,8 +78,8 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
   [
     'a call that is given up takes its handshake with it',
     'src/wire/http/client.ts',
-    'connection.isShakingHands && this.keepAlive',
-    'connection.isShakingHands && this.keepAlive && reusable',
+    'connection.isHandshaking && this.keepAlive',
+    'connection.isHandshaking && this.keepAlive && reusable',
   ],
 ];
 

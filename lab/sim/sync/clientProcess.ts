@@ -27,7 +27,7 @@ interface LifeOptions {
  * One process of a sync client. Every file operation and every call takes time, and none completes after the process
  * has been killed. A write that was in flight at that moment may be partly applied.
  */
-export class ClientLife {
+export class ClientProcess {
   readonly host: SimHost;
   steps = 0;
   /** The file of its most recent update. */

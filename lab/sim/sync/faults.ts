@@ -3,7 +3,7 @@ import type { Profile } from '../../../src/sync/names.js';
 import type { DriveTraits } from './drive.js';
 
 /** The troubles that real folders, disks and machines bring; a run has any number of them. */
-export const hardshipKinds = [
+export const syncFaultKinds = [
   'refusedNames',
   'letterCase',
   'accents',
@@ -21,21 +21,21 @@ export const hardshipKinds = [
   'interruptedDownloads',
 ] as const;
 
-export type Hardship = (typeof hardshipKinds)[number];
+export type SyncFault = (typeof syncFaultKinds)[number];
 
-export function drawHardships(random: Prng): Hardship[] {
+export function randomSyncFaults(random: Prng): SyncFault[] {
   const share = random.pick([0.1, 0.3, 0.3, 0.6]);
-  return hardshipKinds.filter(() => random.chance(share));
+  return syncFaultKinds.filter(() => random.chance(share));
 }
 
 /** The disk of one folder. The first folder takes every name, and the second has every trait of the run. */
 export function drawDrive(
   random: Prng,
   id: number,
-  hardships: readonly Hardship[],
+  hardships: readonly SyncFault[],
   profile: Profile,
 ): DriveTraits {
-  const has = (hardship: Hardship): boolean =>
+  const has = (hardship: SyncFault): boolean =>
     (random.chance(0.5) || id === 1) && hardships.includes(hardship);
   const hasNoLinks = has('noLinks');
   const mounts =

@@ -1,7 +1,7 @@
 import type { Prng } from '../prng.js';
 import type { VirtualTime } from '../simHost.js';
 import { OWN_FOLDER } from '../../../src/sync/names.js';
-import type { Hardship } from './faults.js';
+import type { SyncFault } from './faults.js';
 import type { SimFolder } from './simFolder.js';
 
 const WRONG_CLOCK_MS = 40 * 86_400_000;
@@ -9,7 +9,7 @@ const WRONG_CLOCK_MS = 40 * 86_400_000;
 const JUMPS_APART_MS = 2_100;
 
 /** Faults of a client's machine, injected while its user and its client work. They end when all other faults end. */
-export class Mishaps {
+export class MachineFaults {
   /** How far the clock is off now. */
   skewMs = 0;
   private isOver = false;
@@ -21,7 +21,7 @@ export class Mishaps {
     private readonly note: (what: string) => void,
   ) {}
 
-  start(hardships: readonly Hardship[]): void {
+  start(hardships: readonly SyncFault[]): void {
     const wrongMs = this.random.pick([WRONG_CLOCK_MS, -WRONG_CLOCK_MS]);
     if (hardships.includes('clockJumps')) this.repeat(JUMPS_APART_MS, () => this.jump(wrongMs));
     if (hardships.includes('fullDisk')) this.repeat(0, () => this.fill());

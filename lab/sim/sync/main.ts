@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
 import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
-import { hardshipKinds, type Hardship } from './faults.js';
+import { syncFaultKinds, type SyncFault } from './faults.js';
 import { drawSyncPlan } from './syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from './syncRun.js';
 
@@ -9,7 +9,7 @@ import { runSyncPlan, type SyncRunResult } from './syncRun.js';
 interface Flags {
   readonly seeds: number;
   readonly seed: number;
-  readonly with?: readonly (Hardship | 'none')[];
+  readonly with?: readonly (SyncFault | 'none')[];
   readonly trace?: boolean;
   readonly keepGoing?: boolean;
 }
@@ -27,7 +27,7 @@ const flags = new Command('sync-sim')
   .option('--seed <n>', 'the first seed; printed', wholeNumber, Date.now() % 2 ** 31)
   .addOption(
     new Option('--with <hardships...>', 'these and no others (default: drawn)').choices([
-      ...hardshipKinds,
+      ...syncFaultKinds,
       'none',
     ]),
   )

@@ -1,5 +1,5 @@
 import { Socket } from 'node:net';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply, ServerRequest } from '../../../src/wire/http/message.js';
 

@@ -1,6 +1,6 @@
 import { BlocksHttp } from '../../../src/server/api/blocksHttp.js';
 import { Collections, referencedBlocks } from '../../../src/server/api/collections.js';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import {
   type AsideBlocks,
   type BlockStore,

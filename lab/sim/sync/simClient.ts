@@ -6,8 +6,8 @@ import type { SyncOperation } from '../../../src/sync/plan.js';
 import { syncFolder, type SyncResult } from '../../../src/sync/syncFolder.js';
 import { Drive } from './drive.js';
 import type { AttributeLedger } from './attributeLedger.js';
-import { ClientLife, type LastStep } from './clientProcess.js';
-import { Mishaps } from './machineFaults.js';
+import { ClientProcess, type LastStep } from './clientProcess.js';
+import { MachineFaults } from './machineFaults.js';
 import { SimFolder } from './simFolder.js';
 import { SimRules } from './simRules.js';
 import { SimStore, type StoreWorld } from './simStore.js';
@@ -53,12 +53,12 @@ interface ClientWorld extends StoreWorld {
 export class SimClient {
   readonly folder: SimFolder;
   readonly user: SimUser;
-  readonly mishaps: Mishaps;
+  readonly mishaps: MachineFaults;
   private readonly hasOwnIndex: boolean;
   private readonly rules: SimRules;
   /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
   private readonly lost = new Set<string>();
-  private life: ClientLife | undefined;
+  private life: ClientProcess | undefined;
   private lives = 0;
   private isChaos = true;
   /** When the last sync began. */
@@ -98,7 +98,7 @@ export class SimClient {
       },
     );
     this.user = new SimUser(id, this.folder, world.names, ledger, attributes, random.fork(1));
-    this.mishaps = new Mishaps(world.time, this.folder, random.fork(2), (what) => this.note('mishap', what));
+    this.mishaps = new MachineFaults(world.time, this.folder, random.fork(2), (what) => this.note('mishap', what));
     this.rules = new SimRules(world.names, random.fork(3));
     this.hasOwnIndex = id === 1 && world.names.hardships.includes('ownIndex');
   }
@@ -209,7 +209,7 @@ export class SimClient {
         : undefined;
     this.lives += 1;
     const name = `${this.id}.${this.lives}`;
-    const life = new ClientLife(world.time, random.fork(10 + this.lives), {
+    const life = new ClientProcess(world.time, random.fork(10 + this.lives), {
       name,
       stepMaxMs: plan.stepMaxMs,
       lastStep: isKilled ? drawLastStep(random, plan.lastStepMax) : killedInDownload,
@@ -275,7 +275,7 @@ export class SimClient {
       ledger.checkConflict(this.id, name, operation.content);
   }
 
-  private ended(life: ClientLife, isDryRun: boolean, result: SyncResult): void {
+  private ended(life: ClientProcess, isDryRun: boolean, result: SyncResult): void {
     if (this.life !== life) return;
     const { counts, ledger } = this.world;
     this.life = undefined;
@@ -309,7 +309,7 @@ export class SimClient {
       ledger.fail('no temporary file outlasts a sync', `folder ${this.id}: ${stayed.join()}`);
   }
 
-  private failed(life: ClientLife, error: unknown, hasPlan: boolean): void {
+  private failed(life: ClientProcess, error: unknown, hasPlan: boolean): void {
     if (this.life !== life) return;
     if (error instanceof DeadlinePassed) {
       this.world.counts.deadlines += 1;
@@ -330,7 +330,7 @@ export class SimClient {
     );
   }
 
-  private kill(life: ClientLife): void {
+  private kill(life: ClientProcess): void {
     const { random, plan, world, folder } = this;
     life.kill();
     this.life = undefined;

@@ -14,7 +14,7 @@ import {
   type StoredBlocks,
   type UpdateResult,
 } from '../../../src/sync/store.js';
-import type { ClientLife } from './clientProcess.js';
+import type { ClientProcess } from './clientProcess.js';
 import type { Ledger } from './ledger.js';
 import type { SimAnswer, SimRequest } from './servedHttp.js';
 import type { SimBlocks } from './simBlocks.js';
@@ -42,7 +42,7 @@ export class SimStore implements Store {
   private blockServer: number;
 
   constructor(
-    private readonly life: ClientLife,
+    private readonly life: ClientProcess,
     private readonly world: StoreWorld,
     private readonly random: Prng,
   ) {

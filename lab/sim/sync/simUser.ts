@@ -1,7 +1,7 @@
 import type { Prng } from '../prng.js';
 import { foldedName } from '../../../src/sync/plan.js';
 import type { AttributeLedger } from './attributeLedger.js';
-import type { Hardship } from './faults.js';
+import type { SyncFault } from './faults.js';
 import type { Ledger } from './ledger.js';
 import type { SimFolder } from './simFolder.js';
 
@@ -18,7 +18,7 @@ const FOLDER_MODES = [0o700, 0o750, 0o755];
 export interface UserNames {
   readonly files: readonly string[];
   readonly folders: readonly string[];
-  readonly hardships: readonly Hardship[];
+  readonly hardships: readonly SyncFault[];
 }
 
 /**
@@ -49,7 +49,7 @@ export class SimUser {
   act(): string {
     const before = this.folder.paths;
     const isArranging = this.names.folders.length > 0 && this.random.chance(0.4);
-    const what = this.meetHardship() ?? (isArranging ? this.arrange() : this.work());
+    const what = this.injectFault() ?? (isArranging ? this.arrange() : this.work());
     this.attributes.cameOrWent(before, this.folder.paths);
     return what;
   }
@@ -67,12 +67,12 @@ export class SimUser {
   }
 
   /** Undefined when the user does something ordinary. */
-  private meetHardship(): string | undefined {
+  private injectFault(): string | undefined {
     const { random, names, client } = this;
     const isTree = names.folders.length > 0;
     const owner = (): string => random.pick([`${client}`, `${client}`, '']);
     const inside = (): string => (isTree && random.chance(0.5) ? '/in.txt' : '.txt');
-    const actions: Partial<Record<Hardship, () => string | undefined>> = {
+    const actions: Partial<Record<SyncFault, () => string | undefined>> = {
       refusedNames: () => this.save(random.pick(['what?.txt', `10:30${inside()}`])),
       accents: () => this.save(`café${client}${inside()}`),
       letterCase: () => this.changeCase(`case${owner()}`, inside()),

@@ -3,7 +3,7 @@ import type { Plan } from '../plan.js';
 import { Prng } from '../prng.js';
 import type { Profile } from '../../../src/sync/names.js';
 import type { DriveTraits } from './drive.js';
-import { drawDrive, drawHardships, type Hardship } from './faults.js';
+import { drawDrive, randomSyncFaults, type SyncFault } from './faults.js';
 import type { BlocksBehaviour } from './simBlocks.js';
 import type { WireBehaviour } from './wire.js';
 
@@ -34,7 +34,7 @@ export interface SyncPlan {
   readonly cluster: Plan;
   /** Whether the folders have subfolders, permissions and times that travel. */
   readonly profile: Profile;
-  readonly hardships: readonly Hardship[];
+  readonly hardships: readonly SyncFault[];
   readonly wire: WireBehaviour;
   readonly blocks: BlocksBehaviour;
   /** Names that users choose from. */
@@ -53,13 +53,13 @@ export interface SyncPlan {
 const SYNC_FORK = 40;
 const PROFILE_FORK = 42;
 const SHARED_FORK = 43;
-const HARDSHIPS_FORK = 44;
+const FAULTS_FORK = 44;
 const DRIVES_FORK = 45;
 
 /** A cluster as the simulator draws it, with folders in the place of its clients. */
 export function drawSyncPlan(
   seed: number,
-  hardships: readonly Hardship[] = drawHardships(new Prng(seed).fork(HARDSHIPS_FORK)),
+  hardships: readonly SyncFault[] = randomSyncFaults(new Prng(seed).fork(FAULTS_FORK)),
 ): SyncPlan {
   const profile = new Prng(seed).fork(PROFILE_FORK).chance(0.5) ? 'tree' : 'classic';
   const drives = new Prng(seed).fork(DRIVES_FORK);

@@ -20,7 +20,7 @@ export const MIGRATED = '26f7e91-';
  * A cluster name allows copies of all directories to run at other addresses with the same cluster id as the originals.
  * So if either server has a cluster name, only the name is compared.
  */
-export function areOneCluster(
+export function haveSameClusterId(
   own: Pick<Sender, 'cluster' | 'isNamed'>,
   other: Pick<Sender, 'cluster' | 'isNamed'>,
 ): boolean {

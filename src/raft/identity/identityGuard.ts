@@ -1,5 +1,5 @@
 import { Promotions, newestOf, withPromotion, writePromotion } from './promotions.js';
-import { areOneCluster, bootstrapIdentityOf, readBootstrapEntry, writeBootstrapEntry } from './bootstrap.js';
+import { haveSameClusterId, bootstrapIdentityOf, readBootstrapEntry, writeBootstrapEntry } from './bootstrap.js';
 import type { PeerMismatch } from '../output.js';
 import type { RaftState } from '../state.js';
 import { RejectedPeers } from './rejectedPeers.js';
@@ -76,19 +76,19 @@ export class IdentityGuard {
 
   /**
    * @param stored null for a new directory
-   * @param drawId generates a new id on each call, for a cluster, a directory or an incarnation
+   * @param generateId generates a new id on each call, for a cluster, a directory or an incarnation
    */
   constructor(
     private readonly state: StateView,
     stored: Identity | null,
-    private readonly drawId: () => string,
+    private readonly generateId: () => string,
   ) {
     this.admitted = new Promotions(state.log);
     this.identityIndex = state.log.firstIndex - 1;
     if (!state.config.hasDirectory) return;
-    const known = stored ?? bootstrapIdentityOf(drawId());
+    const known = stored ?? bootstrapIdentityOf(generateId());
     this.life = { starts: known.starts, run: known.run };
-    this.setIdentity({ ...known, starts: known.starts + 1, run: drawId() });
+    this.setIdentity({ ...known, starts: known.starts + 1, run: generateId() });
     if (!this.isVoter) this.demote();
   }
 
@@ -194,7 +194,7 @@ export class IdentityGuard {
     if (identity?.standing !== 'founder' || this.bootstrapId !== null) return ['noop', ''];
     return [
       'cluster',
-      writeBootstrapEntry(this.state.id, identity, this.sighted, identity.cluster ?? this.drawId()),
+      writeBootstrapEntry(this.state.id, identity, this.sighted, identity.cluster ?? this.generateId()),
     ];
   }
 
@@ -302,7 +302,7 @@ export class IdentityGuard {
       if (server === undefined || server === this.state.id) return;
       this.acknowledgements.set(server, Math.max(this.acknowledgedBy(server), index));
     });
-    if (request.lives !== undefined) this.meetAll(request.lives);
+    if (request.lives !== undefined) this.recordIncarnations(request.lives);
   }
 
   /** Applies newly committed `cluster` and `admit` entries to the identity. */
@@ -326,7 +326,7 @@ export class IdentityGuard {
   /** `stranger` means an unbootstrapped peer of a server that has a cluster: the refusal tells it which to join. */
   private reasonToRefuse(sender: Sender): RefusalReason | 'stranger' | null {
     const { identity } = this;
-    if (this.isOtherList(sender) && !areOneCluster(this.sender ?? { cluster: null }, sender)) return 'roster';
+    if (this.isOtherList(sender) && !haveSameClusterId(this.sender ?? { cluster: null }, sender)) return 'roster';
     if (identity === null || sender.directory === '') return null;
     if (identity.cluster === null || identity.cluster === sender.cluster) return null;
     // Bootstrap members have no state to lose, so they follow any server that leads them into its cluster.
@@ -452,7 +452,7 @@ export class IdentityGuard {
 
   private startOver(): void {
     const { identity } = this;
-    if (identity !== null) this.setIdentity({ ...identity, directory: this.drawId(), standing: 'learner' });
+    if (identity !== null) this.setIdentity({ ...identity, directory: this.generateId(), standing: 'learner' });
   }
 
   /**
@@ -477,7 +477,7 @@ export class IdentityGuard {
     return true;
   }
 
-  private meetAll(lives: Readonly<Record<NodeId, Incarnation>>): void {
+  private recordIncarnations(lives: Readonly<Record<NodeId, Incarnation>>): void {
     const { identity } = this;
     if (identity === null) return;
     const newer = this.state.peers.flatMap((peer) => {
@@ -503,7 +503,7 @@ export class IdentityGuard {
     return reason;
   }
 
-  private report(estrangement: PeerMismatch, claim: string): void {
-    if (this.strangers.isNews(estrangement, claim)) this.mismatches.push(estrangement);
+  private report(peerMismatch: PeerMismatch, claim: string): void {
+    if (this.strangers.isNews(peerMismatch, claim)) this.mismatches.push(peerMismatch);
   }
 }

@@ -9,7 +9,7 @@ import type { Role } from '../../raft/types.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
 import { sendJson } from './jsonCall.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 /** How PySyncObj numbers the roles. */
 const STATES: Readonly<Record<Role, 0 | 1 | 2>> = { follower: 0, preCandidate: 1, candidate: 1, leader: 2 };

@@ -9,7 +9,7 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 import { answerError, queryOf } from './blocksHttp.js';
 import { checkTimeout, TIMEOUT_MS } from './commands.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 /** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
 const UNDER_WAY_MAX = 2;

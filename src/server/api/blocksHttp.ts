@@ -10,7 +10,7 @@ import type { RaftNode } from '../../node/raftNode.js';
 import { blockErrorOf } from './method.js';
 import { readJson, sendJson } from './jsonCall.js';
 import { InputError, notJson } from './commands.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 const PREFIX = '/blocks/';
 const STORED = '/blocks/stored';

@@ -4,7 +4,7 @@ import { waitFor, type PendingCall } from '../../node/pendingRequests.js';
 import { sendJson } from './jsonCall.js';
 import { checkTimeout, InputError } from './commands.js';
 import { answerError, queryOf } from './blocksHttp.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 /** Limit on concurrently waiting clients. */
 const WAITING_MAX = 1_000;

@@ -12,7 +12,7 @@ import type { FileList } from '../stateMachine/fileMetadata.js';
 import { answerError, jsonObjectIn } from './blocksHttp.js';
 import { readJson, sendJson } from './jsonCall.js';
 import { InputError, TIMEOUT_MS } from './commands.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 const USAGE = '/blocks';
 const COLLECTION = '/blocks/collection';

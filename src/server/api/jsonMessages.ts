@@ -25,7 +25,7 @@ import {
 } from './commands.js';
 import type { KeyValueService } from './keyValueService.js';
 import { SharedJson } from './sharedJson.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 /** The reply to a message (course assignment 001). In a `fail`, `error` and `outcome` are machine-readable. */
 type JsonReply =

@@ -16,7 +16,7 @@ import {
 } from './commands.js';
 import type { KeyValueService, WaitOptions, WriteLimits } from './keyValueService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';
-import type { Route } from './surfaces.js';
+import type { Route } from './apis.js';
 
 const LIST = '/keys';
 const PREFIX = '/keys/';

@@ -59,14 +59,14 @@ export class KeyValueService {
 
   /** @throws ServiceError, TooLargeError */
   async put(key: string, value: JsonValue, limits: WriteLimits): Promise<void> {
-    const left = await this.refuseNewStep(key, limits);
+    const left = await this.refuseNewDotKey(key, limits);
     const result = await this.write({ type: 'kvPut', key, value }, left);
     if (result !== 'applied') throw new Error(`a put gave ${result}`);
   }
 
   /** @throws ServiceError, TooLargeError; InputError when the value under the key cannot be appended to */
   async append(key: string, items: readonly JsonValue[], limits: WriteLimits): Promise<void> {
-    const left = await this.refuseNewStep(key, limits);
+    const left = await this.refuseNewDotKey(key, limits);
     const result = await this.write({ type: 'kvAppend', key, items }, left);
     if (result === 'notAList') throw new InputError('the value under this key is not a list');
     if (result === 'tooLarge') throw new TooLargeError('the list under this key would become too long');
@@ -131,7 +131,7 @@ export class KeyValueService {
    * usable if an earlier version created them.
    * @returns the limits with the remaining time
    */
-  private async refuseNewStep(key: string, limits: WriteLimits): Promise<WriteLimits> {
+  private async refuseNewDotKey(key: string, limits: WriteLimits): Promise<WriteLimits> {
     if (key !== '.' && key !== '..') return limits;
     const startedAt = performance.now();
     if ((await this.get(key, limits)) === undefined)
@@ -167,7 +167,7 @@ export class KeyValueService {
         sessions.begin() ??
         (isRefused || this.parts.opensByEntry?.() === true
           ? sessions.beginIn(await this.openSession({ timeoutMs: leftMs(), caller: opening, whenElsewhere }))
-          : this.beginInOwn());
+          : this.beginInImplicitSession());
       try {
         const routed = await propose(call.request, () => call.end('used'));
         const isForgotten = routed.result === 'sessionExpired';
@@ -184,7 +184,7 @@ export class KeyValueService {
   /**
    * Begins a request that opens its own session, so that a write takes one entry. Only these session ids begin with 0.
    */
-  private beginInOwn(): NumberedCall {
+  private beginInImplicitSession(): NumberedCall {
     const { sessions, ownDigits, lastApplied } = this.parts;
     return sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
   }

@@ -4,7 +4,7 @@ import type { LeaderAddress } from '../../protocol/errors.js';
 import { whyNotReady } from '../../node/readiness.js';
 import { escapeText } from '../../wire/xmlrpc/index.js';
 import type { StatusSource } from './adminStatus.js';
-import type { Page, Pages, RequestLevels, Route } from './surfaces.js';
+import type { Page, Pages, RequestLevels, Route } from './apis.js';
 
 const TEXT = 'text/plain; charset=utf-8';
 

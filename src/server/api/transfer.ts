@@ -25,11 +25,11 @@ export async function transfer({ node, id, limitMs }: TransferSetup, to?: NodeId
   if (end === null || leader === null)
     throw new ServiceError('steppedDown', 'this server stopped leading, and knows of no successor yet');
   if (leader !== id && leader === (to ?? leader)) return leader;
-  throw new ServiceError('notHandedOver', handOverText(end, limitMs));
+  throw new ServiceError('notHandedOver', transferFailureText(end, limitMs));
 }
 
 /** Describes why a leadership transfer failed. */
-export function handOverText(
+export function transferFailureText(
   { leader, successor, failure }: LeadershipTransferResult,
   limitMs: number,
 ): string {

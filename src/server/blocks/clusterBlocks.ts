@@ -139,7 +139,7 @@ export class ClusterBlocks {
   async copyHere(hash: string): Promise<boolean> {
     const { block, silent } = await this.askPeers(hash);
     if (block !== undefined) await this.own.put(block, hash);
-    else if (silent.length > 0) throw perhapsElsewhere(silent);
+    else if (silent.length > 0) throw mayBeElsewhereError(silent);
     return block !== undefined;
   }
 
@@ -186,7 +186,7 @@ export class ClusterBlocks {
         hash,
         [this.self, ...lacking].filter((each) => homes.includes(each)),
       );
-    } else if (silent.length > 0) throw perhapsElsewhere(silent);
+    } else if (silent.length > 0) throw mayBeElsewhereError(silent);
     return block;
   }
 
@@ -236,7 +236,7 @@ export class ClusterBlocks {
 }
 
 /** @param silent why servers did not answer */
-function perhapsElsewhere(silent: readonly string[]): BlocksUnavailableError {
+function mayBeElsewhereError(silent: readonly string[]): BlocksUnavailableError {
   return new BlocksUnavailableError(
     `no server that answers has the block; another one may have it: ${silent.join('; ')}`,
   );

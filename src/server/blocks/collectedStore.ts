@@ -266,7 +266,7 @@ class SharedSweep {
 
   async setAsideAllBut(files: ReadonlySet<string>): Promise<void> {
     const { isDry, graceMs } = this.collection;
-    await forEachOf(this.whileOfUse(this.store.list(), this.moving), AT_ONCE, async (block) => {
+    await forEachOf(this.untilAborted(this.store.list(), this.moving), AT_ONCE, async (block) => {
       const { hash, bytes, usedAt } = block;
       if (files.has(hash)) this.count('referenced', bytes);
       else if (this.isYoung(usedAt)) this.count('spared', bytes);
@@ -282,7 +282,7 @@ class SharedSweep {
   async settleAside(files: ReadonlySet<string>): Promise<void> {
     const { aside, settling } = this;
     const { id, isDry } = this.collection;
-    await forEachOf(this.whileOfUse(this.allAside(), settling), AT_ONCE, async (block) => {
+    await forEachOf(this.untilAborted(this.allAside(), settling), AT_ONCE, async (block) => {
       const { hash, collection, bytes, since } = block;
       if (collection !== id && since >= this.begunAt - OTHERS_MS) this.count('spared', bytes);
       else if (files.has(hash)) {
@@ -315,7 +315,7 @@ class SharedSweep {
         yield block;
   }
 
-  private async *whileOfUse<T>(items: AsyncIterable<T>, failures: Failures): AsyncIterable<T> {
+  private async *untilAborted<T>(items: AsyncIterable<T>, failures: Failures): AsyncIterable<T> {
     for await (const item of items) {
       if (this.collection.isAbandoned() || failures.isHopeless) return;
       yield item;

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connectionFailureText } from '../../wire/net/connections.js';
 import { redactUrls } from '../../wire/net/credentials.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
-import { SilenceWatch, sharedPing, travelMsOf } from '../../wire/net/silence.js';
+import { SilenceWatch, sharedPing, transferMsOf } from '../../wire/net/silence.js';
 import { BlockStoreFullError } from './blockStore.js';
 import { BlocksUnavailableError } from './clusterBlocks.js';
 
@@ -110,7 +110,7 @@ export class S3Http {
       headers: Object.fromEntries(new Headers(init.headers)),
       body: init.body instanceof Uint8Array ? init.body : new Uint8Array(),
     };
-    const lastAt = performance.now() + silenceMs + travelMsOf(request.body.length);
+    const lastAt = performance.now() + silenceMs + transferMsOf(request.body.length);
     for (let attempt = 1; !this.isClosed;) {
       const sent = await this.send(request, silenceMs);
       const outcome = 'reason' in sent ? sent : judge(request, sent);
@@ -162,7 +162,7 @@ export class S3Http {
         response.on('end', () => end({ response, body: Buffer.concat(chunks) }));
         response.on('error', (error) => fail(error, false));
       });
-      const watch = new SilenceWatch({ silenceMs, busy: { forMs: travelMsOf(body.length), ping } }, () => {
+      const watch = new SilenceWatch({ silenceMs, busy: { forMs: transferMsOf(body.length), ping } }, () => {
         end({ reason: `does not answer: silent for ${silenceMs} ms`, again: 'never', isUnsettled: true });
         request.destroy();
         // After a failover the other idle connections are dead too, and each would cost the same timeout.

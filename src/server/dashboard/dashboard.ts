@@ -1,7 +1,7 @@
 import { dashboardFolder } from '../../config/builtFiles.js';
 import type { StatusSource } from '../api/adminStatus.js';
 import type { ChaosHooks } from '../api/chaosHooks.js';
-import type { Route } from '../api/surfaces.js';
+import type { Route } from '../api/apis.js';
 import { sendJson } from '../api/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';

@@ -10,7 +10,7 @@ import { comparePeerDisks } from './peerDisks.js';
  * Starts the periodic checks, which measure disk space, compare it with the peers' and log problems. Returns a function
  * that stops them.
  */
-export function checkRegularly(
+export function startPeriodicChecks(
   { cluster, options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,
   { node }: Replica,

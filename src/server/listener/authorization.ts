@@ -4,7 +4,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access } from './access.js';
 import { isShortCall } from './beyondLimit.js';
-import type { RequestLevels, Route } from '../api/surfaces.js';
+import type { RequestLevels, Route } from '../api/apis.js';
 
 /**
  * Authorizes a request from its headers alone, so that the body of a rejected request is never buffered. XML-RPC calls

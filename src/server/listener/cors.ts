@@ -7,7 +7,7 @@ import { addHeaders } from './addedHeaders.js';
  * The CORS policy: decides which web pages may use this server. Any site can send requests from its visitors' browsers,
  * including one that crashes this server. Browsers send the page's origin; other clients send no Origin.
  */
-export class PageOrigins {
+export class CorsPolicy {
   private readonly allowed: ReadonlySet<string>;
 
   /** @param allowed origins in addition to this server's own, such as `http://localhost:3000` */
@@ -52,7 +52,7 @@ function isOwnPage(origin: string, headers: IncomingHttpHeaders): boolean {
  * Answers a CORS preflight request, which a browser sends before any cross-origin request that a form could not send.
  * Returns false for any other request.
  */
-export function answersPreflight(call: HttpCall): boolean {
+export function answersCorsPreflight(call: HttpCall): boolean {
   const { method, headers } = call.request;
   const asked = headers['access-control-request-method'];
   if (method !== 'OPTIONS' || headers.origin === undefined || asked === undefined) return false;

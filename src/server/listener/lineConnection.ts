@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
 import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
-import type { LineApi } from '../api/surfaces.js';
+import type { LineApi } from '../api/apis.js';
 
 /** The timeouts of a JSON lines connection, in milliseconds. */
 export interface LineTimeouts {

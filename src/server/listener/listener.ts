@@ -12,13 +12,13 @@ import {
 } from './connectionLimit.js';
 import { misdirected, unsupportedPrecondition } from './requestChecks.js';
 import { ProtocolSwitch, type SwitchTimeouts } from './protocolSwitch.js';
-import { answersPreflight, PageOrigins } from './cors.js';
+import { answersCorsPreflight, CorsPolicy } from './cors.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/pages.js';
-import type { Apis } from '../api/surfaces.js';
+import type { Apis } from '../api/apis.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
 
 /** The keep-alive timeout of idle connections, which peers and clients reuse. */
@@ -27,7 +27,7 @@ const KEEP_ALIVE_MS = 300_000;
 const PROBE_AFTER_MS = 30_000;
 /** On close, pending responses get this long to be sent before connections are destroyed. */
 const CLOSE_GRACE_MS = 1_000;
-const NOTHING_HERE =
+const NOT_FOUND_TEXT =
   'Not found. GET / lists what this server offers: the dashboard at /ui/, XML-RPC calls by POST at /RPC2 (or /), keys at /keys/KEY, ' +
   'JSON messages by POST at /messages, the status at /admin/status.';
 const SWITCH_TIMEOUTS: SwitchTimeouts & TlsTimeouts = {
@@ -58,7 +58,7 @@ export class HttpListener {
   private readonly connections: ConnectionLimit;
   private readonly beyondLimit: BeyondLimit;
   private readonly fastPath: FastPath;
-  private readonly origins: PageOrigins;
+  private readonly origins: CorsPolicy;
   private readonly hosts: AllowedHosts | undefined;
   private readonly gate: Authorization | undefined;
 
@@ -74,7 +74,7 @@ export class HttpListener {
     limits: ConnectionLimits = NO_CONNECTION_LIMITS,
     tls?: TlsOffer,
   ) {
-    this.origins = new PageOrigins(surfaces.allowedOrigins);
+    this.origins = new CorsPolicy(surfaces.allowedOrigins);
     this.hosts = surfaces.allowedHosts && new AllowedHosts(surfaces.allowedHosts);
     const { access } = surfaces;
     this.gate = access && new Authorization(access, limits.peerHeader);
@@ -178,7 +178,7 @@ export class HttpListener {
       call.refuse(refusal);
       return;
     }
-    if (answersPreflight(call)) return;
+    if (answersCorsPreflight(call)) return;
     if (isXmlRpc) {
       const xmlrpc = isAdmitted ? this.surfaces.xmlrpc : this.beyondLimit.xmlrpcFor(call);
       const gated = this.gate === undefined ? xmlrpc : this.gate.xmlrpcFor(call, xmlrpc);
@@ -191,7 +191,7 @@ export class HttpListener {
     if (route !== undefined) route.handle(call);
     else if (page !== undefined) servePage(call, page);
     else if (path === '/') handleXmlRpc(call, this.surfaces.xmlrpc);
-    else call.text(404, NOTHING_HERE, { Connection: 'close' });
+    else call.text(404, NOT_FOUND_TEXT, { Connection: 'close' });
   };
 }
 

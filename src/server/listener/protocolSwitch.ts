@@ -5,7 +5,7 @@ import type { FastPath } from '../../wire/http/fastPath.js';
 import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
 import type { Access } from './access.js';
 import { LineConnection, type LineTimeouts } from './lineConnection.js';
-import type { LineApi } from '../api/surfaces.js';
+import type { LineApi } from '../api/apis.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
 export interface SwitchTimeouts extends LineTimeouts, RequestTimeouts {

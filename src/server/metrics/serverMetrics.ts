@@ -6,7 +6,7 @@ import type { BlockUsage } from '../blocks/blockStore.js';
 import type { BlockEvents } from '../blocks/clusterBlocks.js';
 import type { AlertConditions, Readings } from '../health/sample.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
-import { concernMetrics } from './concernMetrics.js';
+import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
 import { readingsOf, statusGauges } from './statusGauges.js';
 import { type CheapCounter, CheapCounters, type Now, onceForEach } from './tallies.js';

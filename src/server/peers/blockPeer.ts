@@ -7,7 +7,7 @@ import { PeerUnavailableError, type BlockPeer } from '../blocks/clusterBlocks.js
 import { HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { membersOf, questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
-import { sharedPing, travelMsOf } from '../../wire/net/silence.js';
+import { sharedPing, transferMsOf } from '../../wire/net/silence.js';
 import { LinkCutError, type PeerClient } from './peerClient.js';
 
 /** Limit on concurrent requests to one peer. Writes and reads each have their own limit of this size. */
@@ -90,7 +90,7 @@ export class HttpBlockPeer implements BlockPeer {
       bodyBytesMax: (status) => (status === 200 && method === 'GET' ? BLOCK_BYTES_MAX : TEXT_BYTES_MAX),
       headMs: method === 'PUT' ? undefined : HEAD_MS,
     };
-    const busy = { forMs: travelMsOf(body?.length ?? 0), ping: this.ping };
+    const busy = { forMs: transferMsOf(body?.length ?? 0), ping: this.ping };
     return (method === 'PUT' ? this.writes : this.reads).run(0, async () => {
       if (performance.now() < this.skippedUntil)
         throw new PeerUnavailableError(`server ${id} did not answer a moment ago`);

@@ -157,7 +157,7 @@ function address(fields: Fields): Address {
   const acknowledged =
     fields['acknowledged'] === undefined ? {} : { acknowledged: count(fields, 'acknowledged') };
   const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
-  const met = fields['met'] === undefined ? {} : { met: lifeOf(fieldsOf(fields['met'], 'met')) };
+  const met = fields['met'] === undefined ? {} : { met: incarnationOf(fieldsOf(fields['met'], 'met')) };
   const founder = isId(fields['founder']) ? { founder: fields['founder'] } : {};
   return {
     from,
@@ -206,7 +206,7 @@ function senderOf(value: unknown): Sender {
   if (cluster !== null && !isId(cluster)) throw new MessageError('cluster of sender is not an id');
   if (!isId(roster)) throw new MessageError('sender has no roster');
   const named = fields['isNamed'] === true ? { isNamed: true } : {};
-  return { roster, cluster, standing: known, ...lifeOf(fields), ...named, ...levelOf(fields) };
+  return { roster, cluster, standing: known, ...incarnationOf(fields), ...named, ...levelOf(fields) };
 }
 
 function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
@@ -215,7 +215,7 @@ function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
   return fields['isUpgrading'] === true ? { level, isUpgrading: true } : { level };
 }
 
-function lifeOf(fields: Fields): Incarnation {
+function incarnationOf(fields: Fields): Incarnation {
   const { directory, run } = fields;
   if (!isId(directory) || !isId(run)) throw new MessageError('an incarnation has no directory id or run id');
   return { directory, starts: count(fields, 'starts'), run };
@@ -224,10 +224,10 @@ function lifeOf(fields: Fields): Incarnation {
 function admitted(fields: Fields): Pick<Address, 'admitted'> {
   if (fields['admitted'] === undefined) return {};
   const named = fieldsOf(fields['admitted'], 'admitted');
-  return { admitted: { ...admissionOf(named), isCommitted: flag(named, 'isCommitted') } };
+  return { admitted: { ...promotionOf(named), isCommitted: flag(named, 'isCommitted') } };
 }
 
-function admissionOf(fields: Fields): Promotion {
+function promotionOf(fields: Fields): Promotion {
   const { directory } = fields;
   if (!isId(directory)) throw new MessageError('a promotion has no directory id');
   return { directory, index: count(fields, 'index') };
@@ -271,12 +271,12 @@ function acknowledgements(fields: Fields): { readonly acknowledgements?: readonl
 }
 
 function lives(fields: Fields): { readonly lives?: Readonly<Record<number, Incarnation>> } {
-  return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', lifeOf) };
+  return fields['lives'] === undefined ? {} : { lives: byServer(fields['lives'], 'lives', incarnationOf) };
 }
 
 function admissions(fields: Fields): Pick<InstallSnapshot, 'admissions'> {
   if (fields['admissions'] === undefined) return {};
-  return { admissions: byServer(fields['admissions'], 'admissions', admissionOf) };
+  return { admissions: byServer(fields['admissions'], 'admissions', promotionOf) };
 }
 
 function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T): Readonly<Record<number, T>> {

@@ -21,7 +21,7 @@ export function peerMethods(
 ): MethodsForPeers {
   return {
     reports: reportMethods(dashboard, reached),
-    requests: requestMethods(replica).map((each) => sayingCrashed(replica.node, each)),
+    requests: requestMethods(replica).map((each) => withCrashedFault(replica.node, each)),
   };
 }
 
@@ -102,7 +102,7 @@ function requestMethods({ node, proposals, receiver, status }: Replica): Method[
  * Makes a crashed server answer with `isCrashed` even when the arguments are invalid, because an autograder calls these
  * methods with arguments of its own.
  */
-function sayingCrashed(node: Replica['node'], strict: Method): Method {
+function withCrashedFault(node: Replica['node'], strict: Method): Method {
   const invokeCrashed: Method['invoke'] = async (params, call): Promise<XmlRpcValue> => {
     try {
       return await strict.invoke(params, call);

@@ -14,7 +14,7 @@ interface ReachabilityReport {
 }
 
 /** If probing has not identified a peer within this time, the peer-list hashes are compared instead. */
-const JUDGED_WITHIN_MS = 2_000;
+const IDENTIFY_WITHIN_MS = 2_000;
 /** The interval between probe rounds: short at first, long later. */
 const SOON_MS = 200;
 const LATER_MS = 5_000;
@@ -121,7 +121,7 @@ export class PeerResolver {
     const seenAt = this.seenAt.get(list) ?? this.nowMs();
     this.seenAt.set(list, seenAt);
     const ageMs = this.nowMs() - seenAt;
-    const isNew = ageMs < JUDGED_WITHIN_MS;
+    const isNew = ageMs < IDENTIFY_WITHIN_MS;
     this.askAll(isNew ? SOON_MS : Math.min(ageMs / 4, LATER_MS), true);
     return isNew && !this.isKnownById(sender) ? undefined : message;
   }
@@ -134,7 +134,7 @@ export class PeerResolver {
 
   private async probe(peer: NodeId, isInDoubt: boolean): Promise<void> {
     this.asking.add(peer);
-    const account = await this.ask(peer, isInDoubt).then(accountOf, () => undefined);
+    const account = await this.ask(peer, isInDoubt).then(parseReachabilityReport, () => undefined);
     this.asking.delete(peer);
     if (account !== undefined) this.answers.push({ peer, account, atMs: this.nowMs() });
     this.endRound();
@@ -184,7 +184,7 @@ function isWhole(reached: ReachabilityReport['reached']): boolean {
   return reached.every((names) => names.length > 0);
 }
 
-function accountOf(text: string): ReachabilityReport | undefined {
+function parseReachabilityReport(text: string): ReachabilityReport | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);

@@ -14,11 +14,11 @@ export interface DescriptorShares {
 }
 
 /** Limit on concurrent forwarded calls to one peer, however many descriptors there are. */
-const PASSED_ON_MAX = 1_000;
+const FORWARDED_MAX = 1_000;
 /** Connections per peer: one append, a few heartbeats and a few timed-out requests may be in flight. */
 const PER_PEER = 8;
 /** Spare connections for unidentified callers, whose first request is read before they are rejected. */
-const STRANGERS = 8;
+const UNIDENTIFIED_CONNECTIONS = 8;
 /** Descriptors reserved for the files of the program, its log and its data directory. */
 const FILES_MIN = 40;
 const FILES_MAX = 1_024;
@@ -39,13 +39,13 @@ export function descriptorLimit(): number {
  * forwarded. The shares for peers and files are reserved first.
  */
 export function sharesOf(limit: number, peers: number): DescriptorShares {
-  const sparesMax = PER_PEER * peers + STRANGERS;
-  if (limit === Infinity) return { clientsMax: Infinity, sparesMax, passedOnMax: PASSED_ON_MAX };
+  const sparesMax = PER_PEER * peers + UNIDENTIFIED_CONNECTIONS;
+  if (limit === Infinity) return { clientsMax: Infinity, sparesMax, passedOnMax: FORWARDED_MAX };
   const files = Math.min(FILES_MAX, Math.max(FILES_MIN, Math.floor(limit / 8)));
   const rest = limit - files - PER_PEER * peers - sparesMax;
   if (peers === 0) return { clientsMax: rest, sparesMax, passedOnMax: 1 };
-  const passedOnMax = Math.min(PASSED_ON_MAX, Math.max(2, Math.floor(rest / (4 * peers))));
-  return { clientsMax: Math.max(STRANGERS, rest - passedOnMax * peers), sparesMax, passedOnMax };
+  const passedOnMax = Math.min(FORWARDED_MAX, Math.max(2, Math.floor(rest / (4 * peers))));
+  return { clientsMax: Math.max(UNIDENTIFIED_CONNECTIONS, rest - passedOnMax * peers), sparesMax, passedOnMax };
 }
 
 function limitsOfLinux(): string | undefined {

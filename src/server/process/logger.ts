@@ -14,7 +14,7 @@ export async function createLogger(
   server: NodeId,
 ): Promise<Logger> {
   const output = new LogOutput(stderrSink());
-  const form = logFormat === 'pretty' ? await formForPeople() : (line: string) => line;
+  const form = logFormat === 'pretty' ? await prettyFormatter() : (line: string) => line;
   return pino(
     { level, base: { server }, timestamp: pino.stdTimeFunctions.isoTime },
     { write: (line) => output.write(withPriority(levelOf(line), form(line))) },
@@ -27,7 +27,7 @@ function levelOf(line: string): number {
 }
 
 /** pino-pretty is loaded on demand, because loading it takes a quarter of the startup time. */
-async function formForPeople(): Promise<(line: string) => string> {
+async function prettyFormatter(): Promise<(line: string) => string> {
   const { prettyFactory } = await import('pino-pretty');
   return prettyFactory({
     colorize: isatty(2),
@@ -128,7 +128,7 @@ function lossLine(lines: number): string {
 
 /** A non-blocking sink for stderr, whatever stderr is connected to. */
 function stderrSink(): LogSink {
-  const descriptor = descriptorThatNeverWaits();
+  const descriptor = nonBlockingDescriptor();
   return descriptor === undefined ? streamSink(process.stderr) : descriptorSink(descriptor);
 }
 
@@ -161,7 +161,7 @@ function streamSink(stream: NodeJS.WriteStream): LogSink {
  * A stopped terminal (Ctrl-S) blocks its writers, so it is reopened in non-blocking mode, which does not affect its
  * other writers. Files, and devices such as /dev/null, do not block.
  */
-function descriptorThatNeverWaits(): number | undefined {
+function nonBlockingDescriptor(): number | undefined {
   try {
     if (isatty(2))
       return openSync('/dev/tty', constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);

@@ -59,7 +59,7 @@ const SMALL_BYTES = 256 * 1024;
  * several servers share a few cores. So writes are synchronous once the disk has proved to be fast. A stall then blocks
  * the event loop once, and each stall quadruples the probation period.
  */
-export class DiskPace {
+export class DiskSpeed {
   /** The moving average of the share of quick writes. */
   private quickShare = 1;
   private probation = PROBATION_MIN;
@@ -162,7 +162,7 @@ export class Segment {
 /** Writes to the current segment, and preallocates the next one while the current one fills up. */
 export class SegmentWriter {
   private next: Promise<Segment> | null = null;
-  private readonly pace = new DiskPace();
+  private readonly pace = new DiskSpeed();
 
   constructor(
     private readonly directory: string,

@@ -71,7 +71,7 @@ export class SnapshotFile {
     const bytes = Buffer.allocUnsafe((offsets[index + 1] ?? record.bytes) - from);
     const length = readSync(fd, bytes, 0, bytes.length, from);
     const chunk = length < bytes.length ? null : chunkAt(bytes, 0, record.id, index);
-    if (chunk === null) throw damageOf(this.path, from, index);
+    if (chunk === null) throw corruptChunkError(this.path, from, index);
     return chunk.text();
   }
 
@@ -201,7 +201,7 @@ async function verify(handle: FileHandle, path: string, record: SnapshotRecord):
     if (bytes.length >= HEADER_BYTES)
       await fill(Math.min(record.bytes, HEADER_BYTES + bytes.readUInt32LE(0)));
     const chunk = chunkAt(bytes, 0, record.id, offsets.length);
-    if (chunk === null) throw damageOf(path, from, offsets.length);
+    if (chunk === null) throw corruptChunkError(path, from, offsets.length);
     offsets.push(from);
     digest = crc32(bytes.subarray(0, chunk.end), digest);
     from += chunk.end;
@@ -232,7 +232,7 @@ function checksumOf(bytes: Buffer, at: number, length: number, id: number, index
   return crc32(bytes.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length), head);
 }
 
-function damageOf(path: string, offset: number, index: number): Corruption {
+function corruptChunkError(path: string, offset: number, index: number): Corruption {
   return new Corruption(`chunk ${index} of the snapshot is missing or damaged (${path}, byte ${offset})`);
 }
 

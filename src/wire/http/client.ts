@@ -257,7 +257,7 @@ class Exchange implements HttpExchange {
     clearTimeout(this.headTimer);
     const { connection } = this;
     if (connection === null) this.pool.forget(this);
-    else if (connection.isShakingHands && this.keepAlive) connection.leaveToNext();
+    else if (connection.isHandshaking && this.keepAlive) connection.keepForNextRequest();
     else connection.release(reusable && this.keepAlive, idleMsOf(outcome));
     this.done(outcome);
   }
@@ -403,7 +403,7 @@ class Connection {
   }
 
   /** Whether the TCP connection is established but the TLS handshake has not completed. */
-  get isShakingHands(): boolean {
+  get isHandshaking(): boolean {
     const { socket } = this;
     return !this.isOpen && !socket.connecting && socket.readable && this.isFresh();
   }
@@ -419,7 +419,7 @@ class Connection {
    * The exchange ended before anything was sent, so the handshake continues for the next request. Otherwise every
    * client of a server with a handshake backlog would time out and rejoin the queue, and none would ever be served.
    */
-  leaveToNext(): void {
+  keepForNextRequest(): void {
     this.exchange = null;
     this.write = undefined;
     this.socket.unref();

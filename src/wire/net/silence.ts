@@ -5,7 +5,7 @@ const TICKS = 10;
 const TICKS_PER_PING = 3;
 
 /** The time that these bytes may take to transfer over a slow link. */
-export function travelMsOf(bytes: number): number {
+export function transferMsOf(bytes: number): number {
   return bytes / SLOWEST_BYTES_PER_MS;
 }
 

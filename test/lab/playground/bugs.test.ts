@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { bugs } from '../../../lab/sim/bugs.js';
 import { History } from '../../../lab/playground/history.js';
 import { filmOf } from '../../../lab/playground/film.js';
-import { recipeFor, recipes } from '../../../lab/playground/bugDemos.js';
+import { bugDemoFor, recipes } from '../../../lab/playground/bugDemos.js';
 import { Script } from '../../../lab/playground/script.js';
 
 describe('bugs that are planted in the servers', () => {
@@ -22,8 +22,8 @@ describe('bugs that are planted in the servers', () => {
       again.seek(broken.world.position);
       expect(again.world.hash, 'the same by its actions alone').to.equal(broken.world.hash);
       expect(filmOf(id, false).history.world.violation, 'the same actions').to.equal(undefined);
-      const correct = new History(recipeFor(id).setup);
-      recipeFor(id).play(new Script(correct));
+      const correct = new History(bugDemoFor(id).setup);
+      bugDemoFor(id).play(new Script(correct));
       expect(correct.world.violation, 'the whole recipe').to.equal(undefined);
     });
   }

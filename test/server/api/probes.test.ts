@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { Page } from '../../../src/server/api/surfaces.js';
+import type { Page } from '../../../src/server/api/apis.js';
 import { probePages } from '../../../src/server/api/pages.js';
 import type { StatusSource } from '../../../src/server/api/adminStatus.js';
 import type { Entry } from '../../../src/raft/types.js';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { FaultTranslator } from '../../../src/server/api/method.js';
 import { Proposals } from '../../../src/server/api/proposals.js';
 import { surfstoreMethods } from '../../../src/server/api/surfstoreMethods.js';
-import { XmlRpcApi } from '../../../src/server/api/xmlrpcSurface.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { systemClock, systemDefer } from '../../../src/node/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
@@ -175,7 +175,7 @@ export class Service {
       ticker: this.ticker,
       defer: systemDefer,
       snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
-      drawElectionTicks: () => 60,
+      randomElectionTicks: () => 60,
       replyAfter: 'majority',
       waitingCallsMax: 100,
       stateLimit: new StateLimit(this.state, stateBytesMax, BYTES_PER_CHAR_MAX),

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { HttpListener } from '../../../src/server/listener/listener.js';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient, type XmlRpcFault } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 import { closeListeners, freePort, linesOf, rawTo } from './listeners.js';

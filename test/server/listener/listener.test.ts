@@ -6,7 +6,7 @@ import { textPage } from '../../../src/server/api/pages.js';
 import { ListenError } from '../../../src/server/listener/listener.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply } from '../../../src/wire/http/message.js';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
 import { closeListeners, freePort, listenerOf, listen, rawTo, secondsOf, socketTo } from './listeners.js';

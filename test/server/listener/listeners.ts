@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket, type SocketConstructorOpts } from 'node:net';
 import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
 import type { ClientCall } from '../../../src/wire/http/httpCall.js';
-import type { LineApi, Apis } from '../../../src/server/api/surfaces.js';
+import type { LineApi, Apis } from '../../../src/server/api/apis.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
 import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 

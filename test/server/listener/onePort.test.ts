@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { Agent, request, type IncomingMessage } from 'node:http';
 import { expect } from 'chai';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { XmlRpcClient } from '../../../src/wire/xmlrpc/index.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';
 import { closeListeners, listenerOf, linesOf, listen, rawTo, socketTo } from './listeners.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { exchangeRaw, post, until, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 import { closeListeners, listenerOf, listen, rawTo, socketTo } from './listeners.js';

@@ -42,7 +42,7 @@ export class MeteredServer {
       ticker: this.ticker,
       defer: systemDefer,
       snapshots: { entriesMax: 10, bytesMax: 1_000_000, chunkChars: 1_000 },
-      drawElectionTicks: () => 60,
+      randomElectionTicks: () => 60,
       replyAfter: 'majority',
       waitingCallsMax: 100,
       listener: this.metrics.node,

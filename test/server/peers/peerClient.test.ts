@@ -13,7 +13,7 @@ import { requests } from './requests.js';
 
 /** No request of these tests ends by a timeout. */
 const HOUR_MS = 3_600_000;
-const PASSED_ON_MAX = 2;
+const FORWARDED_MAX = 2;
 const block = Buffer.alloc(SMALL_BLOCK_BYTES + 1);
 
 const refusal = { type: 'refusal', from: 1, to: 0, term: 3, reason: 'roster' };
@@ -44,7 +44,7 @@ describe('peers: the client of a peer', () => {
     cutLinks = new CutLinks();
     client = new PeerClient(
       { id: 1, host: '127.0.0.1', port: await listen(server) },
-      { cutLinks, passedOnMax: PASSED_ON_MAX },
+      { cutLinks, passedOnMax: FORWARDED_MAX },
     );
   }
 
@@ -69,7 +69,7 @@ describe('peers: the client of a peer', () => {
     let ended = 0;
     const end = (): void => void (ended += 1);
     for (let round = 0; round < 10; round += 1) for (const request of ask(blocks)) request.then(end, end);
-    const full = { passedOn: PASSED_ON_MAX, probe: 10, block: 8, dashboard: 3 };
+    const full = { passedOn: FORWARDED_MAX, probe: 10, block: 8, dashboard: 3 };
     const counts = (): Record<string, number> =>
       Object.fromEntries(
         Object.keys(full).map((kind) => [kind, held.filter((each) => each === kind).length]),

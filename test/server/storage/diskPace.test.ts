@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { DiskPace } from '../../../src/server/storage/logFiles.js';
+import { DiskSpeed } from '../../../src/server/storage/logFiles.js';
 
-function paceAfter(...writes: readonly (readonly [count: number, ms: number])[]): DiskPace {
-  const pace = new DiskPace();
+function paceAfter(...writes: readonly (readonly [count: number, ms: number])[]): DiskSpeed {
+  const pace = new DiskSpeed();
   for (const [count, ms] of writes) for (let write = 0; write < count; write += 1) pace.took(ms);
   return pace;
 }
@@ -20,7 +20,7 @@ describe('which thread writes to the disk', () => {
 
   for (const ms of [5, 20, 700])
     it(`is always another one for a disk that takes ${ms} ms`, () => {
-      const pace = new DiskPace();
+      const pace = new DiskSpeed();
       for (let write = 0; write < 1000; write += 1) {
         pace.took(ms);
         expect(pace.isQuickFor(500), `after write ${write}`).to.equal(false);

@@ -7,7 +7,7 @@ for (const profile of ['classic', 'tree'] as const)
     let store: MemoryStore;
     let a: Machine;
     let b: Machine;
-    const brakesOf = async (machine: Machine): Promise<string[]> =>
+    const safetyChecksOf = async (machine: Machine): Promise<string[]> =>
       (await machine.sync()).brakes.map(({ kind }) => kind);
     const textOf = ({ files }: Machine, name: string): string | undefined => files.all().get(name);
 
@@ -90,7 +90,7 @@ for (const profile of ['classic', 'tree'] as const)
       b.write(files);
       await b.sync();
       await deleteAndForget(...Object.keys(files));
-      expect(await brakesOf(b)).to.deep.equal(['mass-deletion']);
+      expect(await safetyChecksOf(b)).to.deep.equal(['mass-deletion']);
     });
 
     describe('still stops when the store has lost a file', () => {
@@ -98,7 +98,7 @@ for (const profile of ['classic', 'tree'] as const)
         await deleteAndForget('old');
         await b.sync();
         store.lists.delete('kept');
-        expect(await brakesOf(b)).to.have.lengthOf(1);
+        expect(await safetyChecksOf(b)).to.have.lengthOf(1);
         expect(textOf(b, 'kept')).to.equal('stays');
       });
 
@@ -107,7 +107,7 @@ for (const profile of ['classic', 'tree'] as const)
         await b.sync();
         await deleteAndForget('old');
         store.lists.delete('kept');
-        expect(await brakesOf(b)).to.deep.equal(['rollback']);
+        expect(await safetyChecksOf(b)).to.deep.equal(['rollback']);
       });
 
       it('and was restored from a backup before it forgot', async () => {
@@ -115,7 +115,7 @@ for (const profile of ['classic', 'tree'] as const)
         store.write('other', 'file');
         await deleteAndForget('old');
         store.lists.delete('kept');
-        expect(await brakesOf(b)).to.deep.equal(['rollback']);
+        expect(await safetyChecksOf(b)).to.deep.equal(['rollback']);
       });
     });
   });

@@ -184,7 +184,7 @@ describe('a request that opens its own session', () => {
         ...{ raft, storage: new MemoryStorage(), stateMachine: state, ticker: new ManualTicker() },
         transport: { send, disconnect: () => undefined, close: () => undefined },
         snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
-        ...{ defer: systemDefer, drawElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
+        ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
       },
       levels,
     );

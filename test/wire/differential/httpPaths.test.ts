@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect } from 'chai';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import { readBody } from '../../../src/wire/http/body.js';
 import type { ServerRequest } from '../../../src/wire/http/message.js';
 import { Prng } from '../../../lab/sim/prng.js';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import { gunzipSync } from 'node:zlib';
 import { expect } from 'chai';
-import type { Route } from '../../../src/server/api/surfaces.js';
+import type { Route } from '../../../src/server/api/apis.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
 import { until } from '../../../lab/cluster/xmlrpcServer.js';

@@ -6,7 +6,7 @@ import type { ClassicLevel } from 'classic-level';
 import type { Entry, EntryId, SnapshotChunks } from '../../../raft/types.js';
 import { Corruption, isSame, unusable } from '../../storage/storage.js';
 import { codeOf } from '../../../util/errors.js';
-import { isWholeTable } from './levelTable.js';
+import { isIntactTable } from './levelTable.js';
 import {
   chunkIn,
   entryAfter,
@@ -202,7 +202,7 @@ async function copyDatabase(level: string, copy: string, hasData: boolean): Prom
     const [from, to] = [join(level, name), join(copy, name)];
     if (name === 'LOCK') await linkOrCopy(from, to);
     else if (/\.(ldb|sst)$/.test(name)) {
-      if (isWholeTable(await readFile(from))) await linkOrCopy(from, to);
+      if (isIntactTable(await readFile(from))) await linkOrCopy(from, to);
     } else if (/^(CURRENT|MANIFEST-\d+|\d+\.log)$/.test(name)) await copyFile(from, to);
   }
 }

@@ -16,7 +16,7 @@ const NOT_COMPRESSED = 0;
  * process in an assertion or an allocation, so only intact tables may be passed to it. The format is described in
  * LevelDB's doc/table_format.md.
  */
-export function isWholeTable(table: Buffer): boolean {
+export function isIntactTable(table: Buffer): boolean {
   try {
     verifyTable(table);
     return true;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
-import { hardshipKinds, type Hardship } from '../../../../lab/sim/sync/faults.js';
+import { syncFaultKinds, type SyncFault } from '../../../../lab/sim/sync/faults.js';
 import { drawSyncPlan } from '../../../../lab/sim/sync/syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from '../../../../lab/sim/sync/syncRun.js';
 
@@ -11,7 +11,7 @@ const parts: readonly (readonly number[])[] = [
   [13, 14, 15, 16, 17, 18],
 ];
 
-function run(seed: number, hardships?: readonly Hardship[]): Promise<SyncRunResult> {
+function run(seed: number, hardships?: readonly SyncFault[]): Promise<SyncRunResult> {
   return runSyncPlan(drawSyncPlan(seed, hardships));
 }
 
@@ -27,7 +27,7 @@ describe('sync clients on the simulator', () => {
 
   it('lose nothing and sync all that can be synced with every hardship at once', async () => {
     for (const seed of [21, 22, 23, 24])
-      expect((await run(seed, hardshipKinds)).violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
+      expect((await run(seed, syncFaultKinds)).violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
   });
 
   it('lose nothing to edits that keep size and time, to ignore rules, or to interrupted downloads', async () => {

@@ -3,7 +3,7 @@ import { parseTokens } from '../../../../src/config/tokensFile.js';
 import { PEER_HEADER } from '../../../../src/server/peers/peerClient.js';
 import { Access, tokenIn } from '../../../../src/server/listener/access.js';
 import { HttpListener } from '../../../../src/server/listener/listener.js';
-import type { Route } from '../../../../src/server/api/surfaces.js';
+import type { Route } from '../../../../src/server/api/apis.js';
 import { callXml } from '../../../../lab/cluster/http.js';
 import { until } from '../../../../lab/cluster/waiting.js';
 import { exchangeRaw, type RawConnection } from '../../../../lab/cluster/xmlrpcServer.js';

@@ -14,7 +14,7 @@ import { watchTlsFiles } from '../../../../src/config/tlsFiles.js';
 import { DenialLog } from '../../../../src/server/peers/denialLog.js';
 import { NO_CONNECTION_LIMITS } from '../../../../src/server/listener/connectionLimit.js';
 import { HttpListener } from '../../../../src/server/listener/listener.js';
-import type { Route } from '../../../../src/server/api/surfaces.js';
+import type { Route } from '../../../../src/server/api/apis.js';
 import { TlsSwitch } from '../../../../src/server/listener/tlsSwitch.js';
 import type { ServerSetup } from '../../../../src/server/setup.js';
 import { tlsOfferOf, trustOf } from '../../../../src/server/listener/tls.js';

@@ -10,7 +10,7 @@ const DATE_EVERY_MS = 60 * 60 * 1000;
  * Starts the leader's periodic tasks: raising the feature level and timestamping tombstones. Returns a function that
  * stops them.
  */
-export function keepUp({ node, state, raiseIfDue }: Replica): () => void {
+export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => void {
   const { level, files } = state;
   let datedAt = Number.NEGATIVE_INFINITY;
   const date = async (): Promise<void> => {
