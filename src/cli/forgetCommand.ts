@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { SurfStoreClient } from '../client/index.js';
+import { counted } from '../util/format.js';
 import { clientCommand, parseAge, print, withClientOf } from './command.js';
 
 interface ForgetFlags {
@@ -15,7 +16,7 @@ export function forgetCommand(program: Command): void {
     .action((config: string, { olderThan, dryRun = false, timeout }: ForgetFlags) =>
       withClientOf(SurfStoreClient, config, timeout, async ({ client }) => {
         const count = await client.forgetDeleted(olderThan, { isDryRun: dryRun });
-        print(`${dryRun ? 'would forget' : 'forgot'} ${count} deleted ${count === 1 ? 'file' : 'files'}`);
+        print(`${dryRun ? 'would forget' : 'forgot'} ${counted(count, 'deleted file')}`);
       }),
     );
 }

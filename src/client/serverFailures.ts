@@ -1,3 +1,4 @@
+import { majorityOf } from '../raft/config.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { ErrorKind } from '../protocol/errors.js';
 import type { Failure } from './errors.js';
@@ -60,7 +61,7 @@ export class ServerFailures {
 
   private majorityProblem(): string | undefined {
     const { length: all } = this.servers;
-    const needed = Math.floor(all / 2) + 1;
+    const needed = majorityOf(all);
     const those = (state: ServerState): ServerInfo[] =>
       this.servers.filter(({ id }) => {
         const failure = this.failures.get(id);

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../raft/config.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type LeaderAddress, cutOffText } from '../../protocol/errors.js';
@@ -145,7 +146,7 @@ function explanation(
   const { term, role } = core;
   if (lifecycle !== 'running')
     return `This server is ${lifecycle} and takes no part; its last term was ${term}.`;
-  const majority = Math.floor(servers / 2) + 1;
+  const majority = majorityOf(servers);
   const cutOff = unreachableFrom.length === 0 ? '' : `This server is ${cutOffText(unreachableFrom)}. `;
   if (reached < majority)
     return (

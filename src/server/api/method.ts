@@ -1,5 +1,6 @@
 import type { AccessLevel } from '../../config/tokensFile.js';
 import { TooMuchWorkError } from '../../util/concurrency.js';
+import { counted } from '../../util/format.js';
 import { BlockStoreFullError, BlockTooLargeError } from '../blocks/blockStore.js';
 import { BlocksUnavailableError } from '../blocks/clusterBlocks.js';
 import {
@@ -109,7 +110,7 @@ export function typeOf(value: ParsedValue): string {
 
 function countOf(parameters: number): string {
   if (parameters === 0) return 'no parameters';
-  return parameters === 1 ? '1 parameter' : `${parameters} parameters`;
+  return counted(parameters, 'parameter');
 }
 
 /** The fault for a call with invalid arguments. Nothing was done. */

@@ -1,4 +1,5 @@
 import { keysIn } from '../../protocol/blocks.js';
+import { counted } from '../../util/format.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { FileBlocks, NamePage, NameRow } from '../health/sample.js';
@@ -134,7 +135,7 @@ export class NameSearch {
 function hashesText(hashList: HashList): string {
   const hashes: readonly unknown[] = Array.isArray(hashList) ? hashList : [hashList];
   if (hashes.length === 1 && (hashes[0] === '0' || hashes[0] === 0)) return 'deleted';
-  return hashes.length === 1 ? '1 block' : `${hashes.length} blocks`;
+  return counted(hashes.length, 'block');
 }
 
 /** The row for a name that was deleted after the search. */
@@ -148,7 +149,7 @@ function valueText(value: JsonValue): string {
   // Show the end of a list, which holds the latest appends.
   const end = items.slice(-3).map((item) => shortened(JSON.stringify(item)));
   const dots = items.length > end.length ? '... ' : '';
-  return shortened(`${items.length} ${items.length === 1 ? 'item' : 'items'}: ${dots}${end.join(', ')}`);
+  return shortened(`${counted(items.length, 'item')}: ${dots}${end.join(', ')}`);
 }
 
 function shortened(text: string): string {

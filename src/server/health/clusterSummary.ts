@@ -1,3 +1,4 @@
+import { majorityOf } from '../../raft/config.js';
 import type { ServerView } from './sample.js';
 
 /** A disk with less free space than this is nearly full. */
@@ -46,7 +47,7 @@ export function summarize(all: readonly ServerView[]): ClusterSummary {
   const inTouch = up.filter((sample) =>
     leader === undefined ? !isolated.includes(sample.id) : hearEachOther(leader, sample),
   );
-  const majority = Math.floor(all.length / 2) + 1;
+  const majority = majorityOf(all.length);
   return { all, up, inTouch, crashed, gone, isolated, majority, leader };
 }
 

@@ -1,5 +1,6 @@
 import { isIP, type LookupFunction } from 'node:net';
 import type { Logger } from 'pino';
+import { majorityOf } from '../../raft/config.js';
 import type { DiskLimit } from '../api/diskLimit.js';
 import type { ServerAddress } from '../../config/clusterFile.js';
 import { LOW_DISK_BYTES } from './clusterSummary.js';
@@ -79,7 +80,7 @@ export class HealthLog {
         : Math.max(NO_LEADER_SECONDS, Math.ceil((2 * electionMaxMs) / 1000));
     if (this.leaderlessSeconds <= patience) return;
     const what = role === 'leader' ? 'no majority: writes wait' : `no leader for ${patience} s: writes wait`;
-    const needed = `${Math.floor(servers.length / 2) + 1} of ${servers.length} servers must reach each other`;
+    const needed = `${majorityOf(servers.length)} of ${servers.length} servers must reach each other`;
     const voters =
       status.core.standing === null
         ? ''
