@@ -413,9 +413,11 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
   it('the other pages are as described, too', async () => {
     for (const page of ['/livez', '/readyz', '/version', '/metrics'])
       expect((await api.ask(cluster.port(follower), 'GET', page)).status, page).to.equal(200);
+    expect((await api.ask(cluster.port(leader), 'GET', '/leader')).status).to.equal(200);
+    expect((await api.ask(cluster.port(follower), 'GET', '/leader')).status).to.equal(503);
     await cluster.crash(follower);
     expect((await api.ask(cluster.port(follower), 'GET', '/readyz')).status).to.equal(503);
-    expect(api.operations).to.have.lengthOf(19);
+    expect(api.operations).to.have.lengthOf(20);
   });
 
   it('a client that hangs up frees its place', async () => {
