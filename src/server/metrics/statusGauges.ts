@@ -150,6 +150,7 @@ const PEER_METHODS: ReadonlySet<unknown> = new Set([
   'surfstore.readIndex',
   'surfstore.sample',
   'surfstore.logTail',
+  'surfstore.reached',
 ]);
 
 interface Value {
