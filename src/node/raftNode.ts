@@ -208,7 +208,10 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.cutLinks.deliver(request.from, () => {
       this.requireRunning();
       this.peers.called(request.from);
-      this.post({ type: 'receive', message: this.isLeaving ? withoutTransferRequest(request) : request }, reply);
+      this.post(
+        { type: 'receive', message: this.isLeaving ? withoutTransferRequest(request) : request },
+        reply,
+      );
     });
   }
 

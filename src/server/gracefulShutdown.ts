@@ -31,7 +31,9 @@ export async function leave(
   );
   if (end === null || end.failure === 'noMajority') return;
   if (end.failure !== null && end.failure !== 'absent')
-    log.info(`leadership transfer failed: ${transferFailureText({ ...end, leader: null }, options.electionMinMs)}`);
+    log.info(
+      `leadership transfer failed: ${transferFailureText({ ...end, leader: null }, options.electionMinMs)}`,
+    );
   node.beginDraining();
   router.beginDraining();
   const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;

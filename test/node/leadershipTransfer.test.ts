@@ -84,7 +84,9 @@ describe('a transfer of the leadership', () => {
     cluster.onSent = (request) => {
       if (request.type === 'heartbeat' && request.handOver !== undefined) cluster.network.hold(0, 1);
     };
-    expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.match(/^notHandedOver: .*server 0 remains leader$/);
+    expect(await endOf(cluster, transferAt(cluster, 0, 1))).to.match(
+      /^notHandedOver: .*server 0 remains leader$/,
+    );
     await cluster.advance(20);
     cluster.network.release();
     await cluster.advance(2000);

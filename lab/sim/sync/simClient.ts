@@ -98,7 +98,9 @@ export class SimClient {
       },
     );
     this.user = new SimUser(id, this.folder, world.names, ledger, attributes, random.fork(1));
-    this.mishaps = new MachineFaults(world.time, this.folder, random.fork(2), (what) => this.note('mishap', what));
+    this.mishaps = new MachineFaults(world.time, this.folder, random.fork(2), (what) =>
+      this.note('mishap', what),
+    );
     this.rules = new SimRules(world.names, random.fork(3));
     this.hasOwnIndex = id === 1 && world.names.hardships.includes('ownIndex');
   }

@@ -1,5 +1,10 @@
 import { Promotions, newestOf, withPromotion, writePromotion } from './promotions.js';
-import { haveSameClusterId, bootstrapIdentityOf, readBootstrapEntry, writeBootstrapEntry } from './bootstrap.js';
+import {
+  haveSameClusterId,
+  bootstrapIdentityOf,
+  readBootstrapEntry,
+  writeBootstrapEntry,
+} from './bootstrap.js';
 import type { PeerMismatch } from '../output.js';
 import type { RaftState } from '../state.js';
 import { RejectedPeers } from './rejectedPeers.js';
@@ -326,7 +331,8 @@ export class IdentityGuard {
   /** `stranger` means an unbootstrapped peer of a server that has a cluster: the refusal tells it which to join. */
   private reasonToRefuse(sender: Sender): RefusalReason | 'stranger' | null {
     const { identity } = this;
-    if (this.isOtherList(sender) && !haveSameClusterId(this.sender ?? { cluster: null }, sender)) return 'roster';
+    if (this.isOtherList(sender) && !haveSameClusterId(this.sender ?? { cluster: null }, sender))
+      return 'roster';
     if (identity === null || sender.directory === '') return null;
     if (identity.cluster === null || identity.cluster === sender.cluster) return null;
     // Bootstrap members have no state to lose, so they follow any server that leads them into its cluster.
@@ -452,7 +458,8 @@ export class IdentityGuard {
 
   private startOver(): void {
     const { identity } = this;
-    if (identity !== null) this.setIdentity({ ...identity, directory: this.generateId(), standing: 'learner' });
+    if (identity !== null)
+      this.setIdentity({ ...identity, directory: this.generateId(), standing: 'learner' });
   }
 
   /**

@@ -45,7 +45,11 @@ export function sharesOf(limit: number, peers: number): DescriptorShares {
   const rest = limit - files - PER_PEER * peers - sparesMax;
   if (peers === 0) return { clientsMax: rest, sparesMax, passedOnMax: 1 };
   const passedOnMax = Math.min(FORWARDED_MAX, Math.max(2, Math.floor(rest / (4 * peers))));
-  return { clientsMax: Math.max(UNIDENTIFIED_CONNECTIONS, rest - passedOnMax * peers), sparesMax, passedOnMax };
+  return {
+    clientsMax: Math.max(UNIDENTIFIED_CONNECTIONS, rest - passedOnMax * peers),
+    sparesMax,
+    passedOnMax,
+  };
 }
 
 function limitsOfLinux(): string | undefined {
