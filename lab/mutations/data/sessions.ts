@@ -419,7 +419,13 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's150c',
     title: 'any request of an unknown client that has named itself is done',
     source: ours,
-    edits: [{ file: commands, find: 'sequence === 1 && mayName', replace: 'sequence > 0 && mayName' }],
+    edits: [
+      {
+        file: commands,
+        find: 'sequence === 1 && mayBeClientChosen',
+        replace: 'sequence > 0 && mayBeClientChosen',
+      },
+    ],
   },
   {
     id: 's150d',
