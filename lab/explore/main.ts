@@ -1,3 +1,4 @@
+// `npm run explore`: a bounded model checker that runs the production Raft core.
 import { randomInt } from 'node:crypto';
 import { raftPage } from '../../src/config/builtFiles.js';
 import { shellWord } from '../../src/config/ownCommand.js';

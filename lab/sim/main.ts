@@ -1,3 +1,4 @@
+// `npm run sim`: deterministic simulation of the production code under random faults.
 import { Command, Option } from 'commander';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -163,7 +163,8 @@ export class AttributeChanges {
       ? undefined
       : await this.attempt(folder, () => arrivals.makeFolder(folder), 'it cannot be made');
     if (obstacle === undefined) {
-      // A folder without a record has only just been created by the user, who would not notice its removal.
+      // A folder without a record was created by the user, not by this client. The next sync must look at it again, or
+      // it would not notice if the user removed the folder.
       if (!isDryRun && !state.attributes.has(`${folder}/`)) return 'open';
       this.options.done({ kind: 'makeFolder', name: `${folder}/` });
       return 'kept';
