@@ -184,7 +184,7 @@ export interface PlacedAction {
 }
 
 /** A simulation that is replaying a list of actions. */
-export class Playback {
+class Playback {
   readonly world: World;
   private readonly done: PlacedAction[] = [];
 
@@ -237,7 +237,7 @@ const KEPT_MAX = 2 * (NEAR + WIDE);
  * simulation runs the production servers and cannot be copied, so using a checkpoint consumes it. It is rebuilt in idle
  * time.
  */
-export class Checkpoints {
+class Checkpoints {
   private parked: Playback[] = [];
   private making: { readonly run: Playback; readonly target: number } | undefined;
 

@@ -66,7 +66,7 @@ process.argv.splice(2, Infinity, 'anything');
 
 const { runProgram } = await import('../../src/cli/program.js');
 await runProgram();
-for (const main of ['../../chaos/main.js', '../../chaos/grade/main.js', '../../src/sim/main.js'])
+for (const main of ['../../chaos/main.js', '../../chaos/grade/main.js', '../../lab/sim/main.js'])
   await import(main).catch((error: unknown) => {
     if (!(error instanceof DescriptionComplete)) throw error;
   });

@@ -31,7 +31,7 @@ describe('npm run check', function () {
   });
 
   it('names programs that exist', () => {
-    const sources = (readFileSync(script, 'utf8').match(/\b(?:dist|test|bench)\/\S+\.[jt]s\b/g) ?? []).map(
+    const sources = (readFileSync(script, 'utf8').match(/\b(?:dist|test|lab)\/\S+\.[jt]s\b/g) ?? []).map(
       (file) => file.replace(/^dist\/(.*)\.js$/, '$1.ts'),
     );
     expect(sources).to.have.length.of.at.least(releasedNames.length);

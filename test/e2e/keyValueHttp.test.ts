@@ -197,7 +197,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
       for (const [method, status, reason] of [
         ['GET', 404, 'no such key'],
         ['DELETE', 404, 'no such key'],
-        ['POST', 400, 'take'],
+        ['POST', 400, 'relative path segment'],
       ] as const) {
         const answer = await send(
           cluster.port(leader),

@@ -53,7 +53,7 @@ describe('api: surfstore.propose', () => {
 
   it('takes no command of a newer version; a server that finds one in its log ends, and skips nothing', async () => {
     const newer = '{"type":"kvSwap","keys":["a","b"]}';
-    expect((await service.fault('propose', newer, 1)).faultString).to.include('no command');
+    expect((await service.fault('propose', newer, 1)).faultString).to.include('not a command');
     expect(service.node.status.lifecycle).to.equal('running');
     const outcome: unknown = await service.node.propose(newer).promise.catch((error: unknown) => error);
     expect(outcome).to.have.property('message').that.includes('start the newer version');
