@@ -53,7 +53,7 @@ describe('surfstore forget', function () {
     await cluster.kill(0);
     await cluster.restart(0);
 
-    expect(await sync('away', released)).to.match(/^[1-9] .*the store has been rolled back/s);
+    expect(await sync('away', released)).to.match(/^[1-9] .*the store has gone back in time/s);
     expect(readFileSync(join(root, 'away', 'old'), 'utf8')).to.equal('old');
     expect(await sync('away')).to.match(/^0 /);
     expect(['kept', 'old'].map((name) => existsSync(join(root, 'away', name)))).to.deep.equal([true, false]);

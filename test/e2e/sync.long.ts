@@ -184,7 +184,7 @@ describe('surfstore sync', function () {
     await sync('b');
     await until(
       'a failure',
-      () => program.stderr.includes('the watch goes on: .surfignore cannot be read'),
+      () => program.stderr.includes('the watch continues: .surfignore cannot be read'),
       40_000,
     );
     rmdirSync(join(root, 'patient/.surfignore'));
