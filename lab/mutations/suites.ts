@@ -82,7 +82,7 @@ const levels = mochaSuite(
     'src/server/stateMachine/',
     'src/server/storage/writeAheadLog',
     'src/server/peers/messageXml',
-    'src/sync/forgottenNames',
+    'src/sync/purgedNames',
   ],
   ['test/server/upgrade'],
 );

@@ -1,10 +1,8 @@
 import { expect } from 'chai';
-import { SurfStoreClient } from '../../src/client/index.js';
+import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { errorTable } from '../../src/protocol/errors.js';
 import { askWhyWaiting, reasonToWait, type ServerReport } from '../../src/sync/waiting.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
-import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
-import { freePorts } from '../../lab/cluster/ports.js';
 import { startServer } from '../../lab/cluster/xmlrpcServer.js';
 
 function follower(id: number, leader: number): ServerReport {
@@ -16,8 +14,6 @@ function leader(id: number, hasQuorum = true): ServerReport {
 }
 
 describe('the reason for which a sync waits', () => {
-  after(stopEverything);
-
   const crashed = { ...follower(2, -1), crashed: true };
   const cases: readonly (readonly [string | undefined, readonly (ServerReport | undefined)[]])[] = [
     ['server 2 leads, but does not answer', [follower(0, 2), follower(1, 2), undefined]],
@@ -51,19 +47,17 @@ describe('the reason for which a sync waits', () => {
   }
 
   it('names the addresses that only the servers can use', async () => {
-    const { cluster, leader } = await Cluster.startWithLeader(3, { flags: quickElections });
-    const [reachable = -1] = cluster.others(leader);
-    await cluster.heal();
-    const closed = await freePorts(3);
-    const servers = closed.map((port, id) => ({
-      id,
-      host: '127.0.0.1',
-      port: id === reachable ? cluster.port(id) : port,
-    }));
-    const client = new SurfStoreClient({ servers });
-    const reason = await askWhyWaiting(client, servers, 30_000).finally(() => client.close());
-    expect(reason).to.include(`server ${leader} leads, but this machine cannot resolve or reach`);
-    expect(reason).to.include(`127.0.0.1:${closed[leader] ?? ''}`);
+    const servers = [0, 1, 2].map((id) => ({ id, host: `container${id}`, port: 9001 }));
+    const unresolved = new Error('getaddrinfo ENOTFOUND');
+    const client = {
+      status: (id: number) =>
+        id === 0
+          ? Promise.resolve(follower(0, 2))
+          : Promise.reject(new ClientError('unreachable', unresolved.message, 'notDone', unresolved)),
+    };
+    expect(await askWhyWaiting(client as unknown as SurfStoreClient, servers, 30_000)).to.include(
+      'server 2 leads, but this machine cannot resolve or reach container1:9001, container2:9001 ',
+    );
   });
 
   it('is not that no server answers when a server of the course leads', async () => {
