@@ -97,7 +97,7 @@ describe('the ignore file of a folder', () => {
     ["'scan [1].pdf'\t# signed", 'scan [1].pdf'],
     ['ROOT/a/secret.key', 'secret.key'],
     ['ROOT/link/secret.key', 'secret.key'],
-    ['~/work/a/secret.key', 'secret.key'],
+    ['~/projects/a/secret.key', 'secret.key'],
     ['"C:\\Users\\kim\\a\\my notes.txt"', 'my notes.txt'],
     ['*.{key,pem}', 'id.pem'],
     ['#draft#', '#draft#'],
