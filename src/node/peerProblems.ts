@@ -11,8 +11,8 @@ const OTHER_SERVERS =
  * The operator message about a misconfigured peer: a server that is not in this server's peer list, or that addresses
  * this server by the wrong id.
  */
-export function misconfiguredPeerText(stranger: NodeId): string {
-  return `a server that calls itself server ${stranger} ${OTHER_SERVERS}`;
+export function misconfiguredPeerText(peer: NodeId): string {
+  return `a server that calls itself server ${peer} ${OTHER_SERVERS}`;
 }
 
 /** The operator message about a peer mismatch: why the two servers reject each other, and how to fix it. */

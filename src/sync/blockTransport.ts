@@ -194,8 +194,8 @@ export class HttpBlocks implements BlockTransport {
     const bytes = request.body[0]?.length ?? BLOCK_BYTES_MAX;
     const ping = (): Promise<boolean> =>
       isAnswered(client, questionTo(request, '/blocks/stored?local=1', PING), { silenceMs, signal });
-    const patience = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
-    return this.connections.run(0, () => requestWithIdleTimeout(client, request, patience));
+    const idleTimeout = { silenceMs, signal, busy: { forMs: transferMsOf(bytes), ping } };
+    return this.connections.run(0, () => requestWithIdleTimeout(client, request, idleTimeout));
   }
 }
 

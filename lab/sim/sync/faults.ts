@@ -32,11 +32,11 @@ export function randomSyncFaults(random: Prng): SyncFault[] {
 export function drawDrive(
   random: Prng,
   id: number,
-  hardships: readonly SyncFault[],
+  faultKinds: readonly SyncFault[],
   profile: Profile,
 ): DriveTraits {
   const has = (hardship: SyncFault): boolean =>
-    (random.chance(0.5) || id === 1) && hardships.includes(hardship);
+    (random.chance(0.5) || id === 1) && faultKinds.includes(hardship);
   const hasNoLinks = has('noLinks');
   const mounts =
     profile === 'tree' ? random.pick([['one'], ['one/inner', 'two'], ['one', 'one/inner']]) : ['.surfstore'];

@@ -21,11 +21,11 @@ export class MachineFaults {
     private readonly note: (what: string) => void,
   ) {}
 
-  start(hardships: readonly SyncFault[]): void {
+  start(faultKinds: readonly SyncFault[]): void {
     const wrongMs = this.random.pick([WRONG_CLOCK_MS, -WRONG_CLOCK_MS]);
-    if (hardships.includes('clockJumps')) this.repeat(JUMPS_APART_MS, () => this.jump(wrongMs));
-    if (hardships.includes('fullDisk')) this.repeat(0, () => this.fill());
-    if (hardships.includes('lockedFiles')) this.repeat(0, () => this.lock());
+    if (faultKinds.includes('clockJumps')) this.repeat(JUMPS_APART_MS, () => this.jump(wrongMs));
+    if (faultKinds.includes('fullDisk')) this.repeat(0, () => this.fill());
+    if (faultKinds.includes('lockedFiles')) this.repeat(0, () => this.lock());
   }
 
   end(): void {

@@ -26,7 +26,7 @@ const flags = new Command('sync-sim')
   .option('--seeds <n>', 'how many seeds to run', wholeNumber, 200)
   .option('--seed <n>', 'the first seed; printed', wholeNumber, Date.now() % 2 ** 31)
   .addOption(
-    new Option('--with <hardships...>', 'these and no others (default: drawn)').choices([
+    new Option('--with <faults...>', 'these and no others (default: drawn)').choices([
       ...syncFaultKinds,
       'none',
     ]),

@@ -102,7 +102,7 @@ export class SimClient {
       this.note('mishap', what),
     );
     this.rules = new SimRules(world.names, random.fork(3));
-    this.hasOwnIndex = id === 1 && world.names.hardships.includes('ownIndex');
+    this.hasOwnIndex = id === 1 && world.names.faultKinds.includes('ownIndex');
   }
 
   start(): void {
@@ -110,7 +110,7 @@ export class SimClient {
     // Each has one of its own, with permissions of its own.
     this.world.attributes.missed(KEPT_FILE);
     if (this.hasOwnIndex) this.folder.write(INDEX_FILE, OWN_INDEX);
-    this.mishaps.start(this.world.names.hardships);
+    this.mishaps.start(this.world.names.faultKinds);
     this.thenAct();
     this.thenSync();
   }
@@ -153,8 +153,8 @@ export class SimClient {
   private thenSync(): void {
     this.world.time.after(this.plan.syncMaxMs * this.random.next(), () => {
       if (!this.isChaos) return;
-      if (this.world.names.hardships.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
-      if (this.world.names.hardships.includes('ignoreRules')) this.changeRules();
+      if (this.world.names.faultKinds.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
+      if (this.world.names.faultKinds.includes('ignoreRules')) this.changeRules();
       this.onEnd = () => this.thenSync();
       this.begin(this.random.chance(this.plan.dryRuns));
     });
@@ -204,7 +204,7 @@ export class SimClient {
     const { random, plan, world, folder } = this;
     const isKilled = this.isChaos && random.chance(plan.kills);
     const isInterrupted =
-      this.isChaos && world.names.hardships.includes('interruptedDownloads') && random.chance(0.5);
+      this.isChaos && world.names.faultKinds.includes('interruptedDownloads') && random.chance(0.5);
     const killedInDownload =
       isInterrupted && random.chance(0.5)
         ? { kind: 'write .surfstore/tmp/', count: random.between(2, 6) }
@@ -304,7 +304,7 @@ export class SimClient {
   private checkTidy(): void {
     const { names, ledger } = this.world;
     const mayBeLocked = (path: string): boolean =>
-      names.hardships.includes('lockedFiles') && !path.startsWith('.surfstore/');
+      names.faultKinds.includes('lockedFiles') && !path.startsWith('.surfstore/');
     // Those of a killed client's base are written over when it is written next.
     const stayed = this.folder.temporaries.filter((path) => !mayBeLocked(path) && !path.endsWith('.new'));
     if (stayed.length > 0)

@@ -18,7 +18,7 @@ const FOLDER_MODES = [0o700, 0o750, 0o755];
 export interface UserNames {
   readonly files: readonly string[];
   readonly folders: readonly string[];
-  readonly hardships: readonly SyncFault[];
+  readonly faultKinds: readonly SyncFault[];
 }
 
 /**
@@ -80,7 +80,7 @@ export class SimUser {
       privateFiles: () => this.chmod(),
       hiddenEdits: () => this.editKeepingTime(),
     };
-    for (const hardship of names.hardships) {
+    for (const hardship of names.faultKinds) {
       const action = actions[hardship];
       if (action !== undefined && random.chance(0.15)) return action();
     }

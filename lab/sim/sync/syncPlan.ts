@@ -34,7 +34,7 @@ export interface SyncPlan {
   readonly cluster: Plan;
   /** Whether the folders have subfolders, permissions and times that travel. */
   readonly profile: Profile;
-  readonly hardships: readonly SyncFault[];
+  readonly faultKinds: readonly SyncFault[];
   readonly wire: WireBehaviour;
   readonly blocks: BlocksBehaviour;
   /** Names that users choose from. */
@@ -59,7 +59,7 @@ const DRIVES_FORK = 45;
 /** A cluster as the simulator draws it, with folders in the place of its clients. */
 export function drawSyncPlan(
   seed: number,
-  hardships: readonly SyncFault[] = randomSyncFaults(new Prng(seed).fork(FAULTS_FORK)),
+  faultKinds: readonly SyncFault[] = randomSyncFaults(new Prng(seed).fork(FAULTS_FORK)),
 ): SyncPlan {
   const profile = new Prng(seed).fork(PROFILE_FORK).chance(0.5) ? 'tree' : 'classic';
   const drives = new Prng(seed).fork(DRIVES_FORK);
@@ -88,12 +88,12 @@ export function drawSyncPlan(
     lastStepMax: random.pick([40, 150, 400]),
     powerLosses: isPowerLost ? 0.5 : 0,
     dryRuns: 0.05,
-    drive: drawDrive(drives, id, hardships, profile),
+    drive: drawDrive(drives, id, faultKinds, profile),
   });
   return {
     cluster: { ...cluster, sessionsMax: SESSIONS_PLENTY, clients: [] },
     profile,
-    hardships,
+    faultKinds,
     wire: {
       lost: isBadWire ? 0.02 : 0,
       unanswered: isBadWire ? 0.05 : 0,

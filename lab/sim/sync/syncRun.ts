@@ -184,7 +184,7 @@ class SyncRun {
       ].every((isBusy) => !isBusy),
     );
     await this.settle(0);
-    if (!this.plan.hardships.includes('brokenCopies')) return;
+    if (!this.plan.faultKinds.includes('brokenCopies')) return;
     // Now the store has every file, so the copy can lose any of them.
     this.clients.at(-1)?.breakCopy();
     await this.settle(DAY_MS);
@@ -197,7 +197,7 @@ class SyncRun {
       const left: LeftFile[] = [];
       const open: unknown[] = [];
       for (const client of this.clients) {
-        if (this.plan.hardships.includes('clockJumps')) client.mishaps.passTime(laterMs + pass * PASS_MS);
+        if (this.plan.faultKinds.includes('clockJumps')) client.mishaps.passTime(laterMs + pass * PASS_MS);
         const result = await this.completed(client.sync());
         left.push(...client.syncable(result.left));
         open.push(...result.operations, ...client.syncable(result.left));
@@ -391,13 +391,13 @@ function canonical(files: readonly (readonly [name: string, value: string])[]): 
 }
 
 /** In a tree some files are in subfolders, and there are folders without files. */
-function namesFor({ names, profile, hardships }: SyncPlan): UserNames {
+function namesFor({ names, profile, faultKinds }: SyncPlan): UserNames {
   const files = Array.from({ length: names }, (_, index) => `file${index}.txt`);
-  if (profile === 'classic') return { files, folders: [], hardships };
+  if (profile === 'classic') return { files, folders: [], faultKinds };
   const folders = ['one', 'one/inner', 'two'];
   return {
     files: files.map((name, index) => (index % 2 === 0 ? name : `${folders[index % 3] ?? ''}/${name}`)),
     folders,
-    hardships,
+    faultKinds,
   };
 }

@@ -46,9 +46,9 @@ export class RejectedPeers {
 
   /** Records a valid message from `peer`. Returns whether this resolves a reported mismatch. */
   accepted(peer: NodeId, tick: number): boolean {
-    const stranger = this.known.get(peer);
-    if (stranger === undefined) return false;
-    const { reason, claim, heardAt } = stranger;
+    const rejected = this.known.get(peer);
+    if (rejected === undefined) return false;
+    const { reason, claim, heardAt } = rejected;
     const mayBeOtherServer = reason === 'roster' || reason === 'cluster';
     if (mayBeOtherServer && tick - heardAt < PRESENT_TICKS) return false;
     this.known.delete(peer);

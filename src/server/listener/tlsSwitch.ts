@@ -47,9 +47,9 @@ function refusalOf(first: Buffer): string {
   return responseTextOf({ status: 403, reason }).replace('Forbidden', reason);
 }
 
-/** Lets TLS and plaintext connections share a port. Either kind is passed on as a socket that yields plaintext. */
+/** Lets TLS and plaintext connections share a port. The listener gets a socket that yields plaintext for both. */
 export class TlsSwitch {
-  /** The connections that have not been passed on yet. */
+  /** The connections that have not reached the listener yet. */
   private readonly held = new Set<Socket>();
   /** The queue of handshakes: a start function for each, oldest first. */
   private readonly waiting = new Set<() => void>();
@@ -91,7 +91,7 @@ export class TlsSwitch {
     });
   }
 
-  /** Destroys the connections that have not been passed on yet. */
+  /** Destroys the connections that have not reached the listener yet. */
   close(): void {
     for (const socket of this.held) socket.destroy();
   }

@@ -26,7 +26,7 @@ export class RaftReceiver {
       raft,
     }: { readonly node: RaftNode<unknown>; readonly state: CommandDecoder; readonly raft: RaftConfig },
     { reached, leaderCalls }: Pick<PeerNetwork, 'reached' | 'leaderCalls'>,
-    onMisconfiguredPeer: (stranger: NodeId) => void,
+    onMisconfiguredPeer: (peer: NodeId) => void,
     receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
   ) {
     this.state = state;
@@ -115,7 +115,7 @@ export class MisconfiguredPeerCheck implements PeerRequestHandler {
   constructor(
     private readonly node: PeerRequestHandler & { requireRunning(): void },
     private readonly config: Pick<RaftConfig, 'id' | 'servers' | 'roster'>,
-    private readonly found: (stranger: NodeId) => void,
+    private readonly found: (peer: NodeId) => void,
     private readonly judged: (request: RequestMessage) => RequestMessage | undefined = (request) => request,
   ) {}
 

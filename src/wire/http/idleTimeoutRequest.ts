@@ -38,9 +38,9 @@ export function requestWithIdleTimeout(
 export async function isAnswered(
   client: HttpClient,
   request: HttpRequest,
-  patience: IdleTimeout,
+  idleTimeout: IdleTimeout,
 ): Promise<boolean> {
-  return !((await requestWithIdleTimeout(client, request, patience)) instanceof HttpError);
+  return !((await requestWithIdleTimeout(client, request, idleTimeout)) instanceof HttpError);
 }
 
 /** The size limit of error pages and other short answers. */

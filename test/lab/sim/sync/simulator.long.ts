@@ -11,8 +11,8 @@ const parts: readonly (readonly number[])[] = [
   [13, 14, 15, 16, 17, 18],
 ];
 
-function run(seed: number, hardships?: readonly SyncFault[]): Promise<SyncRunResult> {
-  return runSyncPlan(drawSyncPlan(seed, hardships));
+function run(seed: number, faultKinds?: readonly SyncFault[]): Promise<SyncRunResult> {
+  return runSyncPlan(drawSyncPlan(seed, faultKinds));
 }
 
 describe('sync clients on the simulator', () => {
