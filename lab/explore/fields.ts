@@ -15,7 +15,7 @@ interface CoreParts {
   readonly state: RaftState;
   readonly identityGuard: IdentityGuard;
   readonly roles: Roles;
-  readonly handOver: LeadershipTransfer | null;
+  readonly transfer: LeadershipTransfer | null;
 }
 
 export function partsOf(core: RaftCore): CoreParts {
@@ -70,7 +70,7 @@ function byTerm(places: ReadonlyMap<number, number>): object {
 /** By class and field. */
 export const treatments: Readonly<Record<string, Readonly<Record<string, Treatment>>>> = {
   RaftCore: {
-    ...all('kept', 'state', 'identityGuard', 'follower', 'roles', 'election', 'handOver'),
+    ...all('kept', 'state', 'identityGuard', 'follower', 'roles', 'election', 'transfer'),
     invariants: 'ignored',
   },
   RaftState: {
@@ -94,11 +94,11 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     candidacy: { atRest: (candidacy: Candidacy | null) => candidacy && { ...candidacy, retryElapsed: 0 } },
   },
   Follower: {
-    ...all('kept', 'promised', 'incoming'),
+    ...all('kept', 'conditionalCommit', 'incoming'),
     ...all('ignored', 'state', 'identityGuard', 'catchUpTo'),
   },
   Leader: {
-    ...all('kept', 'followers', 'reads', 'pacing', 'admissions'),
+    ...all('kept', 'followers', 'reads', 'pacing', 'promotions'),
     ...all(
       'kept',
       'termStartIndex',
@@ -113,7 +113,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     heartbeatLastIndex: { atRest: (_index, { state }) => state.log.lastIndex },
   },
   LeadershipTransfer: {
-    ...all('kept', 'to', 'isLeaving', 'declined', 'firstRound', 'transferRound'),
+    ...all('kept', 'to', 'isShuttingDown', 'declined', 'firstRound', 'transferRound'),
     ...all('ignored', 'state', 'roles', 'isOver'),
     ...all({ as: (calls: readonly object[]) => calls.length }, 'held', 'refused'),
     // Of a leadership that has ended, nothing else is read.
@@ -126,7 +126,15 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
   IdentityGuard: {
-    ...all('kept', 'identity', 'life', 'admitted', 'identityIndex', 'acknowledgements', 'strangers'),
+    ...all(
+      'kept',
+      'identity',
+      'incarnation',
+      'promotions',
+      'identityIndex',
+      'acknowledgements',
+      'rejectedPeers',
+    ),
     ...all('kept', 'isRecognised', 'isReplaced'),
     ...all('ignored', 'state', 'generateId', 'mismatches'),
     identityBatch: { as: writesUntil },
@@ -178,7 +186,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
         waiting.slice(head).map((read) => without(read, 'request')),
     },
   },
-  Promotions: { stored: 'kept', ...all('ignored', 'log', 'admissions', 'founders', 'version') },
+  Promotions: { stored: 'kept', ...all('ignored', 'log', 'latest', 'founders', 'version') },
   RejectedPeers: {
     known: {
       as: (known: Map<NodeId, object>) =>
@@ -236,15 +244,15 @@ export function holdsBackEntries(core: RaftCore): boolean {
 }
 
 export function isHandingOver(core: RaftCore): boolean {
-  return partsOf(core).handOver !== null;
+  return partsOf(core).transfer !== null;
 }
 
 /** Moves one timer forward, so that it fires at the next tick. At the time of a heartbeat a candidate asks again. */
 export function expire(core: RaftCore, timer: 'timeout' | 'heartbeat' | 'overdue'): void {
-  const { state, roles, handOver } = partsOf(core);
+  const { state, roles, transfer } = partsOf(core);
   const { heartbeatTicks } = state.config;
   if (timer === 'timeout') state.electionTimer.elapsed = state.electionTimer.timeout;
-  else if (timer === 'overdue') Object.assign(handOver ?? {}, { elapsed: ELECTION_TICKS });
+  else if (timer === 'overdue') Object.assign(transfer ?? {}, { elapsed: ELECTION_TICKS });
   else if (roles.leader !== null) Object.assign(roles.leader, { heartbeatElapsed: heartbeatTicks });
   else if (roles.candidacy !== null) roles.candidacy.retryElapsed = heartbeatTicks;
 }

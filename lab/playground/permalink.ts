@@ -1,5 +1,5 @@
 import { bugs } from '../sim/bugs.js';
-import { pack, unpack, PREFIX, isWhole, packStart, unpackStart } from '../../src/protocol/pageLinks.js';
+import { pack, unpack, PREFIX, isIntegerIn, packStart, unpackStart } from '../../src/protocol/pageLinks.js';
 import { type Action, CLIENTS, actionKinds, subjectOf } from './actions.js';
 import type { PlacedAction } from './history.js';
 import type { WorldSetup } from './setup.js';
@@ -107,8 +107,8 @@ export async function readLink(hash: string): Promise<LinkedMoment> {
 function momentIn(parsed: unknown): LinkedMoment | undefined {
   if (!Array.isArray(parsed) || parsed.length < 5 || parsed.length > 6) return undefined;
   const [seed, servers, mode, position, rows, extras = {}] = parsed as unknown[];
-  if (!isWhole(seed, 0, 2 ** 32 - 1) || !isWhole(servers, 1, SERVERS_MAX)) return undefined;
-  if (!isWhole(mode, 0, 1) || !isWhole(position, 0, POSITION_MAX)) return undefined;
+  if (!isIntegerIn(seed, 0, 2 ** 32 - 1) || !isIntegerIn(servers, 1, SERVERS_MAX)) return undefined;
+  if (!isIntegerIn(mode, 0, 1) || !isIntegerIn(position, 0, POSITION_MAX)) return undefined;
   if (!Array.isArray(rows) || rows.length > ACTIONS_MAX) return undefined;
   const actions = rows.map((row: unknown) => actionIn(row, servers));
   const more = extrasIn(extras, servers);
@@ -133,7 +133,7 @@ function extrasIn(
   if (numbers !== undefined && selection === undefined) return undefined;
   const planted = bugs.find(({ id }) => id === bug)?.id;
   if (bug !== undefined && planted === undefined) return undefined;
-  if (snapshots !== undefined && !isWhole(snapshots, 1, 1000)) return undefined;
+  if (snapshots !== undefined && !isIntegerIn(snapshots, 1, 1000)) return undefined;
   const start = packed === undefined ? undefined : unpackStart(packed, servers);
   if (packed !== undefined && start === undefined) return undefined;
   if ((story !== undefined && !isStory(story)) || (topic !== undefined && !isTopic(topic))) return undefined;
@@ -152,8 +152,8 @@ function isStory(value: unknown): value is LinkedStory {
   return (
     typeof id === 'string' &&
     Array.isArray(marks) &&
-    marks.every((mark: unknown, step) => isWhole(mark, Number(marks[step - 1] ?? 0), POSITION_MAX)) &&
-    [guess, answer].every((index) => index === null || isWhole(index, -1))
+    marks.every((mark: unknown, step) => isIntegerIn(mark, Number(marks[step - 1] ?? 0), POSITION_MAX)) &&
+    [guess, answer].every((index) => index === null || isIntegerIn(index, -1))
   );
 }
 
@@ -165,17 +165,17 @@ function isTopic(value: unknown): value is Topic {
 function selectionIn(numbers: unknown, servers: number): Selection | undefined {
   if (!Array.isArray(numbers)) return undefined;
   const [one, other] = numbers as unknown[];
-  if (one === -1) return isWhole(other, 1, MESSAGES_MAX) ? { kind: 'message', number: other } : undefined;
-  if (!isWhole(one, 0, servers - 1)) return undefined;
+  if (one === -1) return isIntegerIn(other, 1, MESSAGES_MAX) ? { kind: 'message', number: other } : undefined;
+  if (!isIntegerIn(one, 0, servers - 1)) return undefined;
   if (other === undefined) return { kind: 'server', id: one };
-  return isWhole(other, 0, servers - 1) ? { kind: 'link', from: one, to: other } : undefined;
+  return isIntegerIn(other, 0, servers - 1) ? { kind: 'link', from: one, to: other } : undefined;
 }
 
 function actionIn(row: unknown, servers: number): PlacedAction | undefined {
   if (!Array.isArray(row)) return undefined;
   const [at, number, one, other] = row as unknown[];
-  const kind = isWhole(number, 0, actionKinds.length - 1) ? actionKinds[number] : undefined;
-  if (kind === undefined || !isWhole(at, 0, POSITION_MAX)) return undefined;
+  const kind = isIntegerIn(number, 0, actionKinds.length - 1) ? actionKinds[number] : undefined;
+  if (kind === undefined || !isIntegerIn(at, 0, POSITION_MAX)) return undefined;
   const action = actionOf(kind, one, other, servers);
   return action === undefined ? undefined : { at, action };
 }
@@ -183,11 +183,11 @@ function actionIn(row: unknown, servers: number): PlacedAction | undefined {
 function actionOf(kind: Action['kind'], one: unknown, other: unknown, servers: number): Action | undefined {
   const subject = subjectOf(kind);
   if (subject === 'message')
-    return isWhole(one, 1, MESSAGES_MAX) ? ({ kind, message: one } as Action) : undefined;
-  if (!isWhole(one, 0, servers - 1)) return undefined;
+    return isIntegerIn(one, 1, MESSAGES_MAX) ? ({ kind, message: one } as Action) : undefined;
+  if (!isIntegerIn(one, 0, servers - 1)) return undefined;
   if (subject === 'server') return { kind, server: one } as Action;
   if (subject === 'link')
-    return isWhole(other, 0, servers - 1) ? ({ kind, from: one, to: other } as Action) : undefined;
+    return isIntegerIn(other, 0, servers - 1) ? ({ kind, from: one, to: other } as Action) : undefined;
   if (other === undefined) return { kind, server: one } as Action;
-  return isWhole(other, 0, CLIENTS - 1) ? ({ kind, server: one, client: other } as Action) : undefined;
+  return isIntegerIn(other, 0, CLIENTS - 1) ? ({ kind, server: one, client: other } as Action) : undefined;
 }

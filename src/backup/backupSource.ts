@@ -30,7 +30,7 @@ class Failure {
 /** The retry policy for requests to a cluster. */
 interface SourceOptions {
   /** How long to keep retrying after all servers have failed. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** Whether a block counts as absent if it may exist only on an unreachable server or object store. */
   readonly allowMissingBlocks: boolean;
 }
@@ -164,7 +164,7 @@ export class BackupSource {
           return outcome;
         }
         failures[server.id] = outcome;
-        giveUpAt ??= performance.now() + this.options.patienceMs;
+        giveUpAt ??= performance.now() + this.options.timeoutMs;
       }
       const isHopeless = isFinal(failures) || !failures.some(({ isTransient }) => isTransient);
       if (isHopeless || performance.now() >= (giveUpAt ?? 0)) return failures;

@@ -98,8 +98,8 @@ export function backupCommand(program: Command): void {
 }
 
 async function save(config: string, folder: string, flags: SaveFlags): Promise<void> {
-  const { timeout: patienceMs, allowMissingBlocks = false } = flags;
-  const source = new BackupSource(readCluster(config).servers, { patienceMs, allowMissingBlocks });
+  const { timeout: timeoutMs, allowMissingBlocks = false } = flags;
+  const source = new BackupSource(readCluster(config).servers, { timeoutMs, allowMissingBlocks });
   try {
     const saved = await saveBackup(source, folder);
     await warnOfAbsent(saved);

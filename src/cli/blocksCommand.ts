@@ -171,8 +171,8 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
       const options = { repair, from, blockSize: size };
       const verified = await verifyBlocks(calls, cluster.servers, files, options);
       print(output === 'json' ? JSON.stringify(verified) : verifiedText(verified, options));
-      const isWhole = verified.broken.length + verified.silent.length + verified.failed === 0;
-      if (!isWhole || verified.thin > (repair ? verified.repaired : 0)) process.exitCode = EXIT.failure;
+      const isIntact = verified.broken.length + verified.silent.length + verified.failed === 0;
+      if (!isIntact || verified.thin > (repair ? verified.repaired : 0)) process.exitCode = EXIT.failure;
     });
   });
 }

@@ -59,16 +59,16 @@ export function healthCommand(program: Command): void {
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const cluster = readCluster(config);
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
-  const checkup = new HealthCheck(only);
+  const healthCheck = new HealthCheck(only);
   const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
   const endsAt = performance.now() + wait;
-  const isFinal = (verdict: HealthStatus | undefined): verdict is HealthStatus =>
-    verdict !== undefined && (verdict.level === 'healthy' || performance.now() >= endsAt);
+  const isFinal = (status: HealthStatus | undefined): status is HealthStatus =>
+    status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {
     for (;;) {
       const answers = await askAll(connections, cluster.servers);
       const askedAt = performance.now();
-      if (!isFinal(checkup.judge(answers, askedAt))) {
+      if (!isFinal(healthCheck.evaluate(answers, askedAt))) {
         await sleep(STEP_MS);
         continue;
       }
@@ -77,10 +77,10 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
           ? withRestartCheck(connections, serverOf(cluster, String(answer.id)), answer)
           : answer,
       );
-      const verdict = checkup.judge(await Promise.all(checked), askedAt);
-      if (isFinal(verdict)) {
-        print(output === 'json' ? JSON.stringify(verdict) : textOf(verdict));
-        process.exitCode = exitCodes[verdict.level];
+      const status = healthCheck.evaluate(await Promise.all(checked), askedAt);
+      if (isFinal(status)) {
+        print(output === 'json' ? JSON.stringify(status) : textOf(status));
+        process.exitCode = exitCodes[status.level];
         return;
       }
       await sleep(CHECK_STEP_MS);

@@ -114,9 +114,9 @@ function reportFor({ json, verbose, dryRun }: SyncFlags): SyncReport {
 async function syncAndReport(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
   const { report } = stopper;
   const result = await syncOnce(folder, args, stopper);
-  for (const brake of result.brakes) report.brake(brake);
+  for (const check of result.failedChecks) report.safetyCheck(check);
   const exitCode = exitCodeOf(result, args.flags);
-  if (result.brakes.length === 0) report.result(result, exitCode);
+  if (result.failedChecks.length === 0) report.result(result, exitCode);
   return exitCode;
 }
 
@@ -252,8 +252,11 @@ async function serversFor(
   return findServers(text, state.header.servers, signal, onWaiting);
 }
 
-function exitCodeOf({ brakes, isStopped, left, operations }: SyncResult, { dryRun }: SyncFlags): number {
-  if (brakes.length > 0) return SYNC_EXIT.brake;
+function exitCodeOf(
+  { failedChecks, isStopped, left, operations }: SyncResult,
+  { dryRun }: SyncFlags,
+): number {
+  if (failedChecks.length > 0) return SYNC_EXIT.brake;
   if (isStopped) return SYNC_EXIT.interrupted;
   if (left.length > 0) return SYNC_EXIT.incomplete;
   const hasConflict = dryRun !== true && operations.some(({ kind }) => kind === 'conflict');
@@ -290,7 +293,7 @@ class Stopper {
     this.reason = reason;
     this.report.waiting(reason);
     // The files in progress cannot be finished.
-    if (this.isStopping && reason !== undefined) this.leave();
+    if (this.isStopping && reason !== undefined) this.exit();
   }
 
   /** A watch does not repeat a note at every sync. */
@@ -335,13 +338,13 @@ class Stopper {
 
   private readonly onSignal = (): void => {
     // No file in progress can be finished while the client is waiting.
-    if (this.isStopping || this.reason !== undefined) this.leave();
+    if (this.isStopping || this.reason !== undefined) this.exit();
     this.isStopping = true;
     if (this.stopIdling !== undefined) this.stopIdling();
     else this.report.note('finishing the files in progress; press Ctrl-C again to stop at once');
   };
 
-  private leave(): never {
+  private exit(): never {
     // The progress bar has hidden the cursor.
     this.report.end();
     process.exit(SYNC_EXIT.interrupted);

@@ -9,7 +9,7 @@ import { coloured } from './table.js';
 export interface SyncReport {
   event(event: SyncEvent): void;
   waiting(reason: string | undefined): void;
-  brake(brake: SafetyCheck): void;
+  safetyCheck(safetyCheck: SafetyCheck): void;
   result(result: SyncResult, exitCode: number): void;
   note(text: string): void;
   end(): void;
@@ -52,7 +52,7 @@ export function jsonReport(): SyncReport {
       if (reason !== lastReason) write({ event: 'waiting', reason: reason ?? null });
       lastReason = reason;
     },
-    brake: ({ kind, reason }) => write({ event: 'brake', kind, reason }),
+    safetyCheck: ({ kind, reason }) => write({ event: 'brake', kind, reason }),
     result: ({ operations, left }, exitCode) => {
       for (const { name, reason } of left) write({ event: 'left', name, reason });
       write({ event: 'summary', ...countsOf(operations), left: left.length, ...counts, exitCode });
@@ -111,7 +111,7 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
         process.stderr.write(`\r\u001b[K${reason === undefined ? '' : `waiting: ${reason}`}`);
       else if (reason !== undefined) process.stderr.write(`surfstore: waiting: ${reason}\n`);
     },
-    brake: ({ kind, reason }) => {
+    safetyCheck: ({ kind, reason }) => {
       hideBar();
       process.stderr.write(`surfstore: stopped: ${shown(reason)} (to sync nevertheless: --allow ${kind})\n`);
     },

@@ -14,7 +14,7 @@ import { CommandError, EXIT } from './command.js';
 export function chaosCommand(program: Command): void {
   const what =
     'crash, cut off and kill servers while clients work, and check the client history (chaos --help)';
-  passOn(
+  delegate(
     program.command('chaos').description(what),
     'cluster file and flags of the chaos monkey',
     monkeyProgram,
@@ -23,7 +23,7 @@ export function chaosCommand(program: Command): void {
 
 export function gradeCommand(program: Command): void {
   const what = "grade anybody's server of the assignment, or those of a whole course (grade --help)";
-  passOn(
+  delegate(
     program.command('grade').description(what),
     'how a server is started, and flags of the grader',
     graderProgram,
@@ -31,7 +31,7 @@ export function gradeCommand(program: Command): void {
 }
 
 /** Passes all arguments, `--help` among them, to another program, and ends with its exit code. */
-function passOn(command: Command, args: string, main: string): void {
+function delegate(command: Command, args: string, main: string): void {
   command
     .argument('[args...]', args)
     .helpOption(false)

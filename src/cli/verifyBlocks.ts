@@ -63,14 +63,14 @@ export async function verifyBlocks(
   const missing = new Set<string>();
   const counts = { bytes: 0, whole: 0, thin: 0, repaired: 0 };
   await forEachOf(hashes, READING_MAX, async (hash) => {
-    const { block, isWhole } = await copies.read(hash);
+    const { block, isFullyReplicated } = await copies.read(hash);
     if (block === undefined) {
       missing.add(hash);
       return;
     }
     counts.bytes += block.length;
-    counts[isWhole ? 'whole' : 'thin'] += 1;
-    if (!isWhole && options.repair && (await copies.repair(hash, block))) counts.repaired += 1;
+    counts[isFullyReplicated ? 'whole' : 'thin'] += 1;
+    if (!isFullyReplicated && options.repair && (await copies.repair(hash, block))) counts.repaired += 1;
   });
   if (options.repair && options.from !== undefined && missing.size > 0)
     for await (const block of blocksIn(options.from, options.blockSize, copies.fail)) {
@@ -121,23 +121,25 @@ class Copies {
   }
 
   /** @returns the block, verified, and whether every server that should have it does */
-  async read(hash: string): Promise<{ readonly block: Buffer | undefined; readonly isWhole: boolean }> {
+  async read(
+    hash: string,
+  ): Promise<{ readonly block: Buffer | undefined; readonly isFullyReplicated: boolean }> {
     const readOn = (server: ServerAddress): Promise<Buffer | undefined> => this.calls.readOn(server, hash);
-    if (this.isShared) return { block: await this.askAny(readOn), isWhole: true };
+    if (this.isShared) return { block: await this.askAny(readOn), isFullyReplicated: true };
     const ids = homesOf(
       hash,
       this.servers.map(({ id }) => id),
     );
     const homes = this.servers.filter(({ id }) => ids.includes(id));
     let block: Buffer | undefined;
-    let isWhole = true;
+    let isFullyReplicated = true;
     // Also ask the assigned servers that do not list the block, to learn whether it is missing or merely unreadable.
     for (const server of new Set([...homes, ...(this.holders.get(hash) ?? [])])) {
       const copy = await this.ask(server, () => readOn(server));
       block ??= copy;
-      if (copy === undefined && homes.includes(server)) isWhole = false;
+      if (copy === undefined && homes.includes(server)) isFullyReplicated = false;
     }
-    return { block, isWhole };
+    return { block, isFullyReplicated };
   }
 
   /** Whether any server has taken the block. */
@@ -150,10 +152,10 @@ class Copies {
    */
   async repair(hash: string, block: Buffer): Promise<boolean> {
     if (!(await this.store(hash, block))) return false;
-    const { isWhole } = await this.read(hash);
-    if (!isWhole && this.silent.length === 0)
+    const { isFullyReplicated } = await this.read(hash);
+    if (!isFullyReplicated && this.silent.length === 0)
       this.fail(`a server that should have ${hash} has not taken it: is its store full?`);
-    return isWhole;
+    return isFullyReplicated;
   }
 
   readonly fail = (error: unknown): void => {

@@ -46,7 +46,7 @@ export class ClusterCaller<Call, Answer> {
   private readonly defaults: OperationDefaults;
   private readonly attemptMs: number;
   private readonly operations = new Set<ClientOperation>();
-  private readonly turns = new Semaphore(OPERATIONS_AT_ONCE);
+  private readonly semaphore = new Semaphore(OPERATIONS_AT_ONCE);
   private isClosed = false;
 
   constructor(
@@ -73,7 +73,7 @@ export class ClusterCaller<Call, Answer> {
   /** The leader's answer to a call that changes nothing. @throws ClientError */
   read(call: Call, options: OperationOptions): Promise<Answer> {
     return this.operate('read', options, (operation) =>
-      this.inTurn(operation, (server) => this.attempt(server, call, operation)),
+      this.withPermit(operation, (server) => this.attempt(server, call, operation)),
     );
   }
 
@@ -86,7 +86,7 @@ export class ClusterCaller<Call, Answer> {
    */
   write(callFor: (request: RequestId | undefined) => Call, options: OperationOptions): Promise<Answer> {
     return this.operate('write', options, (operation) =>
-      this.turns.pass(operation, () => this.numbered(callFor, operation)),
+      this.semaphore.pass(operation, () => this.numbered(callFor, operation)),
     );
   }
 
@@ -97,7 +97,7 @@ export class ClusterCaller<Call, Answer> {
    */
   writeNamed(call: Call, options: OperationOptions): Promise<Answer> {
     return this.operate('write', options, (operation) =>
-      this.inTurn(operation, (server) => this.attempt(server, call, operation)),
+      this.withPermit(operation, (server) => this.attempt(server, call, operation)),
     );
   }
 
@@ -187,11 +187,11 @@ export class ClusterCaller<Call, Answer> {
     }
   }
 
-  private inTurn<T>(
+  private withPermit<T>(
     operation: ClientOperation,
     attemptAt: (server: ServerInfo) => Promise<Attempt<T>>,
   ): Promise<T> {
-    return this.turns.pass(operation, () => this.tryServers(operation, attemptAt));
+    return this.semaphore.pass(operation, () => this.tryServers(operation, attemptAt));
   }
 
   private async tryServers<T>(

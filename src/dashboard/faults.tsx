@@ -2,6 +2,7 @@ import { useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import type { FaultAction, ServerView } from '../server/health/sample.js';
 import { serversToHeal } from '../server/health/healthStatus.js';
+import { majorityOf } from '../raft/config.js';
 import { Chaos } from './chaos.js';
 import { request } from './request.js';
 import { roleOf } from './roles.js';
@@ -116,7 +117,7 @@ export function Faults(): JSX.Element | null {
  */
 function majorityToCrash(views: readonly ServerView[], leaderId: number | null): number[] {
   const running = views.filter((view) => !['crashed', 'gone', 'unknown'].includes(roleOf(view)));
-  const majority = Math.floor(views.length / 2) + 1;
+  const majority = majorityOf(views.length);
   const needed = running.length - majority + 1;
   const order = [...running].sort(
     (a, b) => Number(b.id === leaderId) - Number(a.id === leaderId) || a.id - b.id,

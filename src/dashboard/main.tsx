@@ -5,7 +5,7 @@ import { Faults } from './faults.js';
 import { clockTime, duration } from './format.js';
 import { Names, followNames } from './names.js';
 import { Ring } from './ring.js';
-import { ServerTable, VerdictBanner } from './serverTable.js';
+import { ServerTable, HealthBanner } from './serverTable.js';
 import { follow, sample, stream } from './store.js';
 import './style.css';
 
@@ -20,7 +20,7 @@ function App(): JSX.Element {
         <Connection />
       </header>
       <main>
-        <VerdictBanner />
+        <HealthBanner />
         {sample.value !== null && (
           <>
             <div class="top">

@@ -26,7 +26,7 @@ const isSeen = signal(false);
 /** The current search. It follows the input field after a short delay. */
 let search: Pick<NamePage, 'kind'> & { readonly text: string } = { kind: 'files', text: '' };
 /** The parts of the search result that have been requested and have not arrived yet. */
-const underway = new Set<number>();
+const inFlight = new Set<number>();
 /** The latest result. It stays visible until the next search has a result, so that the list never goes blank. */
 const answer = signal<{
   readonly search: typeof search;
@@ -57,7 +57,7 @@ export function followNames(): void {
     typing = setTimeout(
       () => {
         search = wanted;
-        underway.clear();
+        inFlight.clear();
         if (isSeen.peek()) for (const part of seenParts.peek()) void ask(part);
       },
       wanted.text === '' ? 0 : TYPING_MS,
@@ -86,9 +86,9 @@ function partsOf(asked: typeof search): ReadonlyMap<number, readonly NameRow[]> 
 }
 
 async function ask(part: number): Promise<void> {
-  if (underway.has(part)) return;
+  if (inFlight.has(part)) return;
   const asked = search;
-  underway.add(part);
+  inFlight.add(part);
   const query = new URLSearchParams({
     ...asked,
     offset: String(part * PART),
@@ -105,7 +105,7 @@ async function ask(part: number): Promise<void> {
   } catch (error) {
     if (asked === search) problem.value = error instanceof Error ? error.message : String(error);
   } finally {
-    if (asked === search) underway.delete(part);
+    if (asked === search) inFlight.delete(part);
   }
 }
 

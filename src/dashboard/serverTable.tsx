@@ -5,7 +5,7 @@ import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';
 import { ServerButtons } from './faults.js';
 import { type ShownRole, roleOf, roleShapes, roleWords } from './roles.js';
-import { hasHooks, leader, sample, servers, stream, verdict } from './store.js';
+import { hasHooks, leader, sample, servers, stream, health } from './store.js';
 
 const columns = [
   'Server',
@@ -157,8 +157,8 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 };
 
 /** The first line of the page: the cluster's health status, and what to do next. */
-export function VerdictBanner(): JSX.Element {
-  const { level, headline, next, notes, warnings } = verdict.value;
+export function HealthBanner(): JSX.Element {
+  const { level, headline, next, notes, warnings } = health.value;
   return (
     <section class={`verdict ${level}`} aria-label="Verdict">
       <div class="verdict-head">

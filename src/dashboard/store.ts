@@ -16,7 +16,7 @@ export const busy = signal<ReadonlySet<number>>(new Set());
 export const servers = computed<readonly ServerView[]>(() => sample.value?.servers ?? []);
 
 /** The health status for the first line of the page: the server's, or a notice that the server does not answer. */
-export const verdict = computed<HealthStatus>(() => {
+export const health = computed<HealthStatus>(() => {
   const { value: state } = stream;
   const told = sample.value;
   const server = told === null ? 'this server' : `server ${told.self}`;

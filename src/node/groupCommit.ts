@@ -7,7 +7,7 @@ import { type Clock, type Defer, atOnce, EventLoopBatch } from './clock.js';
 const RETURN_MS = 2;
 const RETURNING = 1 / 8;
 /** The longest that a group waits for the previous group, which may never complete without a majority. */
-const TURN_MS_MAX = 20;
+const IN_FLIGHT_WAIT_MS_MAX = 20;
 /**
  * A wait pays off if the process was idle during it for at most this multiple of the time that the group then took to
  * complete. Time spent reading other clients' requests does not count as idle.
@@ -46,10 +46,10 @@ export interface GroupOptions {
  * for them.
  */
 export class GroupCommit<Request> {
-  private readonly turn: EventLoopBatch<Request>;
+  private readonly batch: EventLoopBatch<Request>;
   private held: readonly Request[] = [];
   /** The number of requests in flight: passed to the core and not yet answered. */
-  private underWay = 0;
+  private inFlight = 0;
   /** The number of clients that were active when the last group was done. */
   private expected = 0;
   /** How many of the next groups are sent without waiting for clients. */
@@ -66,22 +66,22 @@ export class GroupCommit<Request> {
     private readonly options: GroupOptions,
     private readonly handOver: (group: readonly Request[]) => void,
   ) {
-    this.turn = new EventLoopBatch(options.endOfTurn ?? atOnce, (requests) => {
+    this.batch = new EventLoopBatch(options.endOfTurn ?? atOnce, (requests) => {
       this.held = this.held.length === 0 ? requests : [...this.held, ...requests];
       this.consider();
     });
   }
 
   add(request: Request): void {
-    this.turn.add(request);
+    this.batch.add(request);
   }
 
-  /** Call when requests may have been answered. @param underWay the number of requests still in flight */
-  answered(underWay: number): void {
-    const answered = this.underWay - underWay;
+  /** Call when requests may have been answered. @param inFlight the number of requests still in flight */
+  answered(inFlight: number): void {
+    const answered = this.inFlight - inFlight;
     if (answered <= 0) return;
-    this.underWay = underWay;
-    if (underWay > 0) return;
+    this.inFlight = inFlight;
+    if (inFlight > 0) return;
     this.evaluateWait();
     this.expected = answered + this.held.length;
     if (this.held.length > 0) this.consider();
@@ -95,16 +95,16 @@ export class GroupCommit<Request> {
   /** Discards the requests that have not been sent. */
   clear(): void {
     this.stopTimer();
-    this.turn.clear();
+    this.batch.clear();
     this.held = [];
-    this.underWay = this.expected = 0;
+    this.inFlight = this.expected = 0;
     this.idleBefore = this.waited = undefined;
   }
 
   private consider(): void {
     const { clock } = this.options;
     if (clock === undefined) this.release();
-    else if (this.underWay > 0) this.waitFor(clock, TURN_MS_MAX, false);
+    else if (this.inFlight > 0) this.waitFor(clock, IN_FLIGHT_WAIT_MS_MAX, false);
     else if (this.groupsWithoutWait === 0 && this.held.length < this.expected) {
       this.idleBefore ??= this.idleMs(clock);
       this.waitFor(clock, RETURN_MS, true);
@@ -153,7 +153,7 @@ export class GroupCommit<Request> {
     const { held } = this;
     this.stopTimer();
     this.held = [];
-    this.underWay += held.length;
+    this.inFlight += held.length;
     this.groupsWithoutWait = Math.max(0, this.groupsWithoutWait - 1);
     this.handOver(held);
   }

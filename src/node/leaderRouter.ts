@@ -48,15 +48,15 @@ const RETRY_MS = 50;
 type Target = NodeId | 'here';
 
 /**
- * How a call is handled when another server is the leader. `passOn` forwards it. With `redirect` it fails with
+ * How a call is handled when another server is the leader. `forward` forwards it. With `redirect` it fails with
  * `notLeader` and a leader hint, unless a local attempt may have taken effect; then it is forwarded, because only the
  * leader can determine the outcome.
  */
-export type WhenElsewhere = 'passOn' | 'redirect';
+export type WhenElsewhere = 'forward' | 'redirect';
 
 interface Route {
   readonly kind: 'read' | 'write';
-  /** @default 'passOn' */
+  /** @default 'forward' */
   readonly whenElsewhere: WhenElsewhere | undefined;
 }
 
@@ -76,7 +76,7 @@ export class LeaderRouter<Result> {
   private readonly readIndexes = new Map<NodeId, SharedReadIndex>();
 
   private waitingChars = 0;
-  private isLeaving = false;
+  private isShuttingDown = false;
 
   constructor(
     private readonly node: RoutedNode<Result>,
@@ -130,7 +130,7 @@ export class LeaderRouter<Result> {
 
   /** Starts draining for a graceful shutdown: new calls are refused, and calls in flight are completed. */
   beginDraining(): void {
-    this.isLeaving = true;
+    this.isShuttingDown = true;
   }
 
   /** To be called whenever the node's role, known leader or lifecycle has changed. */
@@ -145,7 +145,7 @@ export class LeaderRouter<Result> {
     chars = 0,
   ): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
-    if (this.isLeaving) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
+    if (this.isShuttingDown) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
     const { callsMax, charsMax } = this.limits;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);

@@ -33,7 +33,7 @@ export interface RaftNodeOptions<Result> extends GroupOptions {
   /** Calls that may wait at the same time; more are refused as `overloaded`. */
   readonly waitingCallsMax: number;
   /** While this server is the leader, refuses commands that would exceed the state size limit. Unlimited if omitted. */
-  readonly stateLimit?: Pick<StateLimit, 'roomFor'>;
+  readonly stateLimit?: Pick<StateLimit, 'reserve'>;
   readonly listener?: NodeListener;
 }
 

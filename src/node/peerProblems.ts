@@ -44,11 +44,11 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
 
 /** The rejected peers and the misconfigured peers, each with a human-readable reason. */
 export function mismatchesOf(
-  { estranged }: Pick<CoreStatus, 'estranged'>,
-  strangers: ReadonlySet<NodeId>,
+  { mismatches }: Pick<CoreStatus, 'mismatches'>,
+  misconfiguredPeers: ReadonlySet<NodeId>,
 ): { id: NodeId; reason: string }[] {
   return [
-    ...[...estranged].map(([id, reason]) => ({ id, reason: mismatchText(id, reason) })),
-    ...[...strangers].map((id) => ({ id, reason: misconfiguredPeerText(id) })),
+    ...[...mismatches].map(([id, reason]) => ({ id, reason: mismatchText(id, reason) })),
+    ...[...misconfiguredPeers].map((id) => ({ id, reason: misconfiguredPeerText(id) })),
   ];
 }

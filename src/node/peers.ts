@@ -136,7 +136,7 @@ class Lane {
 
   send(request: RequestMessage): void {
     const oldest = this.inFlight[0];
-    if (this.hasRoom()) this.start(request);
+    if (this.hasCapacity()) this.start(request);
     else if (oldest !== undefined && oldest.request.term < request.term) {
       this.inFlight.shift();
       this.waiting = undefined;
@@ -164,7 +164,7 @@ class Lane {
         if (isAnswered) this.reports.answered(request, outcome.response);
         else this.reports.failed(request, outcome.failure);
         // The answer may have caused a newer request, which is then sent instead.
-        if (waiting !== undefined && this.hasRoom()) this.start(waiting);
+        if (waiting !== undefined && this.hasCapacity()) this.start(waiting);
       },
       (response) => {
         if (epoch === this.epoch) this.reports.late(response);
@@ -185,7 +185,7 @@ class Lane {
     if (position >= 0) this.inFlight.splice(position, 1);
   }
 
-  private hasRoom(): boolean {
+  private hasCapacity(): boolean {
     return this.inFlight.length < this.inFlightMax;
   }
 }

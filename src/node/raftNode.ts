@@ -63,7 +63,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   private lastStatus: CoreStatus;
   private lastTail: LogTail = { base: { term: 0, index: 0 }, entries: [] };
   private leading = false;
-  private isLeaving = false;
+  private isShuttingDown = false;
   private readonly transferCallbacks: ((end: LeadershipTransferResult | null) => void)[] = [];
   /** Remaining ticks in which this process does not vote, because it may have forgotten a vote. */
   private voteDelayTicks: number;
@@ -168,8 +168,8 @@ export class RaftNode<Result> implements PeerRequestHandler {
     return this.publishRefusal('write', () => {
       this.requireOpen();
       const { stateLimit } = this.options;
-      const room = this.isLeader ? stateLimit?.roomFor(command, this.pending.heldBytes) : 0;
-      const call = this.pending.openWrite(replyAfter, room);
+      const reservedBytes = this.isLeader ? stateLimit?.reserve(command, this.pending.heldBytes) : 0;
+      const call = this.pending.openWrite(replyAfter, reservedBytes);
       this.proposals.add({ request: call.request, command, replyAfter });
       return call;
     });
@@ -209,7 +209,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       this.requireRunning();
       this.peers.called(request.from);
       this.post(
-        { type: 'receive', message: this.isLeaving ? withoutTransferRequest(request) : request },
+        { type: 'receive', message: this.isShuttingDown ? withoutTransferRequest(request) : request },
         reply,
       );
     });
@@ -236,22 +236,22 @@ export class RaftNode<Result> implements PeerRequestHandler {
    * Transfers leadership to `to`, or to any voter. A call made during a transfer shares that transfer's result.
    *
    * @param done called within the minimum election timeout; with null if this server is down, or goes down first
-   * @param isLeaving whether this server shuts down afterwards, in which case the others must form a majority without
+   * @param isShuttingDown whether this server shuts down afterwards, in which case the others must form a majority without
    * it
    */
   handOver(
     to?: NodeId,
     done: (end: LeadershipTransferResult | null) => void = () => undefined,
-    isLeaving = false,
+    isShuttingDown = false,
   ): void {
     this.transferCallbacks.push(done);
-    if (this.lifecycle.state === 'running') this.post({ type: 'handOver', to, isLeaving });
+    if (this.lifecycle.state === 'running') this.post({ type: 'handOver', to, isShuttingDown });
     else this.endLeadershipTransfer(null);
   }
 
   /** Starts a graceful shutdown: calls in flight complete, but new calls and leadership transfers are refused. */
   beginDraining(): void {
-    this.isLeaving = true;
+    this.isShuttingDown = true;
   }
 
   /** The assignment's crash hook: only storage and state machine survive. No effect if the server is already down. */
@@ -285,7 +285,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
   /** Only a leader refuses because of a shutdown; any other server refuses anyway, with a leader hint. */
   private requireOpen(): void {
     this.requireRunning();
-    if (this.isLeaving && this.leading) throw shuttingDown();
+    if (this.isShuttingDown && this.leading) throw shuttingDown();
   }
 
   private endLeadershipTransfer(end: LeadershipTransferResult | null): void {
@@ -409,7 +409,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
       pending.fail(request, notTaken(reason, options.raft.id, leader));
     this.proposals.answered(pending.loggedWrites);
     this.reads.answered(this.core?.waitingReads ?? 0);
-    for (const peerMismatch of output.estranged) this.listener.peerMismatchChanged?.(peerMismatch);
+    for (const peerMismatch of output.mismatches) this.listener.peerMismatchChanged?.(peerMismatch);
     if (output.identity !== null) this.listener.identityChanged?.(output.identity);
     if (output.trace.length > 0) this.listener.traced?.(output.trace);
     if (output.role === null) return;

@@ -17,7 +17,7 @@ export function whyNotReady(
   if (lifecycle === 'replaced') return `replaced: ${REPLACED}`;
   if (lifecycle !== 'running') return `${lifecycle}: this server takes no part in the cluster`;
   // While this server has a leader, a mismatch is the peer's problem, unless the leader's own history diverges.
-  for (const [peer, reason] of core.estranged)
+  for (const [peer, reason] of core.mismatches)
     if (core.leader === null || (reason === 'history' && peer === core.leader))
       return `estranged: ${mismatchText(peer, reason)}`;
   if (core.isWaiting)

@@ -2,7 +2,7 @@ import type { PendingCall } from './pendingRequests.js';
 import type { Clock } from './clock.js';
 
 /** A call that takes longer than this delays only its own readers: the next call is sent concurrently. */
-const PATIENCE_MS = 50;
+const OVERLAP_AFTER_MS = 50;
 
 interface Reader {
   resolve(index: number): void;
@@ -20,7 +20,7 @@ interface Round {
  * because the index that the leader confirms for that call may be older than the read.
  */
 export class SharedReadIndex {
-  private underWay: Round | undefined;
+  private inFlight: Round | undefined;
   private next: Round | undefined;
   private cancelOverlapTimer: () => void = () => undefined;
 
@@ -38,22 +38,22 @@ export class SharedReadIndex {
       round.readers.add(reader);
       cancel = () => this.forget(round, reader);
     });
-    if (this.underWay === undefined) this.startNext();
+    if (this.inFlight === undefined) this.startNext();
     return { promise, cancel };
   }
 
   private openRound(): Round {
     const round = { readers: new Set<Reader>(), cancel: () => undefined };
     this.next = round;
-    if (this.underWay !== undefined)
-      this.cancelOverlapTimer = this.clock.schedule(PATIENCE_MS, () => this.startNext());
+    if (this.inFlight !== undefined)
+      this.cancelOverlapTimer = this.clock.schedule(OVERLAP_AFTER_MS, () => this.startNext());
     return round;
   }
 
   private startNext(): void {
     const round = this.next;
     this.cancelOverlapTimer();
-    this.underWay = round;
+    this.inFlight = round;
     this.next = undefined;
     if (round === undefined) return;
     const fail = (error: Error): void => this.end(round, (reader) => reader.reject(error));
@@ -69,7 +69,7 @@ export class SharedReadIndex {
   private end(round: Round, settle: (reader: Reader) => void): void {
     for (const reader of round.readers) settle(reader);
     round.readers.clear();
-    if (this.underWay === round) this.startNext();
+    if (this.inFlight === round) this.startNext();
   }
 
   /** Removes a reader, and cancels the call if it has no readers left. */
@@ -79,6 +79,6 @@ export class SharedReadIndex {
     if (this.next === round) {
       this.next = undefined;
       this.cancelOverlapTimer();
-    } else if (this.underWay === round) this.startNext();
+    } else if (this.inFlight === round) this.startNext();
   }
 }

@@ -31,7 +31,7 @@ export class StateLimit {
    * @param inFlightBytes the capacity reserved for all commands that have not been applied yet
    * @throws ServiceError `overloaded` if the command would exceed the limit
    */
-  roomFor(command: string, inFlightBytes: number): number {
+  reserve(command: string, inFlightBytes: number): number {
     const { state, bytesMax } = this;
     const atMost = state.bytes + this.bytesPerCharMax * (inFlightBytes + command.length);
     if (atMost <= bytesMax) return command.length;

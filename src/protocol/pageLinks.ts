@@ -67,7 +67,7 @@ export interface Start {
 
 export const PREFIX = '#v1.';
 
-export function isWhole(value: unknown, least = 0, most = Number.MAX_SAFE_INTEGER): value is number {
+export function isIntegerIn(value: unknown, least = 0, most = Number.MAX_SAFE_INTEGER): value is number {
   return Number.isInteger(value) && (value as number) >= least && (value as number) <= most;
 }
 
@@ -111,7 +111,8 @@ export function packStart({ atMs, offset, servers }: Start): unknown[] {
 export function unpackStart(value: unknown, size: number): Start | undefined {
   if (!Array.isArray(value)) return undefined;
   const [atMs, offset, rows, packed] = value as unknown[];
-  if (!isWhole(atMs) || !isWhole(offset) || !Array.isArray(rows) || !Array.isArray(packed)) return undefined;
+  if (!isIntegerIn(atMs) || !isIntegerIn(offset) || !Array.isArray(rows) || !Array.isArray(packed))
+    return undefined;
   if (!rows.every(isRow) || packed.length !== size) return undefined;
   const servers = packed.map((server: unknown) => serverIn(server, rows, size));
   if (!servers.every((server) => server !== undefined)) return undefined;
@@ -121,10 +122,12 @@ export function unpackStart(value: unknown, size: number): Start | undefined {
 function serverIn(value: unknown, rows: readonly Row[], size: number): StartServer | undefined {
   if (!Array.isArray(value)) return undefined;
   const [flags, term, vote, commitIndex, deafTo, shared, ...others] = value as unknown[];
-  const condition = isWhole(flags) ? conditions[flags % LEADS] : undefined;
-  if (condition === undefined || !isWhole(flags) || !isWhole(term) || !isWhole(commitIndex)) return undefined;
+  const condition = isIntegerIn(flags) ? conditions[flags % LEADS] : undefined;
+  if (condition === undefined || !isIntegerIn(flags) || !isIntegerIn(term) || !isIntegerIn(commitIndex))
+    return undefined;
   if (!Array.isArray(deafTo) || !deafTo.every((id) => isId(id, size))) return undefined;
-  if (!isWhole(shared) || shared > rows.length || !others.every((value) => isWhole(value))) return undefined;
+  if (!isIntegerIn(shared) || shared > rows.length || !others.every((value) => isIntegerIn(value)))
+    return undefined;
   const own = [...rows.keys()].slice(0, shared).concat(others);
   const log = own.flatMap((place, before): Entry[] => {
     const row = rows[place];
@@ -158,12 +161,12 @@ function entryOf([term, kind, command]: Row, index: number): Entry {
 function isRow(value: unknown): value is Row {
   if (!Array.isArray(value)) return false;
   const [term, kind, label] = value as unknown[];
-  if (!isWhole(term) || !isWhole(kind) || kind >= kinds.length) return false;
+  if (!isIntegerIn(term) || !isIntegerIn(kind) || kind >= kinds.length) return false;
   return typeof label === 'string' && label.length <= LABEL_CHARS_MAX;
 }
 
 function isId(value: unknown, size: number): value is number {
-  return isWhole(value) && value < size;
+  return isIntegerIn(value) && value < size;
 }
 
 /** The URL fragment that opens the Raft page in this state, with the default rules. */

@@ -72,7 +72,7 @@ export class RaftCore {
   private readonly election: Elections;
   private readonly invariants: Invariants;
   /** The leadership transfer in progress. It outlives this server's leadership, until the new leader is known. */
-  private handOver: LeadershipTransfer | null = null;
+  private transfer: LeadershipTransfer | null = null;
 
   /**
    * @param randomElectionTicks returns a new election timeout, in ticks, each time it is called
@@ -115,7 +115,7 @@ export class RaftCore {
   get quietTicks(): number {
     const { config, role, electionTimer } = this.state;
     if (this.identityGuard.isChanged || config.checkQuorum) return 0;
-    if (this.handOver !== null) return 0;
+    if (this.transfer !== null) return 0;
     if (role === 'follower') return Math.max(0, electionTimer.ticksLeft - LAST_TICKS);
     return this.roles.leader?.quietTicks ?? 0;
   }
@@ -145,9 +145,9 @@ export class RaftCore {
     const { leader } = roles;
     switch (input.type) {
       case 'tick':
-        this.handOver?.tick();
+        this.transfer?.tick();
         // A new incarnation is persisted immediately, so that it is durable before it is needed.
-        if (!this.tick() && !identityGuard.isChanged && this.handOver === null) return NOTHING;
+        if (!this.tick() && !identityGuard.isChanged && this.transfer === null) return NOTHING;
         break;
       case 'receive':
         this.receive(input.message);
@@ -159,7 +159,7 @@ export class RaftCore {
       case 'propose':
         state.isDiskSlow = input.isDiskSlow === true;
         if (leader === null) this.redirect(input.proposals);
-        else if (this.handOver !== null) this.handOver.hold(input.proposals);
+        else if (this.transfer !== null) this.transfer.hold(input.proposals);
         else for (const proposal of input.proposals) leader.propose(proposal);
         break;
       case 'read':
@@ -184,7 +184,7 @@ export class RaftCore {
         election.campaignNow();
         break;
       case 'handOver':
-        this.beginLeadershipTransfer(input.to ?? null, input.isLeaving === true);
+        this.beginLeadershipTransfer(input.to ?? null, input.isShuttingDown === true);
         break;
       case 'leaderLost':
         election.leaderLost(input.leader);
@@ -206,19 +206,19 @@ export class RaftCore {
     roles.leader?.advance();
     identityGuard.followCommitted();
     if (!identityGuard.isMember) roles.stepDown();
-    this.handOver?.advance();
-    if (this.handOver?.isOver === true) this.handOver = null;
-    if (draft.messages.length > 0) this.sign(draft.messages);
-    if (draft.messagesAfterPersist.length > 0) this.sign(draft.messagesAfterPersist);
+    this.transfer?.advance();
+    if (this.transfer?.isOver === true) this.transfer = null;
+    if (draft.messages.length > 0) this.attachMetadata(draft.messages);
+    if (draft.messagesAfterPersist.length > 0) this.attachMetadata(draft.messagesAfterPersist);
     draft.identity = identityGuard.takeChange(state.nextBatch);
-    draft.estranged = identityGuard.takeMismatches();
+    draft.mismatches = identityGuard.takeMismatches();
     const output = state.takeOutput();
     this.invariants.check(roles.leader?.followers);
     return output;
   }
 
   /** Attaches the sender metadata as of the end of the step, and the metadata that the recipient may have lost. */
-  private sign(messages: Message[]): void {
+  private attachMetadata(messages: Message[]): void {
     const { identityGuard } = this;
     const { sender } = identityGuard;
     const { leader } = this.roles;
@@ -229,11 +229,11 @@ export class RaftCore {
       // Appends with entries omit the peer metadata, except probes: an unresponsive peer may need it to detect a
       // rollback.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
-      const reminders = isLean
+      const metadata = isLean
         ? {}
         : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
       // An object spread that adds properties takes twice as long here, including encoding.
-      messages[position] = Object.assign({}, message, { sender }, reminders);
+      messages[position] = Object.assign({}, message, { sender }, metadata);
     });
   }
 
@@ -259,11 +259,11 @@ export class RaftCore {
   }
 
   /** If a leadership transfer is already in progress, its result also answers this request. */
-  private beginLeadershipTransfer(to: NodeId | null, isLeaving: boolean): void {
+  private beginLeadershipTransfer(to: NodeId | null, isShuttingDown: boolean): void {
     const { state, roles } = this;
-    if (this.handOver !== null) return;
+    if (this.transfer !== null) return;
     if (roles.leader !== null && to !== state.id)
-      this.handOver = new LeadershipTransfer(state, roles, roles.leader, to, isLeaving);
+      this.transfer = new LeadershipTransfer(state, roles, roles.leader, to, isShuttingDown);
     else state.draft.leadershipTransferResult = { leader: state.leaderId, successor: to, failure: null };
   }
 
@@ -306,7 +306,7 @@ export class RaftCore {
   private acceptsSender(message: Message): boolean {
     const { identityGuard, roles } = this;
     const { from, sender } = message;
-    const refusal = identityGuard.judge(message);
+    const refusal = identityGuard.validate(message);
     if (!identityGuard.isMember) roles.stepDown();
     if (isRequest(message)) {
       if (refusal !== null) this.refuse(message, refusal);
@@ -356,7 +356,7 @@ export class RaftCore {
         leader?.handleResponse(message);
         break;
       case 'heartbeatResponse':
-        this.handOver?.handleResponse(message);
+        this.transfer?.handleResponse(message);
         leader?.handleResponse(message);
         break;
       case 'installSnapshotResponse':
@@ -366,7 +366,7 @@ export class RaftCore {
   }
 
   private follow(request: LeaderRequest): void {
-    const refusal = request.type === 'appendEntries' ? this.identityGuard.judgeHistory(request) : null;
+    const refusal = request.type === 'appendEntries' ? this.identityGuard.validateHistory(request) : null;
     if (refusal !== null) {
       this.refuse(request, refusal);
       return;

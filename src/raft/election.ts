@@ -56,7 +56,7 @@ export class Elections {
   /** The answer is sent only when the vote is durable. */
   answerVote(request: RequestVote, refusal: VoteRefusal | null): void {
     const { state } = this;
-    this.traceBallot(request, refusal);
+    this.traceVoteDecision(request, refusal);
     state.sendAfterPersist({
       type: 'requestVoteResponse',
       from: state.id,
@@ -75,7 +75,7 @@ export class Elections {
     const { state, roles } = this;
     const refusal = this.whyNoPreVote(request);
     const granted = refusal === null;
-    this.traceBallot(request, refusal);
+    this.traceVoteDecision(request, refusal);
     // A server that yields campaigns again at its next election timeout, as if it had received no response.
     if (granted && roles.preCandidacy?.isInElectionSlot === true && request.from < state.id) roles.stepDown();
     else if (granted) state.electionTimer.postpone(2 * state.config.turnTicks);
@@ -105,7 +105,7 @@ export class Elections {
     return this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex) ? null : 'olderLog';
   }
 
-  private traceBallot(request: PreVote | RequestVote, refusal: VoteRefusal | null): void {
+  private traceVoteDecision(request: PreVote | RequestVote, refusal: VoteRefusal | null): void {
     const { type, from, term, isHandedOver } = request;
     const ballot = type === 'requestVote' ? 'vote' : 'preVote';
     this.state.trace({

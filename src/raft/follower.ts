@@ -34,7 +34,7 @@ export class Follower {
   /** The latest leader's commit index at first contact, which is the target for catching up. */
   catchUpTo: EntryId = { term: -1, index: 0 };
   /** The conditional commit: this entry is committed as soon as it is durable here. See `Pacing.sendableIndex`. */
-  private promised: EntryId | null = null;
+  private conditionalCommit: EntryId | null = null;
   /** A snapshot that is arriving, or has arrived and is being prepared by the driver. */
   private incoming: IncomingSnapshot | null = null;
 
@@ -172,23 +172,25 @@ export class Follower {
   private acceptsConditionalCommit(index: number): boolean {
     if (this.identityGuard.mayBeRolledBack) return false;
     if (index <= this.state.commitIndex || !this.identityGuard.isVoter) return false;
-    this.promised = { term: this.state.term, index };
+    this.conditionalCommit = { term: this.state.term, index };
     this.commitConditional();
     return true;
   }
 
   /** The commit index that will hold once the whole log is durable; acknowledgements report this value. */
   private get commitIndexOnceStable(): number {
-    const { promised, state } = this;
-    return promised?.term === state.term ? Math.max(state.commitIndex, promised.index) : state.commitIndex;
+    const { conditionalCommit, state } = this;
+    return conditionalCommit?.term === state.term
+      ? Math.max(state.commitIndex, conditionalCommit.index)
+      : state.commitIndex;
   }
 
   /** Completes the conditional commit if its entry is now durable. A change of term cancels it. */
   commitConditional(): void {
-    const { promised, state } = this;
-    if (promised === null || promised.index > state.log.stableIndex) return;
-    this.promised = null;
-    if (promised.term === state.term) state.commitToEntry(promised);
+    const { conditionalCommit, state } = this;
+    if (conditionalCommit === null || conditionalCommit.index > state.log.stableIndex) return;
+    this.conditionalCommit = null;
+    if (conditionalCommit.term === state.term) state.commitToEntry(conditionalCommit);
   }
 
   /** Figure 13, InstallSnapshot RPC. The driver prepares a complete snapshot, and `snapshot.ts` installs it. */

@@ -36,7 +36,7 @@ export class Leader {
   /** The highest commit index that a follower may have learned from this leader, including conditional commits. */
   private conditionalCommitIndex: number;
   /** The learner promotions that this leader has proposed, by server. */
-  private readonly admissions = new Map<NodeId, Promotion>();
+  private readonly promotions = new Map<NodeId, Promotion>();
   private readonly pacing: Pacing;
   /** Whether an append waits for the next tick. */
   private isAppendDeferred = false;
@@ -218,12 +218,12 @@ export class Leader {
   persisted(): void {
     if (!this.state.isDiskSlow) return;
     for (const [peer, progress] of this.followers) {
-      const { lastIndex, promised: before } = progress.appendInFlight;
-      const promised = this.committedWith(progress, lastIndex);
-      if (promised <= Math.max(this.state.commitIndex, before)) continue;
-      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, promised);
-      progress.promises(promised);
-      this.sendHeartbeat(peer, progress, promised);
+      const { lastIndex, conditionalCommit: before } = progress.appendInFlight;
+      const conditionalCommit = this.committedWith(progress, lastIndex);
+      if (conditionalCommit <= Math.max(this.state.commitIndex, before)) continue;
+      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, conditionalCommit);
+      progress.sentConditionalCommit(conditionalCommit);
+      this.sendHeartbeat(peer, progress, conditionalCommit);
     }
   }
 
@@ -311,11 +311,11 @@ export class Leader {
     for (const [peer, progress] of this.followers) {
       const { directory, isVoter, matchIndex } = progress;
       if (isVoter || directory === null || matchIndex < progress.catchUpIndex) continue;
-      const proposed = this.admissions.get(peer);
+      const proposed = this.promotions.get(peer);
       if (proposed?.directory === directory && progress.commitIndex < proposed.index) continue;
       if (!this.canCommitPromotion) return;
       const { index } = this.append('admit', writePromotion(peer, directory));
-      this.admissions.set(peer, { directory, index });
+      this.promotions.set(peer, { directory, index });
     }
   }
 
@@ -426,7 +426,7 @@ export class Leader {
     const { state } = this;
     const { identity } = this.identityGuard;
     if (identity === null) return {};
-    const news = progress.tells(identity.met) ? { lives: identity.met } : {};
+    const news = progress.offerIncarnations(identity.met) ? { lives: identity.met } : {};
     if (entries.length > 0) return news;
     const own = Math.min(state.log.stableIndex, state.commitIndex);
     const acknowledgements = state.config.servers.map((id) =>
@@ -439,7 +439,7 @@ export class Leader {
    * A heartbeat is sent alongside an append in flight. An append may take long: its entries are large, the link is
    * slow, or the follower's disk is. Meanwhile the leader must show that it is alive, and see that the follower is.
    */
-  private sendHeartbeat(to: NodeId, progress: Progress, promised = 0): void {
+  private sendHeartbeat(to: NodeId, progress: Progress, conditionalCommit = 0): void {
     const { state } = this;
     state.send({
       type: 'heartbeat',
@@ -447,7 +447,7 @@ export class Leader {
       to,
       term: state.term,
       commit: { term: state.log.termAt(state.commitIndex) ?? 0, index: state.commitIndex },
-      ...(promised > 0 ? { commitOnceStored: promised } : {}),
+      ...(conditionalCommit > 0 ? { commitOnceStored: conditionalCommit } : {}),
       ...(to === this.successor
         ? { handOver: { term: state.log.lastTerm, index: state.log.lastIndex } }
         : {}),

@@ -38,14 +38,14 @@ export class LeadershipTransfer {
 
   /**
    * @param to the requested target, or null for the first voter that is ready
-   * @param isLeaving whether this server is shutting down after the transfer
+   * @param isShuttingDown whether this server is shutting down after the transfer
    */
   constructor(
     private readonly state: RaftState,
     private readonly roles: Pick<Roles, 'leader'>,
     private readonly leader: Leader,
     private readonly to: NodeId | null,
-    private readonly isLeaving: boolean,
+    private readonly isShuttingDown: boolean,
   ) {
     this.firstRound = leader.reads.nextRound();
     leader.contactAll();
@@ -101,7 +101,7 @@ export class LeadershipTransfer {
 
   /** Whether the new leader would have a quorum. Without one it could not commit, and its clients would block. */
   private wouldKeepQuorum(followers: readonly unknown[]): boolean {
-    return this.isLeaving ? followers.length >= this.state.majority : this.isMajority(followers);
+    return this.isShuttingDown ? followers.length >= this.state.majority : this.isMajority(followers);
   }
 
   private hasAnswered({ ackedRound }: Progress): boolean {

@@ -59,7 +59,7 @@ export type Input =
   /** As though the election timeout had passed. */
   | { readonly type: 'campaign' }
   /** Transfer leadership to `to`, or to any voter. The outcome is reported in `leadershipTransferResult`. */
-  | { readonly type: 'handOver'; readonly to?: NodeId | undefined; readonly isLeaving?: boolean }
+  | { readonly type: 'handOver'; readonly to?: NodeId | undefined; readonly isShuttingDown?: boolean }
   /** There is evidence that this server is down: its connections have closed, and it refuses new ones. */
   | { readonly type: 'leaderLost'; readonly leader: NodeId }
   /** A disk write on this server has been in flight for so long that it may never complete. */
@@ -145,7 +145,7 @@ export interface Output {
   }[];
   readonly role: RoleChange | null;
   readonly leadershipTransferResult: LeadershipTransferResult | null;
-  readonly estranged: readonly PeerMismatch[];
+  readonly mismatches: readonly PeerMismatch[];
   /** The new identity of this directory; null: unchanged. */
   readonly identity: Identity | null;
   /** Reasons for the core's decisions. */
@@ -191,7 +191,7 @@ export function emptyDraft(): OutputDraft {
     dropped: [],
     role: null,
     leadershipTransferResult: null,
-    estranged: [],
+    mismatches: [],
     identity: null,
     trace: [],
   };
@@ -295,7 +295,7 @@ export function traceText(record: TraceRecord, tickMs: number): string {
     case 'handOver':
       return `transfers leadership to server ${record.successor}`;
     case 'ballot':
-      return ballotText(record);
+      return voteDecisionText(record);
     case 'role':
       return `${roleNames[record.role]} in term ${record.term}${leaderText(record.leader)}`;
     case 'elected':
@@ -321,7 +321,12 @@ export function traceText(record: TraceRecord, tickMs: number): string {
   }
 }
 
-function ballotText({ ballot, candidate, term, refusal }: Extract<TraceRecord, { kind: 'ballot' }>): string {
+function voteDecisionText({
+  ballot,
+  candidate,
+  term,
+  refusal,
+}: Extract<TraceRecord, { kind: 'ballot' }>): string {
   const what = `${ballot === 'vote' ? 'vote' : 'pre-vote'} in term ${term} for server ${candidate}`;
   return refusal === null ? `${what}: granted` : `${what}: refused, ${refusals[refusal]}`;
 }

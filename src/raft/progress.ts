@@ -29,7 +29,7 @@ interface InFlight {
   /** 0 for a chunk. */
   readonly lastIndex: number;
   /** The conditional commit index: the follower commits up to here once it has persisted the entries. */
-  promised: number;
+  conditionalCommit: number;
   ticks: number;
 }
 
@@ -78,8 +78,8 @@ export class Progress {
     return Math.min(this.reportedCommit, this.matchIndex);
   }
 
-  get appendInFlight(): Pick<InFlight, 'lastIndex' | 'promised'> {
-    return this.inFlight ?? { lastIndex: 0, promised: 0 };
+  get appendInFlight(): Pick<InFlight, 'lastIndex' | 'conditionalCommit'> {
+    return this.inFlight ?? { lastIndex: 0, conditionalCommit: 0 };
   }
 
   get nextIndex(): number {
@@ -126,15 +126,15 @@ export class Progress {
   }
 
   /** Notes that an append is sent whose last entry is `lastIndex`; returns its sequence number. */
-  sent(lastIndex: number, commitIndex: number, readRound: number, promised = 0): number {
+  sent(lastIndex: number, commitIndex: number, readRound: number, conditionalCommit = 0): number {
     this.sentCommit = commitIndex;
-    return this.markInFlight(lastIndex, readRound, promised);
+    return this.markInFlight(lastIndex, readRound, conditionalCommit);
   }
 
   /** Whether the next append must carry these incarnations, because the follower has not received them yet. */
-  tells(lives: Incarnations): boolean {
-    if (this.ackedIncarnations === lives) return false;
-    this.incarnationsInFlight = lives;
+  offerIncarnations(incarnations: Incarnations): boolean {
+    if (this.ackedIncarnations === incarnations) return false;
+    this.incarnationsInFlight = incarnations;
     return true;
   }
 
@@ -157,9 +157,9 @@ export class Progress {
   }
 
   /** Records that a heartbeat carries this conditional commit index for the append in flight. */
-  promises(index: number): void {
+  sentConditionalCommit(index: number): void {
     this.sentCommit = Math.max(this.sentCommit, index);
-    if (this.inFlight !== null) this.inFlight.promised = index;
+    if (this.inFlight !== null) this.inFlight.conditionalCommit = index;
   }
 
   /** Records a response. Returns the request in flight if the response belongs to it, otherwise null. */
@@ -265,11 +265,11 @@ export class Progress {
     this.unreachable();
   }
 
-  private markInFlight(lastIndex: number, readRound: number, promised: number): number {
+  private markInFlight(lastIndex: number, readRound: number, conditionalCommit: number): number {
     this.sequence += 1;
     this.isInUse = true;
     this.sentRound = readRound;
-    this.inFlight = { sequence: this.sequence, lastIndex, promised, ticks: 0 };
+    this.inFlight = { sequence: this.sequence, lastIndex, conditionalCommit, ticks: 0 };
     return this.sequence;
   }
 }

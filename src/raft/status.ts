@@ -41,7 +41,7 @@ export interface CoreStatus {
   /** The cluster id; null before bootstrap, and for an in-memory server. */
   readonly cluster: string | null;
   /** The peers that this server rejects, and why. */
-  readonly estranged: ReadonlyMap<NodeId, MismatchReason>;
+  readonly mismatches: ReadonlyMap<NodeId, MismatchReason>;
   /** The learners that have not been promoted yet; known only to the leader. */
   readonly learners: readonly NodeId[];
   readonly peers: readonly PeerStatus[];
@@ -49,7 +49,7 @@ export interface CoreStatus {
 
 export function statusOf(
   state: RaftState,
-  { identity, isWaiting, strangers }: IdentityGuard,
+  { identity, isWaiting, rejectedPeers }: IdentityGuard,
   follower: Follower,
   leader: Leader | null,
 ): CoreStatus {
@@ -81,7 +81,7 @@ export function statusOf(
     standing: identity?.standing ?? null,
     isWaiting,
     cluster: identity?.cluster ?? null,
-    estranged: strangers.present(state.ticksSinceStart),
+    mismatches: rejectedPeers.present(state.ticksSinceStart),
     learners: followers.filter(([, { isVoter }]) => !isVoter).map(([peer]) => peer),
     peers,
   };
@@ -109,7 +109,7 @@ export function initialStatus(id: NodeId): CoreStatus {
     standing: null,
     isWaiting: false,
     cluster: null,
-    estranged: new Map(),
+    mismatches: new Map(),
     learners: [],
     peers: [],
   };

@@ -131,7 +131,7 @@ async function openStore({ options, log }: ServerSetup, onFailure: () => void): 
   const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;
   if (blocks !== undefined) {
     const store = new S3BlockStore(blockLocationOf(blocks, process.env), {
-      onDamaged: (hash, name) => log.error({ hash, name }, 'a block in the object store is corrupt'),
+      onCorrupt: (hash, name) => log.error({ hash, name }, 'a block in the object store is corrupt'),
       onFailure,
     });
     // Runs in the background: the server serves everything except blocks without it.
@@ -144,7 +144,7 @@ async function openStore({ options, log }: ServerSetup, onFailure: () => void): 
   try {
     const store = await DirectoryBlockStore.open(directory, {
       limits,
-      onDamaged: (hash, path) =>
+      onCorrupt: (hash, path) =>
         log.error({ hash, path }, 'a block is corrupt, and was moved to the folder damaged'),
       onProblem: (reason) =>
         log.error({ reason }, 'the directory of blocks has a problem: check its owner and its disk'),

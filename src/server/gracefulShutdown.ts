@@ -21,7 +21,7 @@ interface DrainingReplica {
  * Graceful shutdown: transfers leadership, rejects new calls and drains the in-flight ones, so that no client is left
  * with an unknown outcome. Does not wait for calls that cannot finish because there is no leader or no quorum.
  */
-export async function leave(
+export async function drain(
   { options, log }: { readonly options: { readonly electionMinMs: number }; readonly log: Logger },
   { node, router }: DrainingReplica,
   clock: Clock = systemClock,

@@ -181,7 +181,7 @@ function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: Se
     afterMs: options.levelAfter * 1000,
     silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
     nowMs: () => performance.now(),
-    shutOut: (peer, reason) => log.warn({ peer }, reason),
+    fenced: (peer, reason) => log.warn({ peer }, reason),
   });
 }
 
@@ -189,14 +189,14 @@ function statusSource(
   { cluster, server, options }: ServerSetup,
   { state, openedAt }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
-  { strangers }: RaftReceiver,
+  { misconfiguredPeers }: RaftReceiver,
   { probes }: PeerNetwork,
 ): StatusSource {
   return {
     id: server.id,
     servers: cluster.servers,
     node,
-    strangers,
+    misconfiguredPeers,
     deniedCalls: probes.denied,
     tickMs: options.tickMs,
     version: programVersion,

@@ -31,7 +31,7 @@ import type { Storage } from '../node/storage.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface Services {
-  readonly surfaces: Apis;
+  readonly apis: Apis;
   close(): void;
 }
 
@@ -68,7 +68,7 @@ export async function buildServices(
     peerMethods(replica, dashboard, peers.reached),
   );
   const xmlrpc = new XmlRpcApi(methods, new FaultTranslator(status.servers), access);
-  const surfaces: Apis = {
+  const apis: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
       // A peer's log may hold entries that were accepted under a higher limit.
@@ -101,7 +101,7 @@ export async function buildServices(
     blockService.close();
     dashboard.close();
   };
-  return { surfaces, close };
+  return { apis, close };
 }
 
 function buildKeyValueService({ node, levels, router, state, salt, proposals }: Replica): KeyValueService {

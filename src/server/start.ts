@@ -3,7 +3,7 @@ import { PeerNetwork } from './peers/peerNetwork.js';
 import { HttpListener } from './listener/listener.js';
 import { startPeriodicChecks } from './health/checks.js';
 import { startLeaderTasks } from './upgrade/leaderTasks.js';
-import { leave } from './gracefulShutdown.js';
+import { drain } from './gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { buildServices, type Services } from './services.js';
 import { descriptorLimit, sharesOf, type DescriptorShares } from './process/descriptors.js';
@@ -15,7 +15,7 @@ import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 /** A server that is listening. */
 export interface RunningServer {
   /** Begins a graceful shutdown: transfers leadership and drains in-flight calls. Await it before a planned `stop`. */
-  leave(): Promise<void>;
+  drain(): Promise<void>;
   /** Fails pending calls, closes the sockets and the storage, and resolves when everything is closed. */
   stop(): Promise<void>;
 }
@@ -49,32 +49,32 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
 /** Divides the file descriptors between peers and clients, and creates a client for each peer. */
 function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'> {
   const shares = sharesOf(descriptorLimit(), setup.cluster.servers.length - 1);
-  const { clientsMax, passedOnMax } = shares;
+  const { clientsMax, forwardedMax } = shares;
   // With a low limit even an idle server may answer `overloaded`, which would surprise the operator.
   setup.log[clientsMax < FEW_CONNECTIONS ? 'warn' : 'debug'](
-    { connectionsMax: clientsMax, passedOnMax },
+    { connectionsMax: clientsMax, passedOnMax: forwardedMax },
     'connections are limited by the number of files that a process may open (ulimit -n)',
   );
   const credentials = { ...trustOf(setup), token: () => setup.tokens?.current.peerToken };
-  return { peers: new PeerNetwork(setup, passedOnMax, credentials), shares };
+  return { peers: new PeerNetwork(setup, forwardedMax, credentials), shares };
 }
 
 /** Starts the node, then listens. If either fails, everything is closed again. */
 async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningServer> {
   const { server, options, log } = setup;
   const { stored, shares, peers, metrics, replica, services } = built;
-  const front = new HttpListener(
-    services.surfaces,
+  const listener = new HttpListener(
+    services.apis,
     {},
     { ...shares, peerHeader: PEER_HEADER },
     tlsOfferOf(setup),
   );
   metrics.watch(replica.status, () => ({
-    connections: front.connectionCounts,
+    connections: listener.connectionCounts,
     disk: stored.disk?.space,
     stateBytesMax: stored.diskLimit?.stateBytesMax,
   }));
-  const stopChecks = startPeriodicChecks(setup, stored, replica, peers, front);
+  const stopChecks = startPeriodicChecks(setup, stored, replica, peers, listener);
   const stopUpkeep = startLeaderTasks(replica);
   const stopFollowingTls = followTlsFiles(setup);
   const stop = async (): Promise<void> => {
@@ -84,7 +84,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     replica.node.stop();
     peers.close();
     services.close();
-    await front.close();
+    await listener.close();
     const error = await new Promise<Error | undefined>((resolve) => stored.storage.close(resolve));
     if (error !== undefined) log.error({ reason: error.message }, 'the data directory was not closed');
   };
@@ -94,10 +94,10 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     await new Promise<void>((resolve, reject) =>
       replica.node.start(presumeLeader, (error) => (error === null ? resolve() : reject(error))),
     );
-    await front.listen(server.host, server.port, options.bind);
+    await listener.listen(server.host, server.port, options.bind);
   } catch (error) {
     await stop();
     throw error;
   }
-  return { stop, leave: () => leave(setup, replica) };
+  return { stop, drain: () => drain(setup, replica) };
 }

@@ -30,7 +30,7 @@ export interface StateAndStorage {
   readonly storage: Storage;
   /** True if the data directory is new or there is none, so any earlier state is lost. */
   readonly isEmpty: boolean;
-  readonly stateLimit: Pick<StateLimit, 'roomFor'>;
+  readonly stateLimit: Pick<StateLimit, 'reserve'>;
   /** Both are undefined where the state is kept in memory. */
   readonly disk: DiskWatch | undefined;
   readonly diskLimit: DiskLimit | undefined;

@@ -170,12 +170,13 @@ export class AttributeChanges {
       return 'kept';
     }
     if (typeof obstacle !== 'object') return 'open';
-    const { twin = '', reason } = obstacle;
+    const { caseVariant = '', reason } = obstacle;
     // An empty folder gives way to a folder whose name the disk treats as the same. The empty folder is usually left
     // over from a rename that changed only the letter case.
-    const isTwinStaying =
-      this.view.isNeeded(twin) || (await this.options.entries.lineOf(`${twin}/`)).mode !== undefined;
-    if (foldedName(twin) === foldedName(folder) && isTwinStaying && !this.view.isNeeded(folder))
+    const isVariantStaying =
+      this.view.isNeeded(caseVariant) ||
+      (await this.options.entries.lineOf(`${caseVariant}/`)).mode !== undefined;
+    if (foldedName(caseVariant) === foldedName(folder) && isVariantStaying && !this.view.isNeeded(folder))
       return 'gone';
     this.options.leave({ name: folder, reason });
     return 'open';

@@ -216,7 +216,7 @@ interface Arrival {
 interface Obstacle {
   readonly reason: string;
   /** The existing folder whose name the disk treats as the same. */
-  readonly twin?: string;
+  readonly caseVariant?: string;
 }
 
 /** A client that cannot read its files or enter its folders could no longer sync them. */
@@ -232,7 +232,7 @@ export class Arrivals {
    * Serializes folder creation by case-folded name. On a disk that ignores case, two spellings of a folder must not be
    * created at the same time.
    */
-  private readonly turns = new Map<string, Promise<unknown>>();
+  private readonly queues = new Map<string, Promise<unknown>>();
 
   constructor(
     private readonly files: FileSystem,
@@ -274,9 +274,9 @@ export class Arrivals {
     for (let end = path.indexOf('/'); ; end = path.indexOf('/', end + 1)) {
       const folder = end === -1 ? path : path.slice(0, end);
       const provide = (): Promise<Obstacle | undefined> => this.provide(folder, mayRespell);
-      const turn = this.turns.get(foldedName(folder))?.then(provide, provide) ?? provide();
-      this.turns.set(foldedName(folder), turn);
-      const obstacle = await turn;
+      const queued = this.queues.get(foldedName(folder))?.then(provide, provide) ?? provide();
+      this.queues.set(foldedName(folder), queued);
+      const obstacle = await queued;
       if (obstacle !== undefined || end === -1) return obstacle;
     }
   }
@@ -288,14 +288,18 @@ export class Arrivals {
     if (stat === undefined) await this.make(folder);
     else if (stat.kind !== 'directory') return { reason: `${folder} is not a folder here` };
     else if (!made.has(folder) && !scan.folders.has(folder)) {
-      const twin = this.folders.get(foldedName(folder));
-      if (twin === undefined || (await files.stat(twin))?.inode !== stat.inode) return undefined;
+      const caseVariant = this.folders.get(foldedName(folder));
+      if (caseVariant === undefined || (await files.stat(caseVariant))?.inode !== stat.inode)
+        return undefined;
       // Files in this folder would be listed under the other spelling, and would appear to have been renamed.
-      if (!mayRespell || !this.isWithoutFiles(twin)) {
-        const names = `${JSON.stringify(folder)} and ${JSON.stringify(twin)}`;
-        return { reason: `this disk takes the folders ${names} to be the same: rename one of them`, twin };
+      if (!mayRespell || !this.isWithoutFiles(caseVariant)) {
+        const names = `${JSON.stringify(folder)} and ${JSON.stringify(caseVariant)}`;
+        return {
+          reason: `this disk takes the folders ${names} to be the same: rename one of them`,
+          caseVariant,
+        };
       }
-      await files.rename(twin, folder);
+      await files.rename(caseVariant, folder);
       await this.make(folder);
     }
     this.folders.set(foldedName(folder), folder);

@@ -35,7 +35,7 @@ export class BlockSource {
   /** The final names of temporary files that have been moved into place. */
   private readonly names = new Map<string, string>();
   /** Blocks that have been requested but not yet written. */
-  private readonly underWay = new Map<string, Promise<Uint8Array | undefined>>();
+  private readonly inFlight = new Map<string, Promise<Uint8Array | undefined>>();
 
   constructor(private readonly round: Pick<Round, 'files' | 'store' | 'scan' | 'emit'>) {}
 
@@ -88,12 +88,12 @@ export class BlockSource {
         await write(block, index);
         this.remember(hash, block, path, offset);
         // Keep the block in memory during a run of equal blocks, instead of reading it back for each repetition.
-        if (content[index + 1] !== hash) this.underWay.delete(hash);
+        if (content[index + 1] !== hash) this.inFlight.delete(hash);
         offset += block.length;
         index += 1;
       }
     } finally {
-      for (const hash of content.slice(index, index + TRANSFERS_AT_ONCE)) this.underWay.delete(hash);
+      for (const hash of content.slice(index, index + TRANSFERS_AT_ONCE)) this.inFlight.delete(hash);
     }
   }
 
@@ -107,9 +107,9 @@ export class BlockSource {
   }
 
   private ask(hash: string): Promise<Uint8Array | undefined> {
-    const shared = this.underWay.get(hash);
+    const shared = this.inFlight.get(hash);
     const block = shared?.then((bytes) => this.spared(bytes)) ?? this.find(hash);
-    if (shared === undefined) this.underWay.set(hash, block);
+    if (shared === undefined) this.inFlight.set(hash, block);
     // Avoid an unhandled rejection. The download that awaits this block reports the failure.
     block.catch(() => undefined);
     return block;

@@ -12,7 +12,7 @@ import {
   PIECE_BYTES,
   unlessRefused,
 } from './fileSystem.js';
-import { FOLDER_HERE, twinReason } from './names.js';
+import { FOLDER_HERE, caseVariantReason } from './names.js';
 import { foldedName, isSame, type Content, type SyncOperation } from './plan.js';
 import type { OperationEnd, Round } from './round.js';
 import { BUSY } from './scan.js';
@@ -163,13 +163,18 @@ export class Downloads {
       return (await this.removeEmpty(name)) ? undefined : { reason: FOLDER_HERE, isBlocked: true };
     const paths = (): string[] => [...scan.folders.keys(), ...scan.occupied, ...scan.files.keys()];
     this.folded ??= new Map(paths().map((path) => [foldedName(path), path]));
-    const twin = this.folded.get(foldedName(name));
+    const caseVariant = this.folded.get(foldedName(name));
     if (!isFirstSurprise(name))
-      return { reason: twin === undefined ? 'the folder has something else of this name' : twinReason(twin) };
+      return {
+        reason:
+          caseVariant === undefined
+            ? 'the folder has something else of this name'
+            : caseVariantReason(caseVariant),
+      };
     // The disk treats the name of a never-synced file as this one. Rename it, so that the next plan compares the two.
-    const isNew = twin !== undefined && (state.base.get(twin)?.content ?? null) === null;
-    if (isNew && scan.files.get(twin)?.stat.inode === stat.inode) {
-      await files.rename(twin, name);
+    const isNew = caseVariant !== undefined && (state.base.get(caseVariant)?.content ?? null) === null;
+    if (isNew && scan.files.get(caseVariant)?.stat.inode === stat.inode) {
+      await files.rename(caseVariant, name);
       await files.syncDirectory(parentOf(name));
     }
     return 'again';

@@ -105,9 +105,9 @@ export function checkNames(
     if (reason === undefined) live.push(name);
     else reasons.set(name, reason);
   }
-  for (const [name, other] of twins(live, trees)) reasons.set(name, twinReason(other));
+  for (const [name, other] of caseVariants(live, trees)) reasons.set(name, caseVariantReason(other));
   if (profile === 'tree') {
-    const staying = live.filter((name) => !isLeaving(name, trees));
+    const staying = live.filter((name) => !isBeingDeleted(name, trees));
     for (const [name, reason] of clashes(staying, trees)) reasons.set(name, reason);
   }
   const refused = [...reasons]
@@ -134,13 +134,13 @@ function isLive(name: string, { local, remote, base }: Trees): boolean {
 }
 
 /** Whether one side has deleted the file and the other has not changed it: its name is free after this round. */
-function isLeaving(name: string, { local, remote, base }: Trees): boolean {
+function isBeingDeleted(name: string, { local, remote, base }: Trees): boolean {
   const contents = [local, remote].map((tree) => tree.get(name)?.content ?? null);
   const known = base.get(name)?.content ?? null;
   return contents.includes(null) && contents.every((content) => content === null || isSame(content, known));
 }
 
-export function twinReason(other: string): string {
+export function caseVariantReason(other: string): string {
   return `the name differs from ${JSON.stringify(other)} only by case or Unicode form`;
 }
 
@@ -151,7 +151,10 @@ export const FOLDER_HERE = 'it is a file in the store and a subfolder here';
  * The kept name is the one that is about to be deleted, else the one that both sides know, else the store's. If that
  * does not decide, the local name is kept, and otherwise the first in sort order.
  */
-function* twins(names: readonly string[], trees: Trees): Iterable<readonly [name: string, kept: string]> {
+function* caseVariants(
+  names: readonly string[],
+  trees: Trees,
+): Iterable<readonly [name: string, kept: string]> {
   const groups = new Map<string, string[]>();
   for (const name of names) {
     const folded = foldedName(name);
@@ -160,7 +163,7 @@ function* twins(names: readonly string[], trees: Trees): Iterable<readonly [name
     else group.push(name);
   }
   const rank = (name: string): number => {
-    if (isLeaving(name, trees)) return 0;
+    if (isBeingDeleted(name, trees)) return 0;
     if ((trees.base.get(name)?.content ?? null) !== null) return 1;
     return (trees.remote.get(name)?.content ?? null) !== null ? 2 : 3;
   };

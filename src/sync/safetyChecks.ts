@@ -41,8 +41,8 @@ const DELETIONS_FREE = 10;
  */
 export function checksBeforePlan(trees: Trees, circumstances: Circumstances): SafetyCheck[] {
   const { baseProblem, isOtherFolder, hasOtherFiles, clusters } = circumstances;
-  const brakes: SafetyCheck[] = [];
-  const add = (kind: SafetyCheckKind, reason: string): void => void brakes.push({ kind, reason });
+  const failedChecks: SafetyCheck[] = [];
+  const add = (kind: SafetyCheckKind, reason: string): void => void failedChecks.push({ kind, reason });
   if (baseProblem !== undefined)
     add('lost-base', `the record of the last sync cannot be read: ${baseProblem}`);
   if (isOtherFolder === true)
@@ -63,7 +63,7 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
       'rollback',
       `the store has been rolled back: ${counted(behind.length, 'file')} older than at the last sync, such as ${JSON.stringify(behind[0]?.[0])}`,
     );
-  return brakes;
+  return failedChecks;
 }
 
 /**
@@ -121,15 +121,18 @@ export function checksOnPlan(
  * The base that a plan may rely on once safety checks have been overridden. No base is used if the folder, the store or
  * the base has been replaced, and none for files whose version has decreased. Without a base nothing is deleted.
  */
-export function usableBase(trees: Trees, brakes: readonly SafetyCheck[]): ReadonlyMap<string, BaseFile> {
+export function usableBase(
+  trees: Trees,
+  failedChecks: readonly SafetyCheck[],
+): ReadonlyMap<string, BaseFile> {
   const forgetting: readonly SafetyCheckKind[] = [
     'other-folder',
     'empty-store',
     'other-cluster',
     'lost-base',
   ];
-  if (brakes.some(({ kind }) => forgetting.includes(kind))) return new Map();
-  if (!brakes.some(({ kind }) => kind === 'rollback')) return trees.base;
+  if (failedChecks.some(({ kind }) => forgetting.includes(kind))) return new Map();
+  if (!failedChecks.some(({ kind }) => kind === 'rollback')) return trees.base;
   return new Map([...trees.base].filter(([name, base]) => !isBehind(base, trees.remote.get(name))));
 }
 

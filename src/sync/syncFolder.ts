@@ -80,7 +80,7 @@ export interface SyncResult {
   /** The files that were skipped, with their reasons. */
   readonly left: readonly LeftFile[];
   /** The safety checks that stopped the sync before it changed anything. */
-  readonly brakes: readonly SafetyCheck[];
+  readonly failedChecks: readonly SafetyCheck[];
   /** The sync was asked to stop before everything was done. */
   readonly isStopped: boolean;
 }
@@ -108,7 +108,7 @@ interface View {
   readonly map: RemoteMap;
 }
 
-interface JudgedView extends View {
+interface SelectedView extends View {
   readonly trees: Trees;
 }
 
@@ -156,7 +156,7 @@ class Sync {
     let left: readonly LeftFile[] = [];
     let waiting: readonly LeftFile[] = [];
     /** The last view, unless something has changed since. */
-    let last: JudgedView | undefined;
+    let last: SelectedView | undefined;
     for (let rounds = 0; rounds < ROUNDS_MAX; rounds += 1) {
       view ??= await this.look(state);
       const { scan, map, selection } = view;
@@ -164,19 +164,19 @@ class Sync {
       this.renewStamps(scan.files);
       recordPurges(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
-      const judged = selection ?? this.judge(scan, map, state);
-      ({ left } = judged);
-      const operations = plan(judged.trees, { host });
-      const renames = renamesIn(operations, judged.wanted);
-      const held = checksOnPlan(operations, judged.trees, renames);
+      const selected = selection ?? this.selectFiles(scan, map, state);
+      ({ left } = selected);
+      const operations = plan(selected.trees, { host });
+      const renames = renamesIn(operations, selected.wanted);
+      const held = checksOnPlan(operations, selected.trees, renames);
       if (this.isHeld(held)) return this.result(left, held);
       this.announce(operations, scan);
-      last = operations.length === 0 || isDryRun ? { scan, map, trees: judged.trees } : undefined;
+      last = operations.length === 0 || isDryRun ? { scan, map, trees: selected.trees } : undefined;
       if (isDryRun) {
         this.done.push(...operations);
         break;
       }
-      const outcome = await this.carryOut(operations, renames, { scan, map, trees: judged.trees }, session);
+      const outcome = await this.carryOut(operations, renames, { scan, map, trees: selected.trees }, session);
       waiting = [...outcome.open.map((name) => ({ name, reason: BUSY })), ...outcome.blocked];
       // A deleted file may have had the name of one that was refused.
       const isNameFree = outcome.done.length > 0 && left.length + outcome.blocked.length > 0;
@@ -206,9 +206,9 @@ class Sync {
     this.index.know(view.map.files.keys());
     const { header } = state;
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
-    const selection = this.judge(view.scan, view.map, state);
+    const selection = this.selectFiles(view.scan, view.map, state);
     const { trees } = selection;
-    const brakes = checksBeforePlan(trees, {
+    const failedChecks = checksBeforePlan(trees, {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
       hasOtherFiles:
@@ -217,8 +217,8 @@ class Sync {
       clusters:
         header.cluster === undefined ? undefined : { last: header.cluster, now: cluster ?? 'unknown' },
     });
-    if (this.isHeld(brakes)) return brakes.filter(({ kind }) => !allowed.has(kind));
-    if (brakes.length > 0) state.forgetBase(usableBase(trees, brakes));
+    if (this.isHeld(failedChecks)) return failedChecks.filter(({ kind }) => !allowed.has(kind));
+    if (failedChecks.length > 0) state.forgetBase(usableBase(trees, failedChecks));
     if (isCopied) this.distrustCopy(state, view.scan);
     const { unmounted } = view.scan;
     if (unmounted.length > 0 && allowed.has('other-folder')) {
@@ -228,7 +228,7 @@ class Sync {
     this.state = state;
     if (profile === 'tree') this.attributes = new AttributeSync({ ...this.options, state });
     const trash = new Trash(files, this.temporaries, nowMs, (await state.stat())?.mtimeMs);
-    const isBaseKept = brakes.length === 0 && !isCopied;
+    const isBaseKept = failedChecks.length === 0 && !isCopied;
     const first = isBaseKept ? { ...view, selection } : view;
     const session = { state, trash, view: unmounted.length === 0 ? first : undefined };
     if (isDryRun) return session;
@@ -302,12 +302,12 @@ class Sync {
   }
 
   /** Permissions, times and empty folders. @param last undefined when something has changed since */
-  private async settleAttributes(last: JudgedView | undefined, state: SyncState): Promise<LeftFile[]> {
+  private async settleAttributes(last: SelectedView | undefined, state: SyncState): Promise<LeftFile[]> {
     const { attributes } = this;
     if (attributes === undefined) return [];
-    const look = async (): Promise<JudgedView> => {
+    const look = async (): Promise<SelectedView> => {
       const view = await this.look(state);
-      return { ...view, trees: this.judge(view.scan, view.map, state).trees };
+      return { ...view, trees: this.selectFiles(view.scan, view.map, state).trees };
     };
     const { operations, left } = await attributes.settle(
       last,
@@ -347,11 +347,11 @@ class Sync {
     return { scan, map };
   }
 
-  private isHeld(brakes: readonly SafetyCheck[]): boolean {
-    return brakes.some(({ kind }) => !this.options.allowed.has(kind));
+  private isHeld(failedChecks: readonly SafetyCheck[]): boolean {
+    return failedChecks.some(({ kind }) => !this.options.allowed.has(kind));
   }
 
-  private judge(scan: Scan, map: RemoteMap, { base }: SyncState): Selection {
+  private selectFiles(scan: Scan, map: RemoteMap, { base }: SyncState): Selection {
     const { profile } = this.options;
     const { isIgnored } = this.rules.current;
     const left = [...scan.skipped, ...this.reportDoubts(map, scan), ...this.rules.heldBack(scan, map)];
@@ -402,7 +402,7 @@ class Sync {
   private async carryOut(
     operations: readonly SyncOperation[],
     renames: ReadonlyMap<string, string>,
-    { scan, map, trees }: JudgedView,
+    { scan, map, trees }: SelectedView,
     { state, trash }: Session,
   ): Promise<RoundOutcome> {
     const { options, temporaries, surprises } = this;
@@ -438,7 +438,7 @@ class Sync {
     return [...this.failed].filter(([name]) => !known.has(name)).map(([name, reason]) => ({ name, reason }));
   }
 
-  private result(left: readonly LeftFile[], brakes: readonly SafetyCheck[]): SyncResult {
-    return { operations: this.done, left, brakes, isStopped: this.options.isStopping() };
+  private result(left: readonly LeftFile[], failedChecks: readonly SafetyCheck[]): SyncResult {
+    return { operations: this.done, left, failedChecks, isStopped: this.options.isStopping() };
   }
 }

@@ -110,7 +110,7 @@ export function serversAt(ports: readonly number[]): ServerAddress[] {
 
 /** It asks each server once. */
 export function sourceOf(ports: readonly number[], allowMissingBlocks = false): BackupSource {
-  const source = new BackupSource(serversAt(ports), { patienceMs: 0, allowMissingBlocks });
+  const source = new BackupSource(serversAt(ports), { timeoutMs: 0, allowMissingBlocks });
   cleanups.push(() => source.close());
   return source;
 }

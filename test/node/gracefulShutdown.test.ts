@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { pino } from 'pino';
 import type { LeadershipTransferResult } from '../../src/raft/output.js';
-import { leave } from '../../src/server/gracefulShutdown.js';
+import { drain } from '../../src/server/gracefulShutdown.js';
 import { errorKind } from '../support/calls.js';
 import { ManualCluster } from '../support/manualCluster.js';
 import { failure, RouterBench, turn } from './routerBench.js';
@@ -21,7 +21,7 @@ describe('a server that is about to stop', () => {
       status: { waitingCalls: 0 },
     };
     const setup = { options: { electionMinMs: 600 }, log: pino({ enabled: false }) };
-    void leave(setup, { node, router: bench.router }, bench.clock).then(() => (hasLeft = true));
+    void drain(setup, { node, router: bench.router }, bench.clock).then(() => (hasLeft = true));
     return () => turn().then(() => hasLeft);
   }
 

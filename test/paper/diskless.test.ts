@@ -29,7 +29,7 @@ describe('a server that runs without its data directory', () => {
         const server = durable();
         campaignWithVoteOf1(server);
         expect(server.core.status).to.include({ role: 'preCandidate', term: 1 });
-        expect([...server.core.status.estranged]).to.deep.equal([[1, 'peerDiskless']]);
+        expect([...server.core.status.mismatches]).to.deep.equal([[1, 'peerDiskless']]);
       });
 
       it('overwrites no log as a leader, and raises no term', () => {
@@ -50,15 +50,15 @@ describe('a server that runs without its data directory', () => {
     expect(server.core.status.commitIndex).to.equal(1);
     server.receive(from(accept(request), { directory: 'd1', starts: 2 }));
     expect(server.core.status.commitIndex).to.equal(2);
-    expect(server.core.status.estranged.size).to.equal(0);
+    expect(server.core.status.mismatches.size).to.equal(0);
   });
 
   it('refuses its vote to a candidate of an earlier release, which would count it', () => {
     const server = new Server(1, null, [], { hasDirectory: false });
     const request: Message = from(requestVote({ id: 1, term: 1 }, 0), {}, { met: life });
-    const { all, estranged } = server.receive(request);
+    const { all, mismatches } = server.receive(request);
     expect(only(all, 'refusal').reason).to.equal('cluster');
-    expect(estranged).to.deep.equal([{ peer: 0, reason: 'selfDiskless' }]);
+    expect(mismatches).to.deep.equal([{ peer: 0, reason: 'selfDiskless' }]);
   });
 
   it('is no longer reported by a follower once the leader has seen its directory again', () => {
@@ -66,7 +66,7 @@ describe('a server that runs without its data directory', () => {
     server.receive(from(requestVote({ id: 0, term: 1 }, 1), inMemory));
     const lives = { 1: { ...life, starts: 2 } };
     server.receive(from(append({ id: 0, term: 1 }, 2, { prevLogIndex: 1, prevLogTerm: 1, lives }), {}));
-    expect(server.core.status.estranged.size).to.equal(0);
+    expect(server.core.status.mismatches.size).to.equal(0);
   });
 
   it('remains a voter if it has never had a directory', () => {

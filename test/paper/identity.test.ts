@@ -115,9 +115,9 @@ describe('a directory and its cluster', () => {
       const founder = new Server(1);
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
       const late = founder.receive(from(refusal, {}));
-      expect(late.estranged).to.deep.equal([]);
+      expect(late.mismatches).to.deep.equal([]);
       const foreign = founder.receive(from(refusal, { cluster: 'Y' }));
-      expect(foreign.estranged).to.deep.equal([{ peer: 2, reason: 'cluster' }]);
+      expect(foreign.mismatches).to.deep.equal([{ peer: 2, reason: 'cluster' }]);
     });
 
     it('a rolled-back directory of a bootstrap member is a learner', () => {
@@ -169,7 +169,7 @@ describe('a directory and its cluster', () => {
       const newcomer = new Server(1);
       newcomer.receive(refusal);
       expect(newcomer.identity).to.include({ cluster: 'X', standing: 'learner' });
-      expect(newcomer.core.status.estranged.size).to.equal(0);
+      expect(newcomer.core.status.mismatches.size).to.equal(0);
     });
 
     it('counts towards no quorum of the leader: not for commits, reads or acknowledgements', () => {
@@ -413,11 +413,11 @@ describe('a directory and its cluster', () => {
           appendEntries: append(receiver, 1),
           heartbeat: heartbeat(receiver, 1),
         };
-        const { all, estranged } = server.receive(from(messages[type], { cluster: 'Y' }));
+        const { all, mismatches } = server.receive(from(messages[type], { cluster: 'Y' }));
         expect(only(all, 'refusal').reason).to.equal('cluster');
         expect(server.core.status).to.include({ term: 1, leader: null });
-        expect(estranged).to.deep.equal([{ peer: 1, reason: 'cluster' }]);
-        expect(server.receive(from(messages[type], { cluster: 'Y' })).estranged, 'said once').to.deep.equal(
+        expect(mismatches).to.deep.equal([{ peer: 1, reason: 'cluster' }]);
+        expect(server.receive(from(messages[type], { cluster: 'Y' })).mismatches, 'said once').to.deep.equal(
           [],
         );
       });
@@ -446,7 +446,7 @@ describe('a directory and its cluster', () => {
       );
       expect(only(all, 'refusal').reason).to.equal('history');
       expect(server.core.status).to.include({ lastIndex: 3, lastTerm: 1 });
-      expect([...server.core.status.estranged]).to.deep.equal([[2, 'history']]);
+      expect([...server.core.status.mismatches]).to.deep.equal([[2, 'history']]);
     });
   });
 });

@@ -120,12 +120,12 @@ describe('a directory that was replaced while its process is still running', () 
 
   it('people are told once, and only when it is final', () => {
     const word = (): Message => from(preVote({ id: 0, term: 1 }, 2), old);
-    expect(follower(0, 0).receive(word()).estranged).to.deep.equal([]);
+    expect(follower(0, 0).receive(word()).mismatches).to.deep.equal([]);
     const server = follower(0, 1);
-    expect(server.receive(word()).estranged).to.deep.equal([{ peer: 2, reason: 'replaced' }]);
+    expect(server.receive(word()).mismatches).to.deep.equal([{ peer: 2, reason: 'replaced' }]);
     server.receive(from(preVote({ id: 0, term: 1 }, 2), fresh));
-    expect(server.receive(word()).estranged).to.deep.equal([]);
-    expect([...server.core.status.estranged], 'a healthy server stays ready').to.deep.equal([]);
+    expect(server.receive(word()).mismatches).to.deep.equal([]);
+    expect([...server.core.status.mismatches], 'a healthy server stays ready').to.deep.equal([]);
   });
 
   describe('as it sees itself', () => {

@@ -70,19 +70,20 @@ function runOut(leader: CoreHarness, ...peers: NodeId[]): { end: Outcome; ticks:
 describe('a leader that transfers leadership before it stops', () => {
   it('requests no transfer until a majority without it has answered', () => {
     const leader = CoreHarness.leader();
-    const asked = leader.step({ type: 'handOver', isLeaving: true });
+    const asked = leader.step({ type: 'handOver', isShuttingDown: true });
     expect(answer(leader, asked, 1)).to.deep.equal([]);
     expect(answer(leader, asked, 2)).to.have.length(1);
   });
 
   it('does not leave the last server as a leader without a majority', () => {
     const leader = CoreHarness.leader();
-    const asked = leader.step({ type: 'handOver', isLeaving: true });
+    const asked = leader.step({ type: 'handOver', isShuttingDown: true });
     expect(answer(leader, asked, 1)).to.deep.equal([]);
     const lost = leader.step({ type: 'unreachable', peer: 2 });
     expect(lost.leadershipTransferResult).to.deep.equal({ leader: 0, successor: null, failure: 'absent' });
     expect(
-      CoreHarness.leader({ size: 2 }).step({ type: 'handOver', isLeaving: true }).leadershipTransferResult,
+      CoreHarness.leader({ size: 2 }).step({ type: 'handOver', isShuttingDown: true })
+        .leadershipTransferResult,
     ).to.include({ failure: 'absent' });
   });
 });

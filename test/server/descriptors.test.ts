@@ -8,9 +8,9 @@ describe('the shares of the files that a process may open', () => {
   for (const peers of [0, 2, 4, 9])
     it(`leave room for ${peers} peers and for files, however many clients there are`, () => {
       for (let limit = DESCRIPTORS_MIN; limit <= 100_000; limit = Math.ceil(limit * 1.3)) {
-        const { clientsMax, sparesMax, passedOnMax } = sharesOf(limit, peers);
+        const { clientsMax, sparesMax, forwardedMax } = sharesOf(limit, peers);
         expect(sparesMax, 'connections from peers').to.be.at.least(OF_A_PEER * peers);
-        const taken = clientsMax + passedOnMax * peers + sparesMax + OF_A_PEER * peers;
+        const taken = clientsMax + forwardedMax * peers + sparesMax + OF_A_PEER * peers;
         expect(limit - taken, `files, of ${limit}`).to.be.at.least(limit >= 500 ? 60 : 0);
         expect(clientsMax, `clients, of ${limit}`).to.be.at.least(8);
       }

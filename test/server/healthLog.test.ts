@@ -56,7 +56,7 @@ class HealthBench {
     }));
     const { node, front, disk, diskLimit } = this;
     const log = pino({}, { write });
-    this.health = new HealthLog({ log, node, servers, electionMaxMs, lookup, front, disk, diskLimit });
+    this.health = new HealthLog({ log, node, servers, electionMaxMs, lookup, listener, disk, diskLimit });
   }
 
   /** The lines of the next seconds. */

@@ -8,7 +8,7 @@ async function compare(
   peers: readonly Peer[],
   { isLeader = true, isNear = true } = {},
 ): Promise<[boolean, number]> {
-  const limit = { isNear, roomBytes: 100, isLifted: true };
+  const limit = { isNear, capacityBytes: 100, isLifted: true };
   let asked = 0;
   await comparePeerDisks({
     node: { isLeader, status: { reachablePeers: peers.map((_peer, id) => id) } },

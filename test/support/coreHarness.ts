@@ -198,7 +198,7 @@ function joined(first: Outcome, second: Outcome): Outcome {
     dropped: [...first.dropped, ...second.dropped],
     role: second.role ?? first.role,
     leadershipTransferResult: second.leadershipTransferResult ?? first.leadershipTransferResult,
-    estranged: [...first.estranged, ...second.estranged],
+    mismatches: [...first.mismatches, ...second.mismatches],
     identity: second.identity ?? first.identity,
     trace: [...first.trace, ...second.trace],
   };

@@ -5,7 +5,7 @@ const open: PeerClient[] = [];
 
 /** A client for this peer, until {@link closePeerClients}. */
 export function peerClient(address: PeerAddress, cutLinks = new CutLinks()): PeerClient {
-  const client = new PeerClient(address, { cutLinks, passedOnMax: 100 });
+  const client = new PeerClient(address, { cutLinks, forwardedMax: 100 });
   open.push(client);
   return client;
 }

@@ -306,7 +306,7 @@ describe('attributes in a tree', () => {
     store.lists.delete(`d/${TOP}`);
     await chmod(join(b.path, 'd/run'), 0o644);
     await utimes(join(b.path, 'd/run'), new Date(), new Date());
-    for (const folder of [b, a, b]) expect((await sync(folder)).brakes).to.deep.equal([]);
+    for (const folder of [b, a, b]) expect((await sync(folder)).failedChecks).to.deep.equal([]);
     expect((await attributesIn(b))['d/run']).to.equal('755 2026-11-28T14:03:00.125Z');
     expect((await attributesIn(a))['d/run']).to.equal('755 2026-11-28T14:03:00.125Z');
   });

@@ -13,8 +13,8 @@ describe('a client that is killed', () => {
       const last = await world.syncUntil('a', step);
       if (last === undefined) break;
       const where = `killed at step ${step}, ${last}`;
-      const { brakes, left } = await world.sync('a');
-      expect(brakes, where).to.deep.equal([]);
+      const { failedChecks, left } = await world.sync('a');
+      expect(failedChecks, where).to.deep.equal([]);
       expect(left, where).to.deep.equal([]);
       await world.sync('b');
       expect(world.a.visible(), where).to.deep.equal(CrashWorld.expected);
@@ -31,7 +31,7 @@ describe('a client that is killed', () => {
       const before = world.a.visible();
       const last = await world.syncUntil('a', step);
       await world.syncUntil('a', step);
-      expect((await world.sync('a')).brakes, last ?? '').to.deep.equal([]);
+      expect((await world.sync('a')).failedChecks, last ?? '').to.deep.equal([]);
       await world.sync('b');
       expect(world.b.visible(), last ?? '').to.deep.equal(before);
       if (last === undefined) return;

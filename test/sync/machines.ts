@@ -45,8 +45,8 @@ export class Machine {
 
   /** One sync, which no brake may stop. @returns the reason for each file that it has left alone */
   async left(changes: Partial<SyncOptions> = {}): Promise<Record<string, string>> {
-    const { brakes, left } = await this.sync(changes);
-    if (brakes.length > 0) throw new Error(`a brake: ${JSON.stringify(brakes)}`);
+    const { failedChecks, left } = await this.sync(changes);
+    if (failedChecks.length > 0) throw new Error(`a brake: ${JSON.stringify(failedChecks)}`);
     return Object.fromEntries(left.map(({ name, reason }) => [name, reason]));
   }
 

@@ -45,8 +45,8 @@ describe('what belongs to the user of a synced folder', () => {
       folder: SyncedFolder,
       profile: 'classic' | 'tree' = 'classic',
     ): Promise<string[]> => {
-      const { left, brakes } = await folder.sync({ profile });
-      expect(brakes).to.deep.equal([]);
+      const { left, failedChecks } = await folder.sync({ profile });
+      expect(failedChecks).to.deep.equal([]);
       return left.map(({ name, reason }) => `${name}: ${reason}`);
     };
     const kept = [
@@ -238,7 +238,7 @@ describe('what belongs to the user of a synced folder', () => {
   it('a line of the base that is JSON and no record stops the sync with a brake', async () => {
     await syncBoth({ f: '1' });
     await b.write('.surfstore/base', (await b.text('.surfstore/base')).replace('"content"', '"contents"'));
-    expect((await b.sync()).brakes.map(({ reason }) => reason)).to.deep.equal([
+    expect((await b.sync()).failedChecks.map(({ reason }) => reason)).to.deep.equal([
       'the record of the last sync cannot be read: line 2 of .surfstore/base is damaged',
     ]);
   });

@@ -183,8 +183,8 @@ describe('the client of a folder', () => {
     for (let index = 0; index < 22; index += 1) await a.write(`f${index}`, 'x');
     await a.sync();
     for (let index = 0; index < 12; index += 1) await rm(join(a.path, `f${index}`));
-    const { brakes, operations } = await a.sync();
-    expect(brakes.map(({ kind }) => kind)).to.deep.equal(['mass-deletion']);
+    const { failedChecks, operations } = await a.sync();
+    expect(failedChecks.map(({ kind }) => kind)).to.deep.equal(['mass-deletion']);
     expect(operations).to.deep.equal([]);
     expect((await a.sync({ allowed: new Set(['mass-deletion']) })).operations).to.have.length(12);
   });
@@ -194,7 +194,7 @@ describe('the client of a folder', () => {
     await a.sync();
     const other = new MemoryStore();
     other.write('g', 'y');
-    const kinds = (result: SyncResult): string[] => result.brakes.map(({ kind }) => kind);
+    const kinds = (result: SyncResult): string[] => result.failedChecks.map(({ kind }) => kind);
     expect(kinds(await a.sync({ store: other }))).to.deep.equal(['other-cluster', 'rollback']);
     expect(other.read('f')).to.equal(undefined);
     await a.sync({ store: other, allowed: new Set(['other-cluster', 'rollback']) });
@@ -207,11 +207,11 @@ describe('the client of a folder', () => {
     await a.sync();
     await writeFile(join(a.path, '.surfstore/base'), '{"format":1\n');
     await rm(join(a.path, 'f'));
-    expect((await a.sync()).brakes.map(({ kind }) => kind)).to.deep.equal(['lost-base']);
+    expect((await a.sync()).failedChecks.map(({ kind }) => kind)).to.deep.equal(['lost-base']);
     await a.sync({ allowed: new Set(['lost-base']) });
     expect(await a.contents()).to.deep.equal({ f: 'x' });
     await rm(join(a.path, '.surfstore/base'));
-    expect((await a.sync()).brakes.map(({ kind }) => kind)).to.deep.equal(['lost-base']);
+    expect((await a.sync()).failedChecks.map(({ kind }) => kind)).to.deep.equal(['lost-base']);
   });
 
   it('stops when the folder is not the one that was here last time', async () => {
@@ -227,10 +227,10 @@ describe('the client of a folder', () => {
     await a.sync({ registry });
     await rm(a.path, { recursive: true });
     await mkdir(a.path);
-    expect((await a.sync({ registry })).brakes.map(({ kind }) => kind)).to.deep.equal(['other-folder']);
+    expect((await a.sync({ registry })).failedChecks.map(({ kind }) => kind)).to.deep.equal(['other-folder']);
     await a.sync({ registry, allowed: new Set(['other-folder']) });
     expect(await a.contents()).to.deep.equal({ f: 'x' });
-    expect((await a.sync({ registry })).brakes).to.deep.equal([]);
+    expect((await a.sync({ registry })).failedChecks).to.deep.equal([]);
   });
 
   it('syncs subfolders when it is told to, and follows no link on the way', async () => {

@@ -200,7 +200,7 @@ export const blockMutations: readonly Mutation[] = [
     id: 'b20',
     title: 'one copy of a block is enough',
     source: ours,
-    edits: [{ file: cluster, find: 'return Math.floor(servers / 2) + 1;', replace: 'return 1;' }],
+    edits: [{ file: cluster, find: 'return majorityOf(servers);', replace: 'return 1;' }],
   },
   {
     id: 'b21',

@@ -15,8 +15,8 @@ export const earlyCommits: readonly Mutation[] = [
     edits: [
       {
         file: follower,
-        find: 'promised.index > state.log.stableIndex',
-        replace: 'promised.index > state.log.lastIndex',
+        find: 'conditionalCommit.index > state.log.stableIndex',
+        replace: 'conditionalCommit.index > state.log.lastIndex',
       },
     ],
   },
@@ -39,7 +39,7 @@ export const earlyCommits: readonly Mutation[] = [
     edits: [
       {
         file: follower,
-        find: 'if (promised.term === state.term) state.commitToEntry',
+        find: 'if (conditionalCommit.term === state.term) state.commitToEntry',
         replace: 'state.commitToEntry',
       },
     ],
@@ -82,7 +82,13 @@ export const earlyCommits: readonly Mutation[] = [
     id: 'c08',
     title: 'an answer reports the commit that an earlier leader promised',
     source,
-    edits: [{ file: follower, find: 'promised?.term === state.term ?', replace: 'promised !== null ?' }],
+    edits: [
+      {
+        file: follower,
+        find: 'conditionalCommit?.term === state.term ?',
+        replace: 'conditionalCommit !== null ?',
+      },
+    ],
   },
   {
     id: 'c11',
@@ -133,7 +139,7 @@ export const earlyCommits: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: '      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, promised);\n',
+        find: '      this.conditionalCommitIndex = Math.max(this.conditionalCommitIndex, conditionalCommit);\n',
         replace: '',
       },
     ],

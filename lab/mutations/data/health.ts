@@ -53,7 +53,7 @@ export const healthMutations: readonly Mutation[] = [
     'a warning holds up a rolling upgrade',
     verdict,
     'leaderlessMs, notes.length > 0',
-    'leaderlessMs, notes.length + warningsOf(census, elections).length > 0',
+    'leaderlessMs, notes.length + warningsOf(cluster, elections).length > 0',
   ),
   ours('v10', 'a handover counts as a lost leader', notes, ' && isHandedOver !== true', ''),
   ours(

@@ -327,7 +327,7 @@ export const membershipMutations: readonly Mutation[] = [
         file: membership,
         find: '    this.identity = identity;\n',
         replace:
-          '    this.identity = identity;\n    this.life = { starts: identity.starts, run: identity.run };\n',
+          '    this.identity = identity;\n    this.incarnation = { starts: identity.starts, run: identity.run };\n',
       },
     ],
   },
@@ -386,8 +386,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: leader,
-        find: '      this.admissions.set(peer, { directory, index });',
-        replace: '      this.admissions.set(peer, { directory, index });\n      progress.isVoter = true;',
+        find: '      this.promotions.set(peer, { directory, index });',
+        replace: '      this.promotions.set(peer, { directory, index });\n      progress.isVoter = true;',
       },
     ],
   },
@@ -433,8 +433,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: '(life !== undefined && life.directory !== founder)',
-        replace: 'life?.directory !== founder',
+        find: '(incarnation !== undefined && incarnation.directory !== founder)',
+        replace: 'incarnation?.directory !== founder',
       },
     ],
   },
@@ -452,13 +452,13 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q39',
-    title: 'an older life that the leader tells of replaces a newer one',
+    title: 'an older incarnation that the leader tells of replaces a newer one',
     source: ours,
     edits: [
       {
         file: membership,
-        find: 'known?.directory !== life.directory || life.starts > known.starts;',
-        replace: 'known !== life;',
+        find: 'known?.directory !== incarnation.directory || incarnation.starts > known.starts;',
+        replace: 'known !== incarnation;',
       },
     ],
   },
@@ -531,7 +531,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: membership,
-        find: "return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');",
+        find: "return this.isMember && this.promotions.names(this.state.id, identity?.directory ?? '');",
         replace: 'return this.isMember;',
       },
     ],
@@ -593,7 +593,7 @@ export const membershipMutations: readonly Mutation[] = [
         file: membership,
         find: 'if (this.isSuperseded(from, sender))',
         replace:
-          'if (this.isSuperseded(from, sender) && (this.admitted.of(from)?.index ?? 0) <= this.state.commitIndex)',
+          'if (this.isSuperseded(from, sender) && (this.promotions.of(from)?.index ?? 0) <= this.state.commitIndex)',
       },
     ],
   },
@@ -604,8 +604,8 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/identity/promotions.ts',
-        find: 'this.admissions = this.stored ?? {};',
-        replace: 'this.admissions = {};',
+        find: 'this.latest = this.stored ?? {};',
+        replace: 'this.latest = {};',
       },
     ],
   },

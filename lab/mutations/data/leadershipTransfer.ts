@@ -34,7 +34,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'writes enter the log during a handover',
       'hashicorp/raft PR#581',
       core,
-      '        else if (this.handOver !== null) this.handOver.hold(input.proposals);\n',
+      '        else if (this.transfer !== null) this.transfer.hold(input.proposals);\n',
       '',
     ],
     ho05: [

@@ -100,8 +100,8 @@ export const memoryMutations: readonly Mutation[] = [
     edits: [
       {
         file: node,
-        find: 'this.isLeader ? stateLimit?.roomFor(command, this.pending.heldBytes) : 0',
-        replace: 'stateLimit?.roomFor(command, this.pending.heldBytes)',
+        find: 'this.isLeader ? stateLimit?.reserve(command, this.pending.heldBytes) : 0',
+        replace: 'stateLimit?.reserve(command, this.pending.heldBytes)',
       },
     ],
   },

@@ -350,7 +350,7 @@ export const sessionMutations: readonly Mutation[] = [
       {
         file: 'src/node/sharedReadIndex.ts',
         find: 'const round = this.next ?? this.openRound();',
-        replace: 'const round = this.underWay ?? this.next ?? this.openRound();',
+        replace: 'const round = this.inFlight ?? this.next ?? this.openRound();',
       },
     ],
   },

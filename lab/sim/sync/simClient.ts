@@ -295,7 +295,7 @@ export class SimClient {
       this.checkTidy();
     }
     this.note('end', `${result.operations.length} operations, ${result.left.length} left`);
-    for (const { kind, reason } of result.brakes)
+    for (const { kind, reason } of result.failedChecks)
       ledger.fail('no brake without a reason', `client ${this.id}: ${kind}: ${reason}`);
     this.onEnd(result);
   }
@@ -322,7 +322,7 @@ export class SimClient {
       this.life = undefined;
       this.world.counts.unbegun += 1;
       this.note('end', 'no room for the base');
-      this.onEnd({ operations: [], left: [], brakes: [], isStopped: true });
+      this.onEnd({ operations: [], left: [], failedChecks: [], isStopped: true });
       return;
     }
     const { message } = error instanceof Error ? error : new Error(String(error));
@@ -348,7 +348,7 @@ export class SimClient {
         if (this.isChaos) this.note('user', this.user.save(lastUpdated));
       });
     world.time.after(RESTART_MAX_MS * random.next(), () => {
-      if (this.isChaos) this.onEnd({ operations: [], left: [], brakes: [], isStopped: true });
+      if (this.isChaos) this.onEnd({ operations: [], left: [], failedChecks: [], isStopped: true });
     });
     if (!random.chance(plan.powerLosses)) return;
     // A torn write comes to its end first.

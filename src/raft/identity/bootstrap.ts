@@ -47,7 +47,7 @@ export function writeBootstrapEntry(
   cluster: string,
 ): string {
   const named = new Map([...sighted].map(([server, seen]) => [String(server), seen]));
-  for (const [server, life] of Object.entries(met)) named.set(server, life.directory);
+  for (const [server, incarnation] of Object.entries(met)) named.set(server, incarnation.directory);
   return [cluster, `${self}:${directory}`, ...[...named].map(([server, its]) => `${server}:${its}`)].join(
     ' ',
   );

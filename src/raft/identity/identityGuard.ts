@@ -63,16 +63,16 @@ export class IdentityGuard {
   identity: Identity | null = null;
   /** Another process with a different data directory has replaced this server; this process must stop. */
   isReplaced = false;
-  readonly strangers = new RejectedPeers();
+  readonly rejectedPeers = new RejectedPeers();
   /** The storage batch that persists the identity; Infinity until the step that changed the identity ends. */
   private identityBatch = 0;
   /** This server's latest durable incarnation, which is the one that its messages carry. */
-  private life = { starts: 0, run: '' };
+  private incarnation = { starts: 0, run: '' };
   /** Whether a leader has accepted this server's directory since the process started. */
   private isRecognised = false;
   /** Committed entries up to this index have been applied to the identity. */
   private identityIndex: number;
-  private readonly admitted: Promotions;
+  private readonly promotions: Promotions;
   /** Directories seen only in pre-votes. They are not persisted, but the bootstrap entry may list them. */
   private readonly sighted = new Map<NodeId, string>();
   /** The last committed index that each server has acknowledged, as leaders report it. */
@@ -88,11 +88,11 @@ export class IdentityGuard {
     stored: Identity | null,
     private readonly generateId: () => string,
   ) {
-    this.admitted = new Promotions(state.log);
+    this.promotions = new Promotions(state.log);
     this.identityIndex = state.log.firstIndex - 1;
     if (!state.config.hasDirectory) return;
     const known = stored ?? bootstrapIdentityOf(generateId());
-    this.life = { starts: known.starts, run: known.run };
+    this.incarnation = { starts: known.starts, run: known.run };
     this.setIdentity({ ...known, starts: known.starts + 1, run: generateId() });
     if (!this.isVoter) this.demote();
   }
@@ -105,7 +105,7 @@ export class IdentityGuard {
   /** Whether this server counts towards a quorum: it is a member, and no entry assigns it a different directory. */
   get isVoter(): boolean {
     const { identity } = this;
-    return this.isMember && this.admitted.names(this.state.id, identity?.directory ?? '');
+    return this.isMember && this.promotions.names(this.state.id, identity?.directory ?? '');
   }
 
   /** Whether this directory was used before this start, and no leader has yet confirmed that it is current. */
@@ -137,7 +137,7 @@ export class IdentityGuard {
    * On slow disks the second write delays the vote when the candidate retries.
    */
   get isAnnounced(): boolean {
-    return this.identity === null || this.life.run === this.identity.run;
+    return this.identity === null || this.incarnation.run === this.identity.run;
   }
 
   /** Whether the identity has changed since it was last added to a storage batch. */
@@ -155,8 +155,8 @@ export class IdentityGuard {
       cluster: identity === null ? null : (identity.cluster ?? this.bootstrapId),
       directory: identity?.directory ?? '',
       standing: identity?.standing ?? 'voter',
-      starts: this.life.starts,
-      run: this.life.run,
+      starts: this.incarnation.starts,
+      run: this.incarnation.run,
     };
     if (isNamed === true && identity !== null) sender.isNamed = true;
     if (level !== undefined) sender.level = level;
@@ -165,8 +165,8 @@ export class IdentityGuard {
 
   /** The cluster id in the bootstrap entry (first in a new log, later in a recovered one); null if there is none. */
   private get bootstrapId(): string | null {
-    const founding = this.state.log.identityEntries.findLast(({ kind }) => kind === 'cluster');
-    return founding === undefined ? null : readBootstrapEntry(founding.command).cluster;
+    const bootstrap = this.state.log.identityEntries.findLast(({ kind }) => kind === 'cluster');
+    return bootstrap === undefined ? null : readBootstrapEntry(bootstrap.command).cluster;
   }
 
   /** The last committed index that `server` has acknowledged, as far as leaders have reported it. */
@@ -177,15 +177,17 @@ export class IdentityGuard {
   metadataFor(server: NodeId, acknowledged: number): PeerMetadata {
     const { identity } = this;
     if (identity === null) return {};
-    const [life, founder] = [identity.met[server], identity.founders[server]];
-    const admission = this.admitted.of(server);
+    const [incarnation, founder] = [identity.met[server], identity.founders[server]];
+    const promotion = this.promotions.of(server);
     return {
-      ...(admission === undefined
+      ...(promotion === undefined
         ? {}
-        : { admitted: { ...admission, isCommitted: admission.index <= this.state.commitIndex } }),
+        : { admitted: { ...promotion, isCommitted: promotion.index <= this.state.commitIndex } }),
       ...(acknowledged > 0 ? { acknowledged } : {}),
-      ...(life === undefined ? {} : { met: life }),
-      ...(founder === undefined || (life !== undefined && life.directory !== founder) ? {} : { founder }),
+      ...(incarnation === undefined ? {} : { met: incarnation }),
+      ...(founder === undefined || (incarnation !== undefined && incarnation.directory !== founder)
+        ? {}
+        : { founder }),
     };
   }
 
@@ -218,7 +220,7 @@ export class IdentityGuard {
   persisted(batch: number): void {
     if (this.identity === null || batch < this.identityBatch) return;
     const { starts, run } = this.identity;
-    this.life = { starts, run };
+    this.incarnation = { starts, run };
   }
 
   /**
@@ -227,7 +229,7 @@ export class IdentityGuard {
    *
    * @returns the reason to refuse the message, or null to accept it
    */
-  judge(message: Message): RefusalReason | null {
+  validate(message: Message): RefusalReason | null {
     const { sender, from } = message;
     // Even a learner needs a new directory id after a rollback: its peers would reject the old id forever.
     if (this.isRolledBack(message)) this.startOver();
@@ -247,9 +249,10 @@ export class IdentityGuard {
     }
     if (sender === undefined) return null;
     const reason = this.reasonToRefuse(sender);
-    if (reason !== null) return reason === 'stranger' ? 'cluster' : this.reportMismatch(message, reason);
+    if (reason !== null)
+      return reason === 'unbootstrapped' ? 'cluster' : this.reportMismatch(message, reason);
     // A divergent history stays flagged until an append proves that the logs agree.
-    if (!this.strangers.isKnown(from, 'history')) this.reconcile(from);
+    if (!this.rejectedPeers.isKnown(from, 'history')) this.reconcile(from);
     this.join(sender, message);
     if (message.admitted?.isCommitted === true) this.applyPromotion(message.admitted);
     if (this.isSuperseded(from, sender)) {
@@ -268,7 +271,7 @@ export class IdentityGuard {
    *
    * @returns the reason to refuse the append, or null to accept it
    */
-  judgeHistory(append: AppendEntries): RefusalReason | null {
+  validateHistory(append: AppendEntries): RefusalReason | null {
     const { log, commitIndex } = this.state;
     const { prevLogIndex, prevLogTerm, entries } = append;
     const isOther = (index: number, term: number): boolean => {
@@ -284,7 +287,7 @@ export class IdentityGuard {
 
   /** Clears the peer mismatch recorded for `peer`. */
   reconcile(peer: NodeId): void {
-    if (this.strangers.accepted(peer, this.state.ticksSinceStart))
+    if (this.rejectedPeers.accepted(peer, this.state.ticksSinceStart))
       this.mismatches.push({ peer, reason: null });
   }
 
@@ -324,12 +327,12 @@ export class IdentityGuard {
 
   private setIdentity(identity: Identity): void {
     this.identity = identity;
-    this.admitted.remember(identity.admitted);
+    this.promotions.remember(identity.admitted);
     this.identityBatch = Number.POSITIVE_INFINITY;
   }
 
-  /** `stranger` means an unbootstrapped peer of a server that has a cluster: the refusal tells it which to join. */
-  private reasonToRefuse(sender: Sender): RefusalReason | 'stranger' | null {
+  /** `unbootstrapped`: the sender has no cluster yet, and the refusal tells the sender which cluster to join. */
+  private reasonToRefuse(sender: Sender): RefusalReason | 'unbootstrapped' | null {
     const { identity } = this;
     if (this.isOtherList(sender) && !haveSameClusterId(this.sender ?? { cluster: null }, sender))
       return 'roster';
@@ -337,7 +340,7 @@ export class IdentityGuard {
     if (identity.cluster === null || identity.cluster === sender.cluster) return null;
     // Bootstrap members have no state to lose, so they follow any server that leads them into its cluster.
     if (sender.standing === 'founder')
-      return identity.standing === 'founder' && sender.cluster === null ? null : 'stranger';
+      return identity.standing === 'founder' && sender.cluster === null ? null : 'unbootstrapped';
     return 'cluster';
   }
 
@@ -357,7 +360,7 @@ export class IdentityGuard {
     if (identity === null && (met ?? founder ?? admitted) !== undefined) return 'selfDiskless';
     if ((sender?.directory ?? '') !== '') return null;
     const wasSeen = (identity?.met[from] ?? identity?.founders[from]) !== undefined;
-    return wasSeen || !this.admitted.names(from, '') ? 'peerDiskless' : null;
+    return wasSeen || !this.promotions.names(from, '') ? 'peerDiskless' : null;
   }
 
   /**
@@ -404,10 +407,10 @@ export class IdentityGuard {
   }
 
   /** Records committed promotions whose log entries this server will never see. */
-  private adoptPromotions(admissions: Identity['admitted']): void {
+  private adoptPromotions(promotions: Identity['admitted']): void {
     const { identity } = this;
-    if (identity === null || admissions === undefined) return;
-    const admitted = newestOf(identity.admitted, admissions);
+    if (identity === null || promotions === undefined) return;
+    const admitted = newestOf(identity.admitted, promotions);
     if (admitted !== identity.admitted) this.setIdentity({ ...identity, admitted });
   }
 
@@ -419,7 +422,7 @@ export class IdentityGuard {
   private applyPromotion({ directory, index }: Promotion): void {
     const { identity } = this;
     if (identity?.standing !== 'voter' || directory === identity.directory) return;
-    const own = this.admitted.of(this.state.id);
+    const own = this.promotions.of(this.state.id);
     if (own?.directory === identity.directory && own.index > index) return;
     if (this.isRecognised) this.isReplaced = true;
     else this.demote();
@@ -427,12 +430,12 @@ export class IdentityGuard {
 
   /** Whether the sender claims to be a voter although the log assigns its server a different directory. */
   private isSuperseded(from: NodeId, { directory, standing }: Sender): boolean {
-    return standing !== 'learner' && directory !== '' && !this.admitted.names(from, directory);
+    return standing !== 'learner' && directory !== '' && !this.promotions.names(from, directory);
   }
 
   /** Reports a duplicate (zombie) process, but only once the promotion is committed: until then it may be lost. */
   private reportSuperseded(peer: NodeId, { directory }: Sender): void {
-    const { index = Infinity } = this.admitted.of(peer) ?? {};
+    const { index = Infinity } = this.promotions.of(peer) ?? {};
     if (index <= this.state.commitIndex) this.report({ peer, reason: 'replaced' }, directory);
   }
 
@@ -484,17 +487,17 @@ export class IdentityGuard {
     return true;
   }
 
-  private recordIncarnations(lives: Readonly<Record<NodeId, Incarnation>>): void {
+  private recordIncarnations(incarnations: Readonly<Record<NodeId, Incarnation>>): void {
     const { identity } = this;
     if (identity === null) return;
     const newer = this.state.peers.flatMap((peer) => {
-      const [life, known] = [lives[peer], identity.met[peer]];
-      if (life === undefined) return [];
-      const isNewer = known?.directory !== life.directory || life.starts > known.starts;
-      return isNewer ? [[peer, life] as const] : [];
+      const [incarnation, known] = [incarnations[peer], identity.met[peer]];
+      if (incarnation === undefined) return [];
+      const isNewer = known?.directory !== incarnation.directory || incarnation.starts > known.starts;
+      return isNewer ? [[peer, incarnation] as const] : [];
     });
     // Followers do not talk to each other, so only the leader can report that a peer has its directory again.
-    for (const [peer] of newer) if (this.strangers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
+    for (const [peer] of newer) if (this.rejectedPeers.isKnown(peer, 'peerDiskless')) this.reconcile(peer);
     if (newer.length > 0)
       this.setIdentity({ ...identity, met: { ...identity.met, ...Object.fromEntries(newer) } });
   }
@@ -505,12 +508,12 @@ export class IdentityGuard {
     reason: Reason,
   ): Reason {
     const claim = (reason === 'roster' ? sender?.roster : sender?.cluster) ?? '';
-    this.strangers.ignored(peer, reason, claim, this.state.ticksSinceStart);
+    this.rejectedPeers.ignored(peer, reason, claim, this.state.ticksSinceStart);
     this.report({ peer, reason }, claim);
     return reason;
   }
 
   private report(peerMismatch: PeerMismatch, claim: string): void {
-    if (this.strangers.isNews(peerMismatch, claim)) this.mismatches.push(peerMismatch);
+    if (this.rejectedPeers.isNews(peerMismatch, claim)) this.mismatches.push(peerMismatch);
   }
 }

@@ -23,7 +23,7 @@ export function readPromotion(command: string): [server: NodeId, directory: stri
  * membership change (dissertation, section 4.1). If no entry names one, any directory that claims to be a voter counts.
  */
 export class Promotions {
-  private admissions: NonNullable<Identity['admitted']> = {};
+  private latest: NonNullable<Identity['admitted']> = {};
   private founders: Identity['founders'] = {};
   private version = -1;
   private stored: Identity['admitted'];
@@ -33,7 +33,7 @@ export class Promotions {
   /** The latest promotion of a server; undefined if its directory was never replaced. */
   of(server: NodeId): Promotion | undefined {
     if (this.version !== this.log.identityEntriesVersion) this.read();
-    return this.admissions[server];
+    return this.latest[server];
   }
 
   /** Whether votes and acknowledgements from this directory count. */
@@ -51,11 +51,11 @@ export class Promotions {
 
   private read(): void {
     this.version = this.log.identityEntriesVersion;
-    this.admissions = this.stored ?? {};
+    this.latest = this.stored ?? {};
     this.founders = {};
     for (const entry of this.log.identityEntries)
       if (entry.kind === 'cluster') this.founders = readBootstrapEntry(entry.command).founders;
-      else this.admissions = withPromotion(this.admissions, entry);
+      else this.latest = withPromotion(this.latest, entry);
   }
 }
 

@@ -109,7 +109,7 @@ function adminStatus(
     cluster: core.cluster,
     standing: core.standing,
     learners: core.learners,
-    estranged: mismatchesOf(core, source.strangers),
+    estranged: mismatchesOf(core, source.misconfiguredPeers),
     explanation: explanation(status, leader, connected.size + 1, servers.length),
   };
 }
@@ -195,7 +195,7 @@ export interface StatusSource {
   readonly servers: readonly LeaderAddress[];
   readonly node: Pick<RaftNode<unknown>, 'status' | 'isCrashed'>;
   /** The ids claimed by servers that have another cluster file and send messages to this one. */
-  readonly strangers: ReadonlySet<number>;
+  readonly misconfiguredPeers: ReadonlySet<number>;
   /** The peers that this server cannot call because of a certificate or a token, with the reason. */
   readonly deniedCalls?: ReadonlyMap<number, string>;
   readonly tickMs: number;
@@ -244,7 +244,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     standing: core.standing ?? '',
     ...(core.isWaiting ? { isJoining: true } : {}),
     learners: [...core.learners],
-    estranged: mismatchesOf(core, source.strangers).map(struct),
+    estranged: mismatchesOf(core, source.misconfiguredPeers).map(struct),
     ...source.counts(),
     ...levels,
     resultSums: resultSums.map(({ index, crc }) => struct({ index, crc })),

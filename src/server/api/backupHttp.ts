@@ -12,7 +12,7 @@ import { checkTimeout, TIMEOUT_MS } from './commands.js';
 import type { Route } from './apis.js';
 
 /** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
-const UNDER_WAY_MAX = 2;
+const IN_FLIGHT_MAX = 2;
 
 const HEADERS = { 'Content-Type': 'application/jsonl', 'Cache-Control': 'no-store' };
 
@@ -35,7 +35,7 @@ type Pieces = Generator<Buffer | undefined, void, undefined>;
  */
 export class BackupHttp implements Route {
   readonly needs = { 'GET /admin/backup': 'operate' } as const;
-  private underWay = 0;
+  private inFlight = 0;
 
   constructor(
     private readonly replica: BackedUpReplica,
@@ -57,10 +57,10 @@ export class BackupHttp implements Route {
     const timeout = queryOf(call).get('timeout_ms');
     await waitFor(router.read(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout))), call);
     node.requireRunning();
-    if (this.underWay >= UNDER_WAY_MAX)
+    if (this.inFlight >= IN_FLIGHT_MAX)
       throw new ServiceError(
         'overloaded',
-        `${UNDER_WAY_MAX} backups are already in progress on this server; try again later`,
+        `${IN_FLIGHT_MAX} backups are already in progress on this server; try again later`,
       );
     if (call.isGone) return;
     call.request.resume();
@@ -71,9 +71,9 @@ export class BackupHttp implements Route {
     }
     // Both are taken synchronously, so that the header describes exactly this state.
     const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS)];
-    this.underWay += 1;
+    this.inFlight += 1;
     const release = (): void => {
-      this.underWay -= 1;
+      this.inFlight -= 1;
       reader.return?.();
     };
     call.onHangUp(release);

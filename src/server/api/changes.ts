@@ -25,7 +25,7 @@ interface Waiter {
   readonly since: number;
   readonly call: HttpCall;
   /** Removes the waiter from the set. */
-  readonly leave: () => void;
+  readonly remove: () => void;
 }
 
 /**
@@ -76,8 +76,8 @@ export class Changes implements Route {
     try {
       this.requireRunning();
     } catch (error) {
-      for (const { call, leave } of [...this.waiters]) {
-        leave();
+      for (const { call, remove } of [...this.waiters]) {
+        remove();
         answerError(call, error);
       }
     }
@@ -89,19 +89,19 @@ export class Changes implements Route {
         'overloaded',
         `${WAITING_MAX} clients wait for a change already; try again later`,
       );
-    const leave = (): void => {
+    const remove = (): void => {
       clearTimeout(timer);
       this.waiters.delete(waiter);
       if (this.waiters.size === 0) this.state.onFilesChanged = undefined;
     };
-    const waiter: Waiter = { since, call, leave };
+    const waiter: Waiter = { since, call, remove };
     const timer = setTimeout(() => {
-      leave();
+      remove();
       this.confirm(call, since).catch((error: unknown) => answerError(call, error));
     }, timeoutMs);
     this.waiters.add(waiter);
     this.state.onFilesChanged = this.filesChanged;
-    call.onHangUp(leave);
+    call.onHangUp(remove);
   }
 
   /** A partitioned server sees no changes, so only a linearizable read can confirm that there were none. */
@@ -115,9 +115,9 @@ export class Changes implements Route {
     this.isDue = true;
     setImmediate(() => {
       this.isDue = false;
-      for (const { since, call, leave } of [...this.waiters]) {
+      for (const { since, call, remove } of [...this.waiters]) {
         if (!this.isAnswered(since)) continue;
-        leave();
+        remove();
         this.answer(call, true);
       }
     });

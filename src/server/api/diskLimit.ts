@@ -30,7 +30,7 @@ interface DiskLimitParts {
     growthBy(command: string): number;
   };
   /** The memory limit, which is checked first. */
-  readonly memory: Pick<StateLimit, 'roomFor'>;
+  readonly memory: Pick<StateLimit, 'reserve'>;
   /** Upper bound on the state's growth per character of a command. */
   readonly bytesPerCharMax: number;
 }
@@ -57,19 +57,19 @@ export class DiskLimit {
   /** The size up to which files and keys may grow; undefined while nothing is known of the disk. */
   get stateBytesMax(): number | undefined {
     const { disk, state } = this.parts;
-    return disk.space === null ? undefined : Math.max(0, this.roomToGrow(disk.space) + state.bytes);
+    return disk.space === null ? undefined : Math.max(0, this.growthHeadroom(disk.space) + state.bytes);
   }
 
   /** The disk capacity available to the log and snapshots; Infinity until the disk has been measured. */
-  get roomBytes(): number {
+  get capacityBytes(): number {
     const { space } = this.parts.disk;
-    return space === null ? Infinity : roomOf(space);
+    return space === null ? Infinity : capacityOf(space);
   }
 
   /** Whether clients could reach one of the two limits within seconds. */
   get isNear(): boolean {
     const { space } = this.parts.disk;
-    return space !== null && Math.min(this.roomToGrow(space), this.roomToSpare(space, 0)) < NEAR_BYTES;
+    return space !== null && Math.min(this.growthHeadroom(space), this.spareBytes(space, 0)) < NEAR_BYTES;
   }
 
   /**
@@ -78,12 +78,12 @@ export class DiskLimit {
    */
   get isShort(): boolean {
     const { space } = this.parts.disk;
-    return space !== null && this.roomToSpare({ ...space, stagedBytes: 0 }, 0) < 0;
+    return space !== null && this.spareBytes({ ...space, stagedBytes: 0 }, 0) < 0;
   }
 
   /** The growth of the log after which a snapshot is due at the latest, in bytes. */
   get logBytesMax(): number {
-    return Math.floor(this.roomBytes / LOG_SHARE);
+    return Math.floor(this.capacityBytes / LOG_SHARE);
   }
 
   /**
@@ -99,12 +99,12 @@ export class DiskLimit {
   }
 
   /**
-   * As {@link StateLimit.roomFor}.
+   * As {@link StateLimit.reserve}.
    * @throws ServiceError `overloaded` when the memory or the disk has no room for the command
    */
-  roomFor(command: string, inFlightBytes: number): number {
+  reserve(command: string, inFlightBytes: number): number {
     const { disk, memory } = this.parts;
-    const held = memory.roomFor(command, inFlightBytes);
+    const held = memory.reserve(command, inFlightBytes);
     const logBytes = Buffer.byteLength(command) + ENTRY_BYTES;
     const reason =
       disk.space === null || this.isLifted
@@ -125,8 +125,8 @@ export class DiskLimit {
     space: DiskReading,
   ): string | undefined {
     const { server, state, bytesPerCharMax } = this.parts;
-    const toGrow = this.roomToGrow(space) - inFlightBytes;
-    const toSpare = this.roomToSpare(space, logBytes) - inFlightBytes;
+    const toGrow = this.growthHeadroom(space) - inFlightBytes;
+    const toSpare = this.spareBytes(space, logBytes) - inFlightBytes;
     // Far from both limits the command need not be decoded.
     if (bytesPerCharMax * command.length <= Math.min(toGrow, toSpare)) return undefined;
     const growth = state.growthBy(command);
@@ -136,7 +136,7 @@ export class DiskLimit {
         `${what}, which log and snapshots need: the state takes ${state.bytes} bytes of at most ${this.stateBytesMax ?? 0}, ` +
         `and this would add ${growth}; delete keys or files, or make room on the disks`
       );
-    if (Math.max(0, growth) <= toSpare || makesRoom(command, growth)) return undefined;
+    if (Math.max(0, growth) <= toSpare || freesSpace(command, growth)) return undefined;
     return `${what}, too few for this write and the next snapshot; make room on the disks, or delete keys or files`;
   }
 
@@ -146,27 +146,27 @@ export class DiskLimit {
   }
 
   /** The headroom left after the next snapshot, once `logBytes` more are in the log. */
-  private roomToSpare({ freeBytes, stagedBytes, segmentBytes }: DiskReading, logBytes: number): number {
+  private spareBytes({ freeBytes, stagedBytes, segmentBytes }: DiskReading, logBytes: number): number {
     const forSnapshot =
       freeBytes + stagedBytes - 2 * segmentBytes - this.parts.disk.announcedBytes - logBytes;
     return forSnapshot / this.expansion - this.contentBytes;
   }
 
-  private roomToGrow(space: DiskReading): number {
-    const room = roomOf(space);
-    const forCopies = room - Math.min(RESERVE_BYTES_MAX, room / RESERVE_SHARE);
+  private growthHeadroom(space: DiskReading): number {
+    const capacity = capacityOf(space);
+    const forCopies = capacity - Math.min(RESERVE_BYTES_MAX, capacity / RESERVE_SHARE);
     return Math.floor(forCopies / COPIES / this.expansion) - this.contentBytes;
   }
 }
 
 /** The capacity available to the log and snapshots. It stays constant as their files are created and deleted. */
-function roomOf({ freeBytes, usedBytes }: DiskReading): number {
+function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
   return freeBytes + usedBytes;
 }
 
 /** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
-function makesRoom(command: string, growth: number): boolean {
+function freesSpace(command: string, growth: number): boolean {
   if (growth > 0 || command.length > DELETE_CHARS_MAX) return false;
   const decoded = decodeCommand(command);
-  return decoded === undefined || (definitionOf(decoded).makesRoom?.(growth) ?? false);
+  return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth) ?? false);
 }

@@ -40,7 +40,7 @@ interface KeyValueParts {
 export interface WaitOptions {
   readonly timeoutMs: number;
   readonly caller: Caller;
-  /** @default 'passOn' */
+  /** @default 'forward' */
   readonly whenElsewhere?: WhenElsewhere | undefined;
 }
 

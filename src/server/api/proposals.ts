@@ -39,7 +39,7 @@ export class Proposals {
    * Validates a key/value command that another server has forwarded, and re-encodes it without unknown properties.
    * @throws InputError
    */
-  passedOn(text: string): string | Promise<string> {
+  forwarded(text: string): string | Promise<string> {
     return inSlices(this.encodeAnew(text));
   }
 
@@ -64,7 +64,7 @@ export class Proposals {
 
   private *encodeAnew(text: string): Sliced<string> {
     const command = yield* decodeLongCommand(text);
-    const input = command && definitionOf(command).passedOn?.(command);
+    const input = command && definitionOf(command).forwarded?.(command);
     if (command === undefined || input === undefined)
       throw new InputError('command is not a command of the key/value service');
     input.keys.forEach(checkKey);

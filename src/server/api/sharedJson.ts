@@ -14,7 +14,7 @@ interface RenderedValue {
  * values at once. So each is serialized once for all its readers, in slices between other work.
  */
 export class SharedJson {
-  private readonly underWay = new Map<JsonValue, Promise<RenderedValue>>();
+  private readonly inFlight = new Map<JsonValue, Promise<RenderedValue>>();
   /** The most recently serialized long value. */
   private last: { readonly value: JsonValue; readonly rendered: RenderedValue } | undefined;
 
@@ -22,10 +22,10 @@ export class SharedJson {
   of(value: JsonValue): RenderedValue | Promise<RenderedValue> {
     if (isShort(value)) return { json: [JSON.stringify(value)], isListOfStrings: isListOfStrings(value) };
     if (this.last?.value === value) return this.last.rendered;
-    const known = this.underWay.get(value);
+    const known = this.inFlight.get(value);
     if (known !== undefined) return known;
     const rendered = this.render(value);
-    if (this.last?.value !== value) this.underWay.set(value, rendered);
+    if (this.last?.value !== value) this.inFlight.set(value, rendered);
     return rendered;
   }
 
@@ -40,7 +40,7 @@ export class SharedJson {
           return true;
         }
         const rendered = { json, isListOfStrings: isListOfStrings(value) };
-        this.underWay.delete(value);
+        this.inFlight.delete(value);
         this.last = { value, rendered };
         resolve(rendered);
         return false;

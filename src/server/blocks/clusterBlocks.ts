@@ -3,10 +3,11 @@ import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
 import { WorkLimit } from '../../util/concurrency.js';
+import { majorityOf } from '../../raft/config.js';
 
 /** The replication factor: a majority, so that blocks survive any loss of servers that the log survives. */
 function copiesIn(servers: number): number {
-  return Math.floor(servers / 2) + 1;
+  return majorityOf(servers);
 }
 
 /** Limit on concurrent read repairs. Further repairs are left to a later read. */

@@ -47,7 +47,7 @@ const EMPTY_BLOCK = keyOf(new Uint8Array());
 interface DirectoryBlockStoreOptions {
   readonly limits?: Partial<BlockStoreLimits>;
   /** A block does not match its hash, or cannot be read; its file was moved to `path`. */
-  readonly onDamaged?: (hash: string, path: string) => void;
+  readonly onCorrupt?: (hash: string, path: string) => void;
   /** The file system has refused something; called once for each kind of error. */
   readonly onProblem?: (reason: string) => void;
   /** Whether other processes may be writing blocks to the directory, as concurrent backups do. */
@@ -79,7 +79,7 @@ export class DirectoryBlockStore implements BlockStore {
   private readonly early = new Set<string>();
   private isCounted = false;
   /** A random tag in the names of this process's temporary files. */
-  private readonly life = randomBytes(6).toString('hex');
+  private readonly incarnation = randomBytes(6).toString('hex');
   private unfinished = 0;
   /** The last-use time of blocks whose mtime cannot be set, for example because another user owns the file. */
   private readonly usedAt = new Map<string, number>();
@@ -201,7 +201,7 @@ export class DirectoryBlockStore implements BlockStore {
     await syncDirectory(dirname(path));
     if (stats?.isFile() === true) this.countRemoved(stats.size);
     this.damaged += 1;
-    this.options.onDamaged?.(hash, aside);
+    this.options.onCorrupt?.(hash, aside);
     return undefined;
   }
 
@@ -262,7 +262,7 @@ export class DirectoryBlockStore implements BlockStore {
     const folder = dirname(path);
     if (!this.made.has(folder)) await this.makeFolder(folder);
     this.unfinished += 1;
-    const unfinished = `${path}.${this.life}.${this.unfinished}${UNFINISHED}`;
+    const unfinished = `${path}.${this.incarnation}.${this.unfinished}${UNFINISHED}`;
     const handle = await open(unfinished, 'wx', PRIVATE_FILE);
     try {
       try {
@@ -337,7 +337,7 @@ export class DirectoryBlockStore implements BlockStore {
   /** Counts the existing blocks, and removes the unfinished files of earlier processes. */
   private async count(): Promise<void> {
     for await (const { name, path } of this.entries()) {
-      if (name.endsWith(UNFINISHED) && !name.includes(this.life))
+      if (name.endsWith(UNFINISHED) && !name.includes(this.incarnation))
         await this.removeAbandoned(path).catch(() => undefined);
       const stats = path === this.pathOf(name) ? await this.statOf(name) : undefined;
       if (stats === undefined || this.early.has(name)) continue;

@@ -26,7 +26,7 @@ const COUNTED_FOR_MS = 60_000;
 
 interface S3BlockStoreOptions extends S3HttpOptions {
   /** An object does not match its hash. */
-  readonly onDamaged?: (hash: string, name: string) => void;
+  readonly onCorrupt?: (hash: string, name: string) => void;
   /** How long a count stays valid. */
   readonly countedForMs?: number;
 }
@@ -85,7 +85,7 @@ export class S3BlockStore implements BlockStore {
       (await this.objects.get(name)) ?? (await this.aside.get(hash)) ?? (await this.objects.get(name));
     if (block === undefined || keyOf(block) === hash) return block;
     this.damaged += 1;
-    this.options.onDamaged?.(hash, name);
+    this.options.onCorrupt?.(hash, name);
     return undefined;
   }
 
@@ -189,7 +189,7 @@ class S3AsideBlocks implements AsideBlocks {
     const block = await this.objects.get(name);
     if (block === undefined) throw new BlocksUnavailableError(`the object store does not find ${name} now`);
     if (keyOf(block) === hash) await this.objects.put(nameOf(hash), block);
-    else if (!(await this.isWhole(hash)))
+    else if (!(await this.isIntact(hash)))
       throw new BlocksUnavailableError(`${name} is damaged, and a file needs it: run blocks verify`);
     if (this.endangered.delete(hash))
       throw new BlocksUnavailableError(
@@ -217,7 +217,7 @@ class S3AsideBlocks implements AsideBlocks {
     return undefined;
   }
 
-  private async isWhole(hash: string): Promise<boolean> {
+  private async isIntact(hash: string): Promise<boolean> {
     const block = await this.objects.get(nameOf(hash));
     return block !== undefined && keyOf(block) === hash;
   }

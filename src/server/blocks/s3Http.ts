@@ -113,7 +113,7 @@ export class S3Http {
     const lastAt = performance.now() + silenceMs + transferMsOf(request.body.length);
     for (let attempt = 1; !this.isClosed;) {
       const sent = await this.send(request, silenceMs);
-      const outcome = 'reason' in sent ? sent : judge(request, sent);
+      const outcome = 'reason' in sent ? sent : classify(request, sent);
       if (outcome instanceof Response) return outcome;
       const { reason, again, isFull = false, isUnsettled } = outcome;
       if (isUnsettled && request.method === 'DELETE') this.parts.onUnsettledDelete(request.url.pathname);
@@ -175,7 +175,7 @@ export class S3Http {
 }
 
 /** The response for `s3mini`, or why there is none. The content type is ignored: it differs between stores. */
-function judge({ url, method, headers }: S3Request, { response, body }: S3Answer): Response | S3Failure {
+function classify({ url, method, headers }: S3Request, { response, body }: S3Answer): Response | S3Failure {
   const { statusCode: status = 0 } = response;
   const isList = url.searchParams.has('list-type');
   if (status === 200 && method === 'GET' && !isList) return new Response(body);

@@ -5,7 +5,7 @@ import { mergedElections } from '../health/electionLog.js';
 import type { LogTails } from './logTails.js';
 import { NoAnswerError } from '../peers/dashboardCalls.js';
 import type { ChaosSample, ClusterSample, Hello, Point, ServerSample } from '../health/sample.js';
-import { isLed, verdictOf } from '../health/healthStatus.js';
+import { isLed, healthOfCluster } from '../health/healthStatus.js';
 
 /** Each step samples this server and polls at most one peer: two requests per second, whatever the cluster size. */
 export const STEP_MS = 500;
@@ -193,7 +193,7 @@ export class Collector {
       atMs: Date.now(),
       self,
       servers: views,
-      verdict: verdictOf({ servers: views, elections, leaderlessMs }),
+      verdict: healthOfCluster({ servers: views, elections, leaderlessMs }),
       elections,
       latency: leader?.latency ?? null,
       asksPerSecond: this.asksPerSecond(now),

@@ -212,7 +212,7 @@ export class Dashboard implements Route {
   }
 
   private restIfIdle(): void {
-    if (this.viewers.size === 0 && !this.logs.isUnderWay) this.collector.stop();
+    if (this.viewers.size === 0 && !this.logs.isInFlight) this.collector.stop();
   }
 
   private async sendNames(call: HttpCall): Promise<void> {

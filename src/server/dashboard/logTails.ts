@@ -70,7 +70,7 @@ export class LogTails {
     return round.result;
   }
 
-  get isUnderWay(): boolean {
+  get isInFlight(): boolean {
     return this.round !== undefined;
   }
 

@@ -58,7 +58,7 @@ export class OwnSample {
         oldestIsWrite: oldestCall?.kind === 'write',
       },
       unreachableFrom,
-      estranged: mismatchesOf(core, source.strangers),
+      estranged: mismatchesOf(core, source.misconfiguredPeers),
       isLearner: core.standing === 'learner',
       isJoining: core.isWaiting,
       peers: core.peers.map(({ id, matchIndex, contactTicks }) => ({

@@ -15,7 +15,7 @@ export function startPeriodicChecks(
   { disk, diskLimit }: StateAndStorage,
   { node }: Replica,
   peers: PeerNetwork,
-  front: HttpListener,
+  listener: HttpListener,
 ): () => void {
   const { servers } = cluster;
   const { electionMaxMs } = options;
@@ -29,7 +29,7 @@ export function startPeriodicChecks(
     servers,
     electionMaxMs,
     lookup: peers.lookup,
-    front,
+    listener,
     disk,
     diskLimit,
   });

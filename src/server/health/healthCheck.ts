@@ -2,7 +2,7 @@ import { summarize, type Sample } from './clusterSummary.js';
 import { mergedElections } from './electionLog.js';
 import { CommitHistory } from '../dashboard/knownServer.js';
 import type { HealthStatus, ServerSample, ServerView } from './sample.js';
-import { verdictOf, healthOfServer, type Evidence } from './healthStatus.js';
+import { healthOfCluster, healthOfServer, type Evidence } from './healthStatus.js';
 
 /** A server's sample, or why there is none. */
 export type SampleAnswer = { readonly id: number; readonly address: string } & (
@@ -31,7 +31,7 @@ export class HealthCheck {
    * @param nowMs the time on a monotonic clock
    * @returns undefined if another round is needed
    */
-  judge(answers: readonly SampleAnswer[], nowMs: number): HealthStatus | undefined {
+  evaluate(answers: readonly SampleAnswer[], nowMs: number): HealthStatus | undefined {
     const misdirected = healthOfOtherCluster(answers);
     if (misdirected !== undefined) return misdirected;
     const { only } = this;
@@ -42,16 +42,16 @@ export class HealthCheck {
       elections: mergedElections(answers.flatMap((answer) => ('sample' in answer ? answer.sample : []))),
       leaderlessMs: this.leaderlessMs(leader, nowMs),
     };
-    const verdict = only === undefined ? verdictOf(evidence) : healthOfServer(evidence, only);
-    if (verdict.level !== 'healthy' || leader === undefined) {
+    const status = only === undefined ? healthOfCluster(evidence) : healthOfServer(evidence, only);
+    if (status.level !== 'healthy' || leader === undefined) {
       this.goal = undefined;
-      return verdict;
+      return status;
     }
     // A new leader may have a shorter log.
     const goal = Math.min(this.goal ?? Infinity, leader.lastIndex);
     this.goal = goal;
     const followers = up.filter(({ id }) => id !== leader.id && (only === undefined || id === only));
-    return followers.every((follower) => progressOf(follower, leader) >= goal) ? verdict : undefined;
+    return followers.every((follower) => progressOf(follower, leader) >= goal) ? status : undefined;
   }
 
   private withLags(views: ServerView[], leader: Sample | undefined, nowMs: number): ServerView[] {

@@ -29,7 +29,7 @@ interface HealthParts {
   readonly servers: readonly ServerAddress[];
   readonly electionMaxMs: number;
   readonly lookup: LookupFunction;
-  readonly front: { readonly connectionCounts: { readonly max: number; readonly refused: number } };
+  readonly listener: { readonly connectionCounts: { readonly max: number; readonly refused: number } };
   /** Undefined when the server has no data directory. */
   readonly disk: Pick<DiskWatch, 'directory' | 'space' | 'isGone'> | undefined;
   readonly diskLimit: Pick<DiskLimit, 'refusals'> | undefined;
@@ -53,8 +53,8 @@ export class HealthLog {
     this.seconds += 1;
     this.checkLeader();
     this.checkDisk();
-    const { front, diskLimit } = this.parts;
-    const { max, refused } = front.connectionCounts;
+    const { listener, diskLimit } = this.parts;
+    const { max, refused } = listener.connectionCounts;
     const full = `clients are refused: the limit of ${max} connections is reached; raise the limit of open files (ulimit -n)`;
     this.checkRefusals('connections', refused, full);
     if (diskLimit !== undefined)
@@ -74,12 +74,13 @@ export class HealthLog {
     const isLed = role === 'leader' ? hasQuorum : leader !== null;
     this.leaderlessSeconds = isLed || status.lifecycle !== 'running' ? 0 : this.leaderlessSeconds + 1;
     if (isLed) this.end('leader', 'writes go on: there is a leader with a majority');
-    const patience =
+    const graceSeconds =
       role === 'leader'
         ? NO_MAJORITY_SECONDS
         : Math.max(NO_LEADER_SECONDS, Math.ceil((2 * electionMaxMs) / 1000));
-    if (this.leaderlessSeconds <= patience) return;
-    const what = role === 'leader' ? 'no majority: writes wait' : `no leader for ${patience} s: writes wait`;
+    if (this.leaderlessSeconds <= graceSeconds) return;
+    const what =
+      role === 'leader' ? 'no majority: writes wait' : `no leader for ${graceSeconds} s: writes wait`;
     const needed = `${majorityOf(servers.length)} of ${servers.length} servers must reach each other`;
     const voters =
       status.core.standing === null

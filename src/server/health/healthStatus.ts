@@ -25,23 +25,23 @@ export interface Evidence {
 type Summary = Pick<HealthStatus, 'level' | 'headline' | 'next'>;
 
 /** Computes the cluster's health status and the recommended next step. */
-export function verdictOf({ servers, elections, leaderlessMs }: Evidence): HealthStatus {
-  const census = summarize(servers);
-  const notes = notesOf(census).map(({ text }) => text);
-  const summary = summaryOf(census, leaderlessMs, notes.length > 0);
+export function healthOfCluster({ servers, elections, leaderlessMs }: Evidence): HealthStatus {
+  const cluster = summarize(servers);
+  const notes = notesOf(cluster).map(({ text }) => text);
+  const summary = summaryOf(cluster, leaderlessMs, notes.length > 0);
   const mayNotStart =
-    summary.next !== null && census.gone.some((view) => hasEnded(view) && !isFull(view.sample));
+    summary.next !== null && cluster.gone.some((view) => hasEnded(view) && !isFull(view.sample));
   const next = mayNotStart ? `${summary.next}; if a server does not start, its log says why` : summary.next;
-  return { ...summary, next, notes, warnings: warningsOf(census, elections) };
+  return { ...summary, next, notes, warnings: warningsOf(cluster, elections) };
 }
 
 /** The health status of one server. While the cluster has a leader, problems of other servers are ignored. */
 export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
-  const whole = verdictOf(evidence);
-  const census = summarize(evidence.servers);
-  const { leader } = census;
+  const whole = healthOfCluster(evidence);
+  const cluster = summarize(evidence.servers);
+  const { leader } = cluster;
   if (leader === undefined || whole.level === 'unknown') return whole;
-  const notes = notesOf(census).flatMap(({ about, text }) => (about.includes(id) ? text : []));
+  const notes = notesOf(cluster).flatMap(({ about, text }) => (about.includes(id) ? text : []));
   if (notes.length > 0)
     return {
       ...whole,
@@ -54,15 +54,15 @@ export function healthOfServer(evidence: Evidence, id: number): HealthStatus {
   return { ...whole, level: 'healthy', headline, next: null, notes };
 }
 
-function summaryOf(census: ClusterSummary, leaderlessMs: number | null, hasNotes: boolean): Summary {
-  const unasked = census.all.filter(({ sample, failure }) => sample === null && failure === null);
-  if (census.leader !== undefined) return led(census, census.leader, unasked, hasNotes);
-  const denied = deniedOf(census);
-  if (denied.length > 0 && census.inTouch.length + denied.length >= census.majority)
-    return notJudged(census, denied);
-  if (census.inTouch.length >= census.majority) return noLeader(census, leaderlessMs);
+function summaryOf(cluster: ClusterSummary, leaderlessMs: number | null, hasNotes: boolean): Summary {
+  const unasked = cluster.all.filter(({ sample, failure }) => sample === null && failure === null);
+  if (cluster.leader !== undefined) return led(cluster, cluster.leader, unasked, hasNotes);
+  const denied = deniedOf(cluster);
+  if (denied.length > 0 && cluster.inTouch.length + denied.length >= cluster.majority)
+    return unknownHealth(cluster, denied);
+  if (cluster.inTouch.length >= cluster.majority) return noLeader(cluster, leaderlessMs);
   if (unasked.length > 0) return { level: 'unknown', headline: asking(unasked), next: null };
-  return noMajority(census);
+  return noMajority(cluster);
 }
 
 /** Whether there is a leader that has recently heard from a majority. */
@@ -71,12 +71,12 @@ export function isLed(servers: readonly ServerView[]): boolean {
 }
 
 function led(
-  census: ClusterSummary,
+  cluster: ClusterSummary,
   leader: Sample,
   unasked: readonly ServerView[],
   hasNotes: boolean,
 ): Summary {
-  const { all, up, inTouch, majority } = census;
+  const { all, up, inTouch, majority } = cluster;
   const leads = `server ${leader.id} leads in term ${leader.term}`;
   if (unasked.length > 0) return { level: 'unknown', headline: `${leads}; ${asking(unasked)}`, next: null };
   const present = inTouch.length;
@@ -87,20 +87,20 @@ function led(
   const counting = inTouch.filter((one) => !isFull(one) && mayVote(one) && !hasLost(leader, one.id));
   const spare = Math.max(0, counting.length - majority);
   const level = present === all.length && !hasNotes ? 'healthy' : 'degraded';
-  const denied = deniedOf(census).length;
+  const denied = deniedOf(cluster).length;
   const reserve = denied === 0 ? mayFail(spare, all.length) : `${numberWord(denied)} cannot be judged`;
   const headline = `${level}: ${leads}, ${present} of ${all.length} ${verb}, ${fullText}${reserve}`;
-  return { level, headline, next: sentence(repairs(census)) };
+  return { level, headline, next: sentence(repairs(cluster)) };
 }
 
 /** The status when no accessible server is the leader, but a server that denies access might be. */
-function notJudged(census: ClusterSummary, denied: readonly ServerView[]): Summary {
-  const named = denied.find(({ id }) => census.up.some(({ leader }) => leader === id));
+function unknownHealth(cluster: ClusterSummary, denied: readonly ServerView[]): Summary {
+  const named = denied.find(({ id }) => cluster.up.some(({ leader }) => leader === id));
   const headline =
     named === undefined
       ? `not judged: the leader may be ${serverNames(denied.map(({ id }) => id))}, which cannot be asked`
       : `not judged: server ${named.id} is said to lead, but cannot be asked`;
-  return { level: 'unknown', headline, next: sentence(repairs(census)) };
+  return { level: 'unknown', headline, next: sentence(repairs(cluster)) };
 }
 
 function deniedOf({ gone }: ClusterSummary): ServerView[] {
@@ -111,38 +111,38 @@ function hasEnded({ failure, isDenied }: ServerView): boolean {
   return isDenied !== true && failure?.includes('refused') === true;
 }
 
-function noMajority(census: ClusterSummary): Summary {
-  const { all, up, inTouch, gone, majority } = census;
+function noMajority(cluster: ClusterSummary): Summary {
+  const { all, up, inTouch, gone, majority } = cluster;
   const present = inTouch.filter(mayVote).length;
   const calls = callsOf(up);
   const headline = `no majority: ${calls === 0 ? 'nothing can be written or read' : waitingText(calls)}`;
-  const loss = afterLoss(census);
+  const loss = afterLoss(cluster);
   if (loss !== undefined) return { level: 'down', headline, next: loss };
-  const missing = missingOf(census);
+  const missing = missingOf(cluster);
   const needed = majority - present;
   const step =
     needed < missing.ids.length && !gone.some(({ sample, isDenied }) => isFull(sample) || isDenied === true)
       ? `${missing.verb} ${numberWord(needed)} of ${missing.ids.join(', ')}`
-      : repairs(census).join('; ');
+      : repairs(cluster).join('; ');
   const next = `${step} (${majority} of ${all.length} are needed, ${numberWord(present)} ${present === 1 ? 'is' : 'are'} there)`;
   return { level: 'down', headline, next };
 }
 
-function noLeader(census: ClusterSummary, leaderlessMs: number | null): Summary {
-  const { up, inTouch, all } = census;
+function noLeader(cluster: ClusterSummary, leaderlessMs: number | null): Summary {
+  const { up, inTouch, all } = cluster;
   const since = leaderlessMs === null ? '' : ` for ${(leaderlessMs / 1000).toFixed(1)} s`;
   const headline = `no leader${since}: ${inTouch.length} of ${all.length} answer, ${waitingText(callsOf(up))}`;
-  if (inTouch.filter(mayVote).length < census.majority)
-    return { level: 'down', headline, next: afterLoss(census) ?? sentence(repairs(census)) };
+  if (inTouch.filter(mayVote).length < cluster.majority)
+    return { level: 'down', headline, next: afterLoss(cluster) ?? sentence(repairs(cluster)) };
   const wait = 'wait: a majority answers, and an election takes about a second';
   const stuck = 'look at the logs of the servers: a majority answers, so an election should be over';
   const isLong = (leaderlessMs ?? 0) > ELECTION_MS;
-  return { level: 'down', headline, next: isLong ? (sentence(repairs(census)) ?? stuck) : wait };
+  return { level: 'down', headline, next: isLong ? (sentence(repairs(cluster)) ?? stuck) : wait };
 }
 
 /** The advice for when so many data directories are new that the others cannot form a majority; otherwise undefined. */
-function afterLoss(census: ClusterSummary): string | undefined {
-  const { all, up, majority } = census;
+function afterLoss(cluster: ClusterSummary): string | undefined {
+  const { all, up, majority } = cluster;
   const fresh = up.filter((sample) => !mayVote(sample));
   if (all.length - fresh.length >= majority) return undefined;
   const learners = fresh.filter(({ isLearner }) => isLearner).length;
@@ -151,7 +151,7 @@ function afterLoss(census: ClusterSummary): string | undefined {
   const lost = `a majority of the directories is lost (new on ${serverNames(fresh.map(({ id }) => id))}): use surfstore backup restore, or surfstore recover`;
   if (all.length - learners < majority) return lost;
   // Unlike a learner, a server that waits with --join votes for one that was restored or recovered.
-  return `${lost}; if that is done, ${sentence(repairs(census)) ?? 'wait'}; only a new cluster starts without --join`;
+  return `${lost}; if that is done, ${sentence(repairs(cluster)) ?? 'wait'}; only a new cluster starts without --join`;
 }
 
 function mayVote({ isLearner, isJoining }: Sample): boolean {
@@ -174,18 +174,18 @@ function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
 }
 
 /** All steps needed to make the cluster fully healthy. */
-function repairs(census: ClusterSummary): string[] {
-  const { up, crashed } = census;
+function repairs(cluster: ClusterSummary): string[] {
+  const { up, crashed } = cluster;
   const steps: string[] = [];
-  const full = census.gone.flatMap(({ sample }) => (sample !== null && isFull(sample) ? sample : []));
-  const gone = census.gone.filter(({ sample, isDenied }) => !isFull(sample) && isDenied !== true);
+  const full = cluster.gone.flatMap(({ sample }) => (sample !== null && isFull(sample) ? sample : []));
+  const gone = cluster.gone.filter(({ sample, isDenied }) => !isFull(sample) && isDenied !== true);
   const failed = gone.filter(
     ({ sample, failure }) =>
       failure === null && (sample?.lifecycle === 'failed' || sample?.lifecycle === 'replaced'),
   );
   const ended = gone.filter(hasEnded);
   const silent = gone.filter((view) => !failed.includes(view) && !ended.includes(view));
-  for (const { id, failure } of deniedOf(census)) steps.push(`get access to server ${id}: ${failure ?? ''}`);
+  for (const { id, failure } of deniedOf(cluster)) steps.push(`get access to server ${id}: ${failure ?? ''}`);
   if (crashed.length > 0) steps.push(`restore ${serverNames(crashed)}`);
   for (const { id, disk } of full)
     steps.push(`make room in ${disk?.directory ?? ''}, then start server ${id}`);
@@ -193,7 +193,7 @@ function repairs(census: ClusterSummary): string[] {
   if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
   if (failed.length > 0)
     steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and restart it`);
-  const cut = serversToHeal(census.all);
+  const cut = serversToHeal(cluster.all);
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))
     steps.push(`make room in ${disk?.directory ?? ''} for server ${id}`);

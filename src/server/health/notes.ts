@@ -30,8 +30,8 @@ interface Note {
 }
 
 /** All problems that make it unsafe to stop a server now. */
-export function notesOf(census: ClusterSummary): Note[] {
-  const { all, up, crashed, gone, isolated, leader } = census;
+export function notesOf(cluster: ClusterSummary): Note[] {
+  const { all, up, crashed, gone, isolated, leader } = cluster;
   const on = (id: number, texts: readonly string[]): Note[] => texts.map((text) => ({ about: [id], text }));
   return [
     ...crashed.flatMap((id) => on(id, [`server ${id} is held down by its crash hook`])),
@@ -52,7 +52,7 @@ function notesOfGone({ id, failure, isDenied, sample }: ServerView): string[] {
   const notes = [`server ${id} does not answer: ${failure ?? `it is ${sample?.lifecycle ?? 'gone'}`}`];
   if (sample !== null && isLow(sample))
     notes.push(
-      `server ${id} had ${isFull(sample) ? 'a full disk' : 'little room'} when it last answered: ${roomText(sample)}`,
+      `server ${id} had ${isFull(sample) ? 'a full disk' : 'little room'} when it last answered: ${freeSpaceText(sample)}`,
     );
   return notes;
 }
@@ -95,8 +95,8 @@ function notesOfResources(sample: Sample): string[] {
   const { id, eventLoopMs, stateBytes, stateBytesMax } = sample;
   const notes: string[] = [];
   if (isFull(sample))
-    notes.push(`server ${id} has a full disk, and will exit when a write fails: ${roomText(sample)}`);
-  else if (isLow(sample)) notes.push(`server ${id} has ${roomText(sample)}`);
+    notes.push(`server ${id} has a full disk, and will exit when a write fails: ${freeSpaceText(sample)}`);
+  else if (isLow(sample)) notes.push(`server ${id} has ${freeSpaceText(sample)}`);
   if (eventLoopMs !== null && eventLoopMs >= STALL_MS)
     notes.push(`server ${id} stalls: its event loop was late by ${Math.round(eventLoopMs)} ms`);
   if (stateBytes >= stateBytesMax * NEARLY_FULL)
@@ -217,7 +217,7 @@ function daysText(days: number): string {
   return days <= 1 ? 'within a day' : `within ${Math.ceil(days)} days`;
 }
 
-function roomText({ disk }: Sample): string {
+function freeSpaceText({ disk }: Sample): string {
   return `${Math.floor((disk?.freeBytes ?? 0) / 1024 / 1024)} MiB left in ${disk?.directory ?? ''}`;
 }
 

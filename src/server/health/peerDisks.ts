@@ -5,12 +5,12 @@ import type { NodeStatus } from '../../node/nodeOptions.js';
 interface PeerDisksParts {
   readonly node: { readonly isLeader: boolean; readonly status: Pick<NodeStatus, 'reachablePeers'> };
   readonly servers: number;
-  readonly limit: Pick<DiskLimit, 'isNear' | 'roomBytes' | 'isLifted'>;
+  readonly limit: Pick<DiskLimit, 'isNear' | 'capacityBytes' | 'isLifted'>;
   readonly sampleOf: (peer: number) => Promise<Pick<ServerSample, 'lifecycle' | 'isLearner' | 'disk'>>;
 }
 
-/** Free space fluctuates with snapshots, but on a disk of equal size it never exceeds this server's `roomBytes`. */
-const ROOM_FACTOR = 2;
+/** Free space fluctuates with snapshots, but on a disk of equal size it never exceeds the `capacityBytes` here. */
+const HEADROOM_FACTOR = 2;
 
 /**
  * Lifts the leader's disk limit while a majority that excludes the leader has much more free space. A single full disk
@@ -18,12 +18,12 @@ const ROOM_FACTOR = 2;
  * the peers only near the limit, and never rejects.
  */
 export async function comparePeerDisks({ node, servers, limit, sampleOf }: PeerDisksParts): Promise<void> {
-  const hasRoom = async (peer: number): Promise<boolean> => {
+  const hasHeadroom = async (peer: number): Promise<boolean> => {
     const sample = await sampleOf(peer).catch(() => undefined);
     if (sample?.lifecycle !== 'running' || sample.isLearner) return false;
-    return sample.disk === null || (sample.disk.freeBytes ?? 0) > ROOM_FACTOR * limit.roomBytes;
+    return sample.disk === null || (sample.disk.freeBytes ?? 0) > HEADROOM_FACTOR * limit.capacityBytes;
   };
   const asked = node.isLeader && limit.isNear ? node.status.reachablePeers : [];
-  const withRoom = (await Promise.all(asked.map(hasRoom))).filter(Boolean).length;
-  limit.isLifted = withRoom > servers / 2;
+  const withHeadroom = (await Promise.all(asked.map(hasHeadroom))).filter(Boolean).length;
+  limit.isLifted = withHeadroom > servers / 2;
 }

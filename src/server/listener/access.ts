@@ -15,7 +15,7 @@ const CHALLENGE = { 'WWW-Authenticate': 'Basic realm="surfstore"', Connection: '
  */
 export class Access {
   /** In-flight calls, each with the highest permission that it has required. */
-  private readonly underWay = new Map<HttpCall, AccessLevel>();
+  private readonly inFlight = new Map<HttpCall, AccessLevel>();
   private readonly followers: (() => void)[] = [];
 
   /** @param counted receives the name of the token of each request */
@@ -75,15 +75,15 @@ export class Access {
 
   /** Call when the tokens have changed. Aborts the streams and waiting calls that are no longer allowed. */
   reconsider(): void {
-    for (const [{ request, connection }, needs] of this.underWay)
+    for (const [{ request, connection }, needs] of this.inFlight)
       if (!this.allows(request.headers, needs)) connection.destroy();
     for (const follow of this.followers) follow();
   }
 
   private follow(call: HttpCall, needs: AccessLevel): void {
-    const before = this.underWay.get(call);
-    if (before === undefined) call.reply.once('close', () => this.underWay.delete(call));
-    if (before === undefined || isAtLeast(needs, before)) this.underWay.set(call, needs);
+    const before = this.inFlight.get(call);
+    if (before === undefined) call.reply.once('close', () => this.inFlight.delete(call));
+    if (before === undefined || isAtLeast(needs, before)) this.inFlight.set(call, needs);
   }
 
   /**

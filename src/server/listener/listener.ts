@@ -60,34 +60,34 @@ export class HttpListener {
   private readonly fastPath: FastPath;
   private readonly origins: CorsPolicy;
   private readonly hosts: AllowedHosts | undefined;
-  private readonly gate: Authorization | undefined;
+  private readonly authorization: Authorization | undefined;
 
   /**
-   * @param surfaces the APIs to serve; a POST to `/` is an XML-RPC call even if there is a page at `/`
+   * @param apis the APIs to serve; a POST to `/` is an XML-RPC call even if there is a page at `/`
    * @param timeouts for tests
    * @param limits connection limits; none by default
    * @param tls if undefined, all connections are plaintext
    */
   constructor(
-    private readonly surfaces: Apis,
+    private readonly apis: Apis,
     timeouts: Partial<SwitchTimeouts & TlsTimeouts> = {},
     limits: ConnectionLimits = NO_CONNECTION_LIMITS,
     tls?: TlsOffer,
   ) {
-    this.origins = new CorsPolicy(surfaces.allowedOrigins);
-    this.hosts = surfaces.allowedHosts && new AllowedHosts(surfaces.allowedHosts);
-    const { access } = surfaces;
-    this.gate = access && new Authorization(access, limits.peerHeader);
+    this.origins = new CorsPolicy(apis.allowedOrigins);
+    this.hosts = apis.allowedHosts && new AllowedHosts(apis.allowedHosts);
+    const { access } = apis;
+    this.authorization = access && new Authorization(access, limits.peerHeader);
     this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
-    this.beyondLimit = new BeyondLimit(this.connections, surfaces.xmlrpc);
+    this.beyondLimit = new BeyondLimit(this.connections, apis.xmlrpc);
     const times = { ...SWITCH_TIMEOUTS, ...timeouts };
     this.fastPath = new FastPath({ ...times, serve: this.route, keepAliveMs: KEEP_ALIVE_MS });
     this.protocolSwitch = new ProtocolSwitch(
-      surfaces.lines,
+      apis.lines,
       times,
       this.fastPath,
       this.connections,
-      surfaces.events,
+      apis.events,
       access,
     );
     this.tlsSwitch = tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections);
@@ -163,7 +163,7 @@ export class HttpListener {
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');
-    const { routes, pages, events = noCallEvents } = this.surfaces;
+    const { routes, pages, events = noCallEvents } = this.apis;
     const call = new HttpCall(request, response, events);
     const { path } = call;
     const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);
@@ -180,17 +180,18 @@ export class HttpListener {
     }
     if (answersCorsPreflight(call)) return;
     if (isXmlRpc) {
-      const xmlrpc = isAdmitted ? this.surfaces.xmlrpc : this.beyondLimit.xmlrpcFor(call);
-      const gated = this.gate === undefined ? xmlrpc : this.gate.xmlrpcFor(call, xmlrpc);
-      if (gated !== undefined) handleXmlRpc(call, gated);
+      const xmlrpc = isAdmitted ? this.apis.xmlrpc : this.beyondLimit.xmlrpcFor(call);
+      const authorized =
+        this.authorization === undefined ? xmlrpc : this.authorization.xmlrpcFor(call, xmlrpc);
+      if (authorized !== undefined) handleXmlRpc(call, authorized);
       return;
     }
     const route = routes?.find((candidate) => candidate.matches(path));
     const page = pages?.get(path);
-    if (this.gate?.admits(call, route ?? (page && { needs: pageLevels })) === false) return;
+    if (this.authorization?.admits(call, route ?? (page && { needs: pageLevels })) === false) return;
     if (route !== undefined) route.handle(call);
     else if (page !== undefined) servePage(call, page);
-    else if (path === '/') handleXmlRpc(call, this.surfaces.xmlrpc);
+    else if (path === '/') handleXmlRpc(call, this.apis.xmlrpc);
     else call.text(404, NOT_FOUND_TEXT, { Connection: 'close' });
   };
 }

@@ -57,7 +57,7 @@ export class ProtocolSwitch {
       held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
       const protocol = this.surface === undefined ? 'http' : protocolOf(held);
       if (protocol === undefined) return;
-      leave();
+      detach();
       if (protocol === 'http' || this.surface === undefined) {
         this.fastPath.accept(socket, held);
         return;
@@ -69,14 +69,14 @@ export class ProtocolSwitch {
     };
     const onEnd = (): void => void socket.end();
     const giveUp = setTimeout(() => socket.destroy(), this.timeouts.firstByteMs);
-    const leave = (): void => {
+    const detach = (): void => {
       clearTimeout(giveUp);
       this.undecided.delete(socket);
-      socket.off('data', onData).off('end', onEnd).off('close', leave);
+      socket.off('data', onData).off('end', onEnd).off('close', detach);
     };
     this.undecided.add(socket);
     socket.on('error', ignore);
-    socket.on('data', onData).on('end', onEnd).on('close', leave);
+    socket.on('data', onData).on('end', onEnd).on('close', detach);
   }
 
   private serveLines(socket: Socket, surface: LineApi): void {

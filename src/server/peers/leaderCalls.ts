@@ -40,12 +40,12 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   ) {}
 
   propose(leader: number, command: string): PendingCall<CommandResult> {
-    if (command.length <= SLICE_CHARS) return this.passOn(leader, carriedByXml(command), ATTEMPT_MS);
+    if (command.length <= SLICE_CHARS) return this.forwardTo(leader, carriedByXml(command), ATTEMPT_MS);
     let isCancelled = false;
     let cancel = (): void => void (isCancelled = true);
     const promise = Promise.resolve(inSlices(jsonAsXml(partsOfText(command)))).then((parts) => {
       if (isCancelled) throw new ServiceError('noLeader', 'the call was given up');
-      const call = this.passOn(
+      const call = this.forwardTo(
         leader,
         stringOfParts(parts),
         ATTEMPT_MS + Math.ceil(command.length / CHARS_PER_MS),
@@ -88,7 +88,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
   }
 
-  private passOn(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {
+  private forwardTo(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {
     return this.call(leader, 'surfstore.propose', [command, this.self], timeoutMs, (value) => {
       if (!isCommandResult(value)) throw new ServiceError('timedOut', `server ${leader} gave no result`);
       return value;
@@ -104,7 +104,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
   ): PendingCall<T> {
     const client = this.peers.get(server);
     if (client === undefined) throw new Error(`server ${server} is not a peer`);
-    const { promise, cancel } = client.call('passedOn', methodName, params, timeoutMs);
+    const { promise, cancel } = client.call('forwarded', methodName, params, timeoutMs);
     return {
       promise: promise.then(read, (error: unknown) => Promise.reject(errorOf(server, error as Error))),
       cancel,

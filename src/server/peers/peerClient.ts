@@ -28,7 +28,7 @@ export interface PeerAddress {
 interface PeerClientOptions {
   readonly cutLinks: CutLinks;
   /** Size of the connection pool for forwarded calls. Further calls wait for a free connection. */
-  readonly passedOnMax: number;
+  readonly forwardedMax: number;
   /** Resolves the peer's host name. @default the system resolver */
   readonly lookup?: LookupFunction;
   /** @default no token and no TLS */
@@ -57,14 +57,14 @@ export class PeerClient {
   /** For the dashboard, which ignores `CutLinks` so that it can still reach a partitioned peer. */
   readonly dashboard: XmlRpcClient;
   /** Each probe opens a new connection, because a refused connection shows that the process has exited. */
-  private readonly pools: Readonly<Record<'passedOn' | 'probe', XmlRpcClient>>;
+  private readonly pools: Readonly<Record<'forwarded' | 'probe', XmlRpcClient>>;
   private readonly blocks: HttpClient;
   private readonly cutLinks: CutLinks;
   private readonly failed: PeerClientOptions['failed'];
 
   constructor(
     readonly address: PeerAddress,
-    { cutLinks, passedOnMax, lookup, credentials, failed }: PeerClientOptions,
+    { cutLinks, forwardedMax, lookup, credentials, failed }: PeerClientOptions,
   ) {
     const connecting = { credentials, ...(lookup === undefined ? {} : { lookup }) };
     const to = { host: address.host, port: address.port, ...connecting };
@@ -78,7 +78,7 @@ export class PeerClient {
       bodyBytesMax: DASHBOARD_BODY_BYTES_MAX,
     });
     this.pools = {
-      passedOn: new XmlRpcClient({ ...to, maxSockets: passedOnMax }),
+      forwarded: new XmlRpcClient({ ...to, maxSockets: forwardedMax }),
       probe: new XmlRpcClient({ ...to, keepAlive: false }),
     };
     this.blocks = new HttpClient(connecting);
@@ -86,7 +86,7 @@ export class PeerClient {
 
   /** Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError. */
   call(
-    pool: 'passedOn' | 'probe',
+    pool: 'forwarded' | 'probe',
     method: string,
     params: readonly XmlRpcValue[],
     timeoutMs: number,

@@ -79,7 +79,7 @@ function requestMethods({ node, proposals, receiver, status }: Replica): Method[
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
       ([command, from], call) =>
-        whenReady(proposals.passedOn(command), (checked) =>
+        whenReady(proposals.forwarded(command), (checked) =>
           heard(from, () => waitFor(node.propose(checked, 'commit'), call)),
         ),
     ),

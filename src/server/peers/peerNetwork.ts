@@ -26,10 +26,10 @@ export class PeerNetwork {
   readonly probes: PeerProbes;
   private readonly clients: PeerClients;
 
-  /** @param passedOnMax the number of connections to each peer for forwarded calls */
+  /** @param forwardedMax the number of connections to each peer for forwarded calls */
   constructor(
     { cluster, server, options, log }: ServerSetup,
-    passedOnMax: number,
+    forwardedMax: number,
     credentials?: Credentials,
   ) {
     const { cutLinks, lookup } = this;
@@ -44,13 +44,13 @@ export class PeerNetwork {
     this.clients = new Map(
       peers.map((peer) => [
         peer.id,
-        new PeerClient(peer, { cutLinks, passedOnMax, lookup, credentials, failed }),
+        new PeerClient(peer, { cutLinks, forwardedMax, lookup, credentials, failed }),
       ]),
     );
     this.transport = new RpcTransport(
       this.clients,
       options.rpcTimeoutMs,
-      (response) => this.reached.judged(response),
+      (response) => this.reached.resolved(response),
       failed,
     );
     this.leaderCalls = new RpcLeaderCalls(server.id, this.clients);

@@ -92,7 +92,7 @@ export class PeerResolver {
   tell(isInDoubt: boolean): string {
     const { name, roster, isNamed } = this.own;
     this.endRound();
-    if (isInDoubt && !isNamed) this.askAll(isWhole(this.reached) ? REFRESH_MS : SOON_MS, false);
+    if (isInDoubt && !isNamed) this.askAll(isComplete(this.reached) ? REFRESH_MS : SOON_MS, false);
     const reached = isNamed ? [] : this.reached;
     return JSON.stringify({
       name,
@@ -106,7 +106,7 @@ export class PeerResolver {
    * Prepares a message for the core: if its sender belongs to this cluster, the sender's peer-list hash is replaced by
    * this server's. Returns undefined while that is still being determined.
    */
-  judged<T extends Message>(message: T): T | undefined {
+  resolved<T extends Message>(message: T): T | undefined {
     const { sender, from } = message;
     const { roster, isNamed } = this.own;
     if (sender === undefined || sender.roster === roster || sender.roster === '' || isNamed) return message;
@@ -162,7 +162,7 @@ export class PeerResolver {
       else if (isSame === false) this.sameLists.delete(list);
     }
     this.isComplete =
-      isWhole(this.reached) && [...this.accounts.values()].every((each) => isWhole(each.reached));
+      isComplete(this.reached) && [...this.accounts.values()].every((each) => isComplete(each.reached));
   }
 
   /** Undefined if the servers reached so far are not enough to decide. */
@@ -180,7 +180,7 @@ export class PeerResolver {
   }
 }
 
-function isWhole(reached: ReachabilityReport['reached']): boolean {
+function isComplete(reached: ReachabilityReport['reached']): boolean {
   return reached.every((names) => names.length > 0);
 }
 

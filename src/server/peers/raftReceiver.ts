@@ -32,7 +32,7 @@ export class RaftReceiver {
     this.state = state;
     const handler = { receive, requireRunning: () => node.requireRunning() };
     this.misconfiguredPeerCheck = new MisconfiguredPeerCheck(handler, raft, onMisconfiguredPeer, (request) =>
-      reached.judged(request),
+      reached.resolved(request),
     );
     this.watch = new PeerWatch(
       (peer) => peer !== raft.id && node.knownLeader === peer,
@@ -42,8 +42,8 @@ export class RaftReceiver {
   }
 
   /** The ids claimed by misconfigured peers, which belong to other clusters. */
-  get strangers(): ReadonlySet<NodeId> {
-    return this.misconfiguredPeerCheck.strangers;
+  get misconfiguredPeers(): ReadonlySet<NodeId> {
+    return this.misconfiguredPeerCheck.misconfiguredPeers;
   }
 
   /** As {@link answerPeer}, for a request that came over this connection. */
@@ -105,32 +105,32 @@ const MISCONFIGURED_PEERS_MAX = 10;
  */
 export class MisconfiguredPeerCheck implements PeerRequestHandler {
   /** The ids claimed by misconfigured peers. */
-  readonly strangers = new Set<NodeId>();
+  readonly misconfiguredPeers = new Set<NodeId>();
 
   /**
    * @param found called once for each id
-   * @param judged prepares a request for the core (see `PeerResolver.judged`); if it returns undefined, the request
+   * @param resolved prepares a request for the core (see `PeerResolver.judged`); if it returns undefined, the request
    * gets no response
    */
   constructor(
     private readonly node: PeerRequestHandler & { requireRunning(): void },
     private readonly config: Pick<RaftConfig, 'id' | 'servers' | 'roster'>,
     private readonly found: (peer: NodeId) => void,
-    private readonly judged: (request: RequestMessage) => RequestMessage | undefined = (request) => request,
+    private readonly resolved: (request: RequestMessage) => RequestMessage | undefined = (request) => request,
   ) {}
 
   /** @throws ServiceError when this server is down, for any reason */
   receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
     if (!this.isFromMisconfiguredPeer(request)) {
-      const judged = this.judged(request);
-      if (judged === undefined) reply(null);
-      else this.node.receive(judged, reply);
+      const resolved = this.resolved(request);
+      if (resolved === undefined) reply(null);
+      else this.node.receive(resolved, reply);
       return;
     }
     this.node.requireRunning();
     const { from, to, term } = request;
-    if (!this.strangers.has(from) && this.strangers.size < MISCONFIGURED_PEERS_MAX) {
-      this.strangers.add(from);
+    if (!this.misconfiguredPeers.has(from) && this.misconfiguredPeers.size < MISCONFIGURED_PEERS_MAX) {
+      this.misconfiguredPeers.add(from);
       this.found(from);
     }
     reply({ type: 'refusal', from: to, to: from, term, reason: 'roster' });

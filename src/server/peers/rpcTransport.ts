@@ -54,13 +54,13 @@ export class RpcTransport implements Transport {
 
   /**
    * @param timeoutMs the timeout of a small request; large requests get more time, according to the link's speed
-   * @param judged prepares a response for the core (see `PeerResolver.judged`); undefined discards it
+   * @param resolved prepares a response for the core (see `PeerResolver.judged`); undefined discards it
    * @param failed called with the reason when a request fails
    */
   constructor(
     peers: PeerClients,
     private readonly timeoutMs: number,
-    private readonly judged: (response: ResponseMessage) => ResponseMessage | undefined = (response) =>
+    private readonly resolved: (response: ResponseMessage) => ResponseMessage | undefined = (response) =>
       response,
     private readonly failed: (peer: NodeId, reason: string) => void = () => undefined,
   ) {
@@ -74,18 +74,18 @@ export class RpcTransport implements Transport {
   ): () => void {
     const link = this.links.get(request.to);
     if (link === undefined) throw new Error(`server ${request.to} is not a peer`);
-    const { judged } = this;
+    const { resolved } = this;
     return link.send(
       request,
       this.timeoutMs,
       (outcome) => {
         if ('failure' in outcome) this.failed(request.to, outcome.failure);
-        const response = 'response' in outcome ? judged(outcome.response) : undefined;
+        const response = 'response' in outcome ? resolved(outcome.response) : undefined;
         if (response !== undefined) done({ response });
         else done('failure' in outcome ? outcome : { failure: 'it has another cluster file' });
       },
       (response) => {
-        const known = judged(response);
+        const known = resolved(response);
         if (known !== undefined) late(known);
       },
     );

@@ -10,7 +10,7 @@ export interface DescriptorShares {
   /** Additional connections, for peers and for callers that have not yet identified themselves as peers. */
   readonly sparesMax: number;
   /** Connections to each peer for forwarded calls. */
-  readonly passedOnMax: number;
+  readonly forwardedMax: number;
 }
 
 /** Limit on concurrent forwarded calls to one peer, however many descriptors there are. */
@@ -40,15 +40,15 @@ export function descriptorLimit(): number {
  */
 export function sharesOf(limit: number, peers: number): DescriptorShares {
   const sparesMax = PER_PEER * peers + UNIDENTIFIED_CONNECTIONS;
-  if (limit === Infinity) return { clientsMax: Infinity, sparesMax, passedOnMax: FORWARDED_MAX };
+  if (limit === Infinity) return { clientsMax: Infinity, sparesMax, forwardedMax: FORWARDED_MAX };
   const files = Math.min(FILES_MAX, Math.max(FILES_MIN, Math.floor(limit / 8)));
   const rest = limit - files - PER_PEER * peers - sparesMax;
-  if (peers === 0) return { clientsMax: rest, sparesMax, passedOnMax: 1 };
-  const passedOnMax = Math.min(FORWARDED_MAX, Math.max(2, Math.floor(rest / (4 * peers))));
+  if (peers === 0) return { clientsMax: rest, sparesMax, forwardedMax: 1 };
+  const forwardedMax = Math.min(FORWARDED_MAX, Math.max(2, Math.floor(rest / (4 * peers))));
   return {
-    clientsMax: Math.max(UNIDENTIFIED_CONNECTIONS, rest - passedOnMax * peers),
+    clientsMax: Math.max(UNIDENTIFIED_CONNECTIONS, rest - forwardedMax * peers),
     sparesMax,
-    passedOnMax,
+    forwardedMax,
   };
 }
 

@@ -50,14 +50,14 @@ interface Definition<C extends { readonly type: string }, Result = ChangeResult>
    * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
    * commands that they need. @default never
    */
-  readonly makesRoom?: (growth: number) => boolean;
+  readonly freesSpace?: (growth: number) => boolean;
   /** The member that may be megabytes long. It is measured in slices before the command is applied. */
   readonly longValue?: (command: C) => JsonValue;
   /**
    * The keys and values that the leader validates when another server forwards the command. If this is absent, the
    * command cannot be forwarded.
    */
-  readonly passedOn?: (command: C) => {
+  readonly forwarded?: (command: C) => {
     readonly keys: readonly string[];
     readonly values: readonly JsonValue[];
   };
@@ -95,7 +95,7 @@ const updateFile: Definition<UpdateFile> = {
     return result;
   },
   growth: ({ files }, command) => files.growthBy(command),
-  makesRoom: (growth) => growth < 0,
+  freesSpace: (growth) => growth < 0,
   longValue: ({ hashList }) => hashList,
 };
 
@@ -113,7 +113,7 @@ const putKey: Definition<PutKey> = {
   apply: ({ keys }, command) => keys.put(command),
   growth: ({ keys }, { key, value }) => bytesOfRecord(key, bytesOfValue(value)) - keys.bytesAt(key),
   longValue: ({ value }) => value,
-  passedOn: ({ key, value }) => ({ keys: [key], values: [value] }),
+  forwarded: ({ key, value }) => ({ keys: [key], values: [value] }),
 };
 
 /** Adds items at the end of the list under a key. */
@@ -132,7 +132,7 @@ const appendToKey: Definition<AppendToKey> = {
   growth: ({ keys }, { key, items }) =>
     (keys.bytesAt(key) > 0 ? 0 : bytesOfRecord(key, bytesOfValue([]))) + bytesOfItems(items),
   longValue: ({ items }) => items,
-  passedOn: ({ key, items }) => ({ keys: [key], values: items }),
+  forwarded: ({ key, items }) => ({ keys: [key], values: items }),
 };
 
 /** Removes a key and its value. */
@@ -148,8 +148,8 @@ const deleteKey: Definition<DeleteKey> = {
   label: ({ key }) => `-${key}`,
   apply: ({ keys }, command) => keys.delete(command),
   growth: ({ keys }, { key }) => -keys.bytesAt(key),
-  makesRoom: () => true,
-  passedOn: ({ key }) => ({ keys: [key], values: [] }),
+  freesSpace: () => true,
+  forwarded: ({ key }) => ({ keys: [key], values: [] }),
 };
 
 /**
@@ -174,8 +174,8 @@ const openSession: Definition<OpenSession, CommandResult> = {
   label: () => 'session',
   apply: ({ sessions }, { salt }, index) => openedSession(sessions.open(index, salt)),
   growth: () => 0,
-  makesRoom: () => true,
-  passedOn: () => ({ keys: [], values: [] }),
+  freesSpace: () => true,
+  forwarded: () => ({ keys: [], values: [] }),
 };
 
 /**
@@ -195,8 +195,8 @@ const raiseEpoch: Definition<RaiseEpoch> = {
   label: ({ epoch }) => `epoch ${epoch}`,
   apply: (state, { epoch }) => state.epoch.raise(epoch),
   growth: () => 0,
-  makesRoom: () => true,
-  passedOn: () => ({ keys: [], values: [] }),
+  freesSpace: () => true,
+  forwarded: () => ({ keys: [], values: [] }),
 };
 
 /** Raises the feature level. From here on the log and snapshots may use that level's commands and records. */
@@ -213,7 +213,7 @@ const raiseLevel: Definition<RaiseLevel> = {
   label: ({ level }) => `level ${level}`,
   apply: (state, { level }) => state.level.raise(level),
   growth: () => 0,
-  makesRoom: () => true,
+  freesSpace: () => true,
 };
 
 /** Timestamps all tombstones that have no timestamp yet with the leader's time, in milliseconds since 1970. */
@@ -231,7 +231,7 @@ const dateDeletions: Definition<DateDeletions> = {
   label: () => 'date',
   apply: ({ files }, { atMs }) => files.dateDeletions(atMs),
   growth: () => 0,
-  makesRoom: () => true,
+  freesSpace: () => true,
 };
 
 /**
@@ -260,7 +260,7 @@ const forgetFiles: Definition<ForgetFiles> = {
     return result;
   },
   growth: ({ files }, { names, deletedByMs }) => -files.bytesFreedBy(names, deletedByMs),
-  makesRoom: () => true,
+  freesSpace: () => true,
 };
 
 const definitions = [

@@ -312,8 +312,8 @@ export class AcknowledgedFile {
 function readSlot(fd: number, slot: number, seed: number): number | null {
   const bytes = Buffer.alloc(SLOT_BYTES);
   const length = readSync(fd, bytes, 0, SLOT_BYTES, slot * SLOT_BYTES);
-  const isWhole = length === SLOT_BYTES && bytes.readUInt32LE(NUMBER_BYTES) === checksumOf(bytes, seed);
-  return isWhole ? bytes.readDoubleLE() : null;
+  const isIntact = length === SLOT_BYTES && bytes.readUInt32LE(NUMBER_BYTES) === checksumOf(bytes, seed);
+  return isIntact ? bytes.readDoubleLE() : null;
 }
 
 function checksumOf(slot: Buffer, seed: number): number {

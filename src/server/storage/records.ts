@@ -112,7 +112,7 @@ export class GroupEncoder {
 
   entry({ term, index, kind, command }: Entry): void {
     this.id(KINDS.entry, { term, index });
-    this.room(1);
+    this.reserve(1);
     this.end = this.bytes.writeUInt8(ENTRY_KINDS.indexOf(kind), this.end);
     this.text(command);
   }
@@ -121,7 +121,7 @@ export class GroupEncoder {
   finish(number: number, seed: number): Buffer {
     const length = this.end - HEADER_BYTES;
     const padding = (ALIGNMENT - (this.end % ALIGNMENT)) % ALIGNMENT;
-    this.room(padding);
+    this.reserve(padding);
     this.bytes.fill(0, this.end, this.end + padding);
     this.bytes.writeUInt32LE(MAGIC, 0);
     this.bytes.writeUInt32LE(length, 4);
@@ -142,7 +142,7 @@ export class GroupEncoder {
   }
 
   private head(kind: number, bytes: number): void {
-    this.room(1 + bytes);
+    this.reserve(1 + bytes);
     this.end = this.bytes.writeUInt8(kind, this.end);
   }
 
@@ -151,7 +151,7 @@ export class GroupEncoder {
   }
 
   private text(text: string): void {
-    this.room(5 + text.length * 3);
+    this.reserve(5 + text.length * 3);
     const at = this.end;
     // UTF-8 can hold any string except one with a lone surrogate.
     const isUtf8 = text.isWellFormed();
@@ -161,7 +161,7 @@ export class GroupEncoder {
     this.end = at + 5 + length;
   }
 
-  private room(bytes: number): void {
+  private reserve(bytes: number): void {
     const needed = this.end + bytes;
     if (needed <= this.bytes.length) return;
     const larger = Buffer.allocUnsafe(Math.max(needed, 2 * this.bytes.length));

@@ -14,7 +14,7 @@ interface LevelOptions {
   readonly silenceMs: number;
   readonly nowMs: () => number;
   /** Called with the reason when a peer becomes fenced. */
-  readonly shutOut?: (peer: NodeId, reason: string) => void;
+  readonly fenced?: (peer: NodeId, reason: string) => void;
 }
 
 /** Coordinates a rolling upgrade: tracks the peers' feature levels, and fences peers below the cluster's level. */
@@ -93,11 +93,11 @@ export class Levels {
           this.marked(request),
           (outcome) => {
             if ('failure' in outcome) this.peers.failed(request.to);
-            const failure = 'response' in outcome ? this.judge(outcome.response) : undefined;
+            const failure = 'response' in outcome ? this.validate(outcome.response) : undefined;
             done(failure === undefined ? outcome : { failure });
           },
           (response) => {
-            if (this.judge(response) === undefined) late(response);
+            if (this.validate(response) === undefined) late(response);
           },
         ),
       disconnect: () => transport.disconnect(),
@@ -106,11 +106,11 @@ export class Levels {
   }
 
   /** Records the feature level in a response. Returns the reason if the response must be ignored. */
-  private judge(response: ResponseMessage): string | undefined {
+  private validate(response: ResponseMessage): string | undefined {
     // A rejection may come from a server of another cluster.
     if (response.type === 'refusal') return undefined;
     const { from, sender } = response;
-    const { level, nowMs, shutOut } = this.options;
+    const { level, nowMs, fenced } = this.options;
     const reported = sender?.level ?? 0;
     this.heard(response);
     this.peers.answered(from, reported, nowMs());
@@ -119,7 +119,7 @@ export class Levels {
       return undefined;
     }
     const reason = `server ${from} runs an older version, of level ${reported}, and is fenced: the cluster is at level ${level.current}; start the newer version there`;
-    if (!this.excluded.has(from)) shutOut?.(from, reason);
+    if (!this.excluded.has(from)) fenced?.(from, reason);
     this.excluded.add(from);
     return reason;
   }

@@ -10,7 +10,7 @@ import { UnusualRequests, type UnusualOptions, type UnusualRequest } from './unu
 const REQUEST_BYTES_MAX = 128 * 1024;
 
 /** A request that is not complete after this long is left to node:http, with its limits for slow ones. */
-const PATIENCE_MS = 100;
+const PARTIAL_REQUEST_MS = 100;
 
 /** A body up to this size is copied after its head, which costs less than two writes. */
 const COPIED_BYTES_MAX = 4 * 1024;
@@ -78,7 +78,7 @@ class FastConnection {
   private isClosing = false;
   private isFinished = false;
   private idleSince = performance.now();
-  private patience: NodeJS.Timeout | undefined;
+  private partialRequestTimer: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly socket: Socket,
@@ -95,7 +95,7 @@ class FastConnection {
     if (this.unusual !== null) this.held = this.unusual.take(this.held);
     else if (this.reply === null && !this.isNextQueued) this.next();
     // Backpressure for a client that keeps sending without reading its responses.
-    if (this.held.length > REQUEST_BYTES_MAX && this.patience === undefined) this.socket.pause();
+    if (this.held.length > REQUEST_BYTES_MAX && this.partialRequestTimer === undefined) this.socket.pause();
   };
 
   closeIfIdle(): void {
@@ -129,11 +129,11 @@ class FastConnection {
       return;
     }
     if (head === null || this.held.length < head.bodyFrom + head.bodyBytes) {
-      this.patience ??= setTimeout(() => this.handOver(), PATIENCE_MS);
+      this.partialRequestTimer ??= setTimeout(() => this.handOver(), PARTIAL_REQUEST_MS);
       return;
     }
-    clearTimeout(this.patience);
-    this.patience = undefined;
+    clearTimeout(this.partialRequestTimer);
+    this.partialRequestTimer = undefined;
     this.serve(head);
   }
 
@@ -167,14 +167,14 @@ class FastConnection {
     this.isNextQueued = false;
     if (!this.socket.writable) return false;
     this.next();
-    if (this.held.length <= REQUEST_BYTES_MAX || this.patience !== undefined) this.socket.resume();
+    if (this.held.length <= REQUEST_BYTES_MAX || this.partialRequestTimer !== undefined) this.socket.resume();
     if (this.socket.readableEnded) this.onEnd();
     return false;
   };
 
   private handOver(): UnusualRequest {
-    clearTimeout(this.patience);
-    this.patience = undefined;
+    clearTimeout(this.partialRequestTimer);
+    this.partialRequestTimer = undefined;
     const unusual = this.unusualRequests.begin(this.socket, this.onUnusualAnswered);
     this.unusual = unusual;
     this.held = unusual.take(this.held);
@@ -210,7 +210,7 @@ class FastConnection {
   };
 
   private readonly onClose = (): void => {
-    clearTimeout(this.patience);
+    clearTimeout(this.partialRequestTimer);
     this.reply?.closed();
     this.unusual?.closed();
   };

@@ -5,9 +5,9 @@ import { sliceQueue } from './limits.js';
  * The maximum number of jobs in progress, each of which holds megabytes. Beyond it a new job runs to completion
  * synchronously, which keeps the server from reading further requests in the meantime.
  */
-const UNDER_WAY_MAX = 16;
+const IN_FLIGHT_MAX = 16;
 
-let underWay = 0;
+let inFlight = 0;
 
 /**
  * Runs a job interleaved with heartbeats and other calls. A job of a single slice returns or throws synchronously, so
@@ -16,8 +16,8 @@ let underWay = 0;
 export function inSlices<Result>(work: Sliced<Result>): Result | Promise<Result> {
   const first = work.next();
   if (first.done === true) return first.value;
-  if (underWay >= UNDER_WAY_MAX) return completed(work);
-  underWay += 1;
+  if (inFlight >= IN_FLIGHT_MAX) return completed(work);
+  inFlight += 1;
   return new Promise<Result>((resolve, reject) => {
     sliceQueue.begin(() => {
       try {
@@ -27,7 +27,7 @@ export function inSlices<Result>(work: Sliced<Result>): Result | Promise<Result>
       } catch (error) {
         reject(error instanceof Error ? error : new Error(String(error)));
       }
-      underWay -= 1;
+      inFlight -= 1;
       return false;
     });
   });

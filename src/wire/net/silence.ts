@@ -54,6 +54,6 @@ export class SilenceWatch {
 
 /** A ping shared by many requests: those that ask while it is in flight get the same answer. */
 export function sharedPing(ping: () => Promise<boolean>): () => Promise<boolean> {
-  let underWay: Promise<boolean> | undefined;
-  return () => (underWay ??= ping().finally(() => (underWay = undefined)));
+  let inFlight: Promise<boolean> | undefined;
+  return () => (inFlight ??= ping().finally(() => (inFlight = undefined)));
 }

@@ -37,7 +37,7 @@ class Leader {
   /** The refusal, or `done`. */
   write(command: string, inFlightBytes = 0): string {
     try {
-      this.limit.roomFor(command, inFlightBytes);
+      this.limit.reserve(command, inFlightBytes);
     } catch (error) {
       expect(error).to.be.instanceOf(ServiceError);
       return (error as ServiceError).message;

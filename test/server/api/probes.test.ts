@@ -14,7 +14,7 @@ function pagesOf(
     id: 0,
     servers,
     node: service.node,
-    strangers: new Set(),
+    misconfiguredPeers: new Set(),
     tickMs: 10,
     version: '1.2.3',
     counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
@@ -121,7 +121,7 @@ describe('api: probes', () => {
       const service = new Service();
       service.peers.refusal = reason;
       service.node.campaign();
-      await eventually(() => service.node.status.core.estranged.size > 0);
+      await eventually(() => service.node.status.core.mismatches.size > 0);
       expect(pagesOf(service)('/readyz').status).to.equal(503);
       expect(pagesOf(service)('/readyz').body).to.include(`estranged: ${words}`);
     });

@@ -126,7 +126,7 @@ export function replicaOf(
       id: 0,
       servers,
       node,
-      strangers: new Set(),
+      misconfiguredPeers: new Set(),
       tickMs: 10,
       version: '1.2.3',
       counts: () => ({

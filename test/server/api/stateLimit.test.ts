@@ -80,7 +80,7 @@ describe('the limit of the state', () => {
     const limit = new StateLimit(state, 100, BYTES_PER_CHAR_MAX);
     const pending = new PendingRequests<string>(10);
     const propose = (): { cancel: () => void } =>
-      pending.openWrite('commit', limit.roomFor('a command', pending.heldBytes));
+      pending.openWrite('commit', limit.reserve('a command', pending.heldBytes));
     const { cancel } = propose();
     expect(propose).to.throw(ServiceError, /^overloaded/);
     cancel();
@@ -92,8 +92,8 @@ describe('the limit of the state', () => {
   it('lets deletes pass when the state is larger already, as after a restart with a lower limit', () => {
     const state = { bytes: 200, growthBy: (command: string) => (command === 'delete' ? -60 : 1) };
     const limit = new StateLimit(state, 100, BYTES_PER_CHAR_MAX);
-    expect(() => limit.roomFor('put', 0)).to.throw(ServiceError, /^overloaded/);
-    expect(limit.roomFor('delete', 0)).to.equal(0);
+    expect(() => limit.reserve('put', 0)).to.throw(ServiceError, /^overloaded/);
+    expect(limit.reserve('delete', 0)).to.equal(0);
   });
 
   it('binds the leader alone: a server that does not lead says that, and applies what the leader took', () => {

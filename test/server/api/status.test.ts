@@ -157,7 +157,7 @@ describe('api: the status of a server', () => {
     const service = new Service();
     service.peers.refusal = 'roster';
     service.node.campaign();
-    await eventually(() => service.node.status.core.estranged.size === 2);
+    await eventually(() => service.node.status.core.mismatches.size === 2);
     const estranged = (await statusOf(service)).get('estranged') as Struct[];
     expect(estranged.map((peer) => peer.get('id'))).to.deep.equal([1, 2]);
     expect(estranged[0]?.get('reason')).to.equal(
@@ -205,7 +205,7 @@ describe('api: the status of a server', () => {
       id: 9,
       servers,
       node: service.node,
-      strangers: new Set(),
+      misconfiguredPeers: new Set(),
       tickMs: 10,
       version: '',
       counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),

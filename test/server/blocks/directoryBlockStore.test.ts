@@ -46,7 +46,7 @@ describe('DirectoryBlockStore', () => {
   const open = (
     more: { space?: () => Promise<DiskSpace>; onProblem?: (reason: string) => void } = {},
   ): Promise<DirectoryBlockStore> =>
-    DirectoryBlockStore.open(root, { onDamaged: (each) => damaged.push(each), ...more });
+    DirectoryBlockStore.open(root, { onCorrupt: (each) => damaged.push(each), ...more });
   const pathOf = (key: string): string => join(root, key.slice(0, 2), key);
 
   beforeEach(() => {

@@ -18,7 +18,7 @@ describe('S3BlockStore', () => {
   let damaged: string[];
 
   const open = (prefix: string): S3BlockStore =>
-    new S3BlockStore(fake.locationOf(prefix), { onDamaged: (each) => damaged.push(each), countedForMs: 0 });
+    new S3BlockStore(fake.locationOf(prefix), { onCorrupt: (each) => damaged.push(each), countedForMs: 0 });
 
   before(async () => {
     fake = await FakeS3.start();

@@ -43,7 +43,7 @@ describe('dashboard: what is served under /ui/', () => {
         // A cluster of one, so that no peer is asked.
         servers: [{ id: 0, host: 'localhost', port: 1 }],
         node: service.node,
-        strangers: new Set(),
+        misconfiguredPeers: new Set(),
         tickMs: 10,
         version: '1.2.3',
         counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),

@@ -59,7 +59,7 @@ describe('dashboard: the logs of all servers', () => {
       [1, 4],
       [2, 4],
     ]);
-    expect([asked, logs.isUnderWay]).to.deep.equal([[1, 2], false]);
+    expect([asked, logs.isInFlight]).to.deep.equal([[1, 2], false]);
   });
 
   it('asks once for all who want them at the same time', async () => {

@@ -25,14 +25,14 @@ function answers({ last, applied, stored = applied, leader }: Round): SampleAnsw
 
 describe('the health check of a cluster', () => {
   it('takes one round when all have everything', () => {
-    expect(new HealthCheck().judge(answers({ last: 100, applied: 100 }), 0)?.level).to.equal('healthy');
+    expect(new HealthCheck().evaluate(answers({ last: 100, applied: 100 }), 0)?.level).to.equal('healthy');
   });
 
   it('waits until a follower has what the leader had at first, however much was written since', () => {
     const checkup = new HealthCheck();
-    expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
-    expect(checkup.judge(answers({ last: 200, applied: 99 }), 250)).to.equal(undefined);
-    expect(checkup.judge(answers({ last: 300, applied: 290 }), 500)?.level).to.equal('healthy');
+    expect(checkup.evaluate(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
+    expect(checkup.evaluate(answers({ last: 200, applied: 99 }), 250)).to.equal(undefined);
+    expect(checkup.evaluate(answers({ last: 300, applied: 290 }), 500)?.level).to.equal('healthy');
   });
 
   for (const [what, round] of [
@@ -41,8 +41,9 @@ describe('the health check of a cluster', () => {
   ] as const)
     it(`ends with a follower that ${what} nothing more, even one entry behind`, () => {
       const checkup = new HealthCheck();
-      for (const nowMs of [0, 2_000, 4_900]) expect(checkup.judge(answers(round), nowMs)).to.equal(undefined);
-      expect(checkup.judge(answers(round), 5_000)).to.deep.include({
+      for (const nowMs of [0, 2_000, 4_900])
+        expect(checkup.evaluate(answers(round), nowMs)).to.equal(undefined);
+      expect(checkup.evaluate(answers(round), 5_000)).to.deep.include({
         level: 'degraded',
         notes: ['server 0 is 1 entry behind (5 s)'],
       });
@@ -50,32 +51,32 @@ describe('the health check of a cluster', () => {
 
   it('waits for entries that are not committed yet, such as the one that founds the cluster', () => {
     const round = { last: 0, applied: 0, leader: { lastIndex: 1 } };
-    expect(new HealthCheck().judge(answers(round), 0)).to.equal(undefined);
+    expect(new HealthCheck().evaluate(answers(round), 0)).to.equal(undefined);
   });
 
   it('starts again after a round that was not healthy', () => {
     const checkup = new HealthCheck();
-    expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
+    expect(checkup.evaluate(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     const [, ...others] = answers({ last: 200, applied: 90 });
     const gone = { id: 0, address: 'localhost:9000', failure: 'connection refused' };
-    expect(checkup.judge([gone, ...others], 250)).to.include({
+    expect(checkup.evaluate([gone, ...others], 250)).to.include({
       level: 'degraded',
       next: 'start server 0; if a server does not start, its log says why',
     });
-    expect(checkup.judge(answers({ last: 300, applied: 150 }), 500)).to.equal(undefined);
+    expect(checkup.evaluate(answers({ last: 300, applied: 150 }), 500)).to.equal(undefined);
   });
 
   it('does not wait for entries that a new leader lacks', () => {
     const checkup = new HealthCheck();
-    expect(checkup.judge(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
+    expect(checkup.evaluate(answers({ last: 100, applied: 90 }), 0)).to.equal(undefined);
     const later = answers({ last: 95, applied: 95, leader: { term: 8 } });
-    expect(checkup.judge(later, 6_000)?.level).to.equal('healthy');
+    expect(checkup.evaluate(later, 6_000)?.level).to.equal('healthy');
   });
 
   it('waits only for the server that it checks', () => {
     const round = answers({ last: 100, applied: 90 });
-    expect(new HealthCheck(0).judge(round, 0)).to.equal(undefined);
-    expect(new HealthCheck(1).judge(round, 0)?.headline).to.equal(
+    expect(new HealthCheck(0).evaluate(round, 0)).to.equal(undefined);
+    expect(new HealthCheck(1).evaluate(round, 0)?.headline).to.equal(
       'healthy: server 1 follows server 2 in term 7',
     );
   });
@@ -83,7 +84,7 @@ describe('the health check of a cluster', () => {
   it('says for how long it has seen no leader', () => {
     const checkup = new HealthCheck();
     const round = answers({ last: 100, applied: 100, leader: { role: 'follower' } });
-    expect(checkup.judge(round, 1_000)?.headline).to.match(/^no leader: /);
-    expect(checkup.judge(round, 8_000)?.headline).to.match(/^no leader for 7\.0 s: /);
+    expect(checkup.evaluate(round, 1_000)?.headline).to.match(/^no leader: /);
+    expect(checkup.evaluate(round, 8_000)?.headline).to.match(/^no leader for 7\.0 s: /);
   });
 });

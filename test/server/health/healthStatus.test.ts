@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { serversToHeal, verdictOf, healthOfServer } from '../../../src/server/health/healthStatus.js';
+import { serversToHeal, healthOfCluster, healthOfServer } from '../../../src/server/health/healthStatus.js';
 import type {
   ClusterElection,
   AlertConditions,
@@ -9,7 +9,7 @@ import type {
 import { crashed, fiveServers, gone, viewOf } from '../dashboard/samples.js';
 
 function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthStatus {
-  return verdictOf({ servers, elections: [], leaderlessMs });
+  return healthOfCluster({ servers, elections: [], leaderlessMs });
 }
 
 const waiting = (calls: number) => ({ calls, oldestMs: 1_000, oldestIsWrite: true });
@@ -327,7 +327,7 @@ describe('the health status', () => {
     const warnings = (last: Partial<ClusterElection>): readonly string[] => {
       const lost = { leader: 2, atMs: NOW_MS, leaderlessMs: 100, previous: 1, reason: '', seenBy: 5 };
       const elections = [{}, {}, {}, last].map((changes, term) => ({ ...lost, term, ...changes }));
-      return verdictOf({ servers: fiveServers(), elections, leaderlessMs: null }).warnings;
+      return healthOfCluster({ servers: fiveServers(), elections, leaderlessMs: null }).warnings;
     };
     expect(warnings({ atMs: NOW_MS - 600_000 })).to.deep.equal([
       '4 leaders were lost within 10 minutes: surfstore status --trace ID says why',

@@ -65,7 +65,7 @@ export class MeteredServer {
     const network = new PeerNetwork(setup, 1);
     network.leaderCalls.pingPeer = () => Promise.resolve(true);
     this.services = await buildServices(setup, replica, network, this.metrics);
-    this.front = new HttpListener(this.services.surfaces);
+    this.front = new HttpListener(this.services.apis);
     this.node.start();
     this.port = await listen(this.front);
   }
@@ -86,8 +86,8 @@ export class MeteredServer {
   }
 
   /** All that it serves. */
-  get surfaces(): Partial<Services['surfaces']> {
-    return this.services?.surfaces ?? {};
+  get surfaces(): Partial<Services['apis']> {
+    return this.services?.apis ?? {};
   }
 
   /** An XML-RPC call. */

@@ -72,7 +72,7 @@ describe('a server with another cluster file', () => {
     const server = new CheckedServer();
     for (const from of [3, 3, 4, ...Array.from({ length: 100 }, (_, index) => index + 5)])
       server.ask(from, 0);
-    expect(server.found).to.deep.equal([...server.check.strangers]);
+    expect(server.found).to.deep.equal([...server.check.misconfiguredPeers]);
     expect(server.found.slice(0, 3)).to.deep.equal([3, 4, 5]);
     expect(server.found.length).to.be.at.most(10);
   });

@@ -44,14 +44,14 @@ describe('peers: the client of a peer', () => {
     cutLinks = new CutLinks();
     client = new PeerClient(
       { id: 1, host: '127.0.0.1', port: await listen(server) },
-      { cutLinks, passedOnMax: FORWARDED_MAX },
+      { cutLinks, forwardedMax: FORWARDED_MAX },
     );
   }
 
   /** One request of each kind but Raft's. */
   function ask(blocks: HttpBlockPeer): Promise<unknown>[] {
     return [
-      client.call('passedOn', 'passedOn', [], HOUR_MS).promise,
+      client.call('forwarded', 'forwarded', [], HOUR_MS).promise,
       client.call('probe', 'probe', [], HOUR_MS).promise,
       blocks.put(block, keyOf(block)),
       client.dashboard.call('dashboard'),
@@ -69,7 +69,7 @@ describe('peers: the client of a peer', () => {
     let ended = 0;
     const end = (): void => void (ended += 1);
     for (let round = 0; round < 10; round += 1) for (const request of ask(blocks)) request.then(end, end);
-    const full = { passedOn: FORWARDED_MAX, probe: 10, block: 8, dashboard: 3 };
+    const full = { forwarded: FORWARDED_MAX, probe: 10, block: 8, dashboard: 3 };
     const counts = (): Record<string, number> =>
       Object.fromEntries(
         Object.keys(full).map((kind) => [kind, held.filter((each) => each === kind).length]),
@@ -94,6 +94,6 @@ describe('peers: the client of a peer', () => {
     cutLinks.cut([1]);
     expect(await outcomes()).to.deep.equal([lost, lost, lost, 'dashboard']);
     cutLinks.cut([2]);
-    expect(await outcomes()).to.deep.equal(['passedOn', 'probe', { isNew: true }, 'dashboard']);
+    expect(await outcomes()).to.deep.equal(['forwarded', 'probe', { isNew: true }, 'dashboard']);
   });
 });

@@ -51,7 +51,7 @@ class Net {
     const request: RequestMessage = {
       ...{ type: 'preVote', from, to: 9, term: 1, lastLogIndex: 0, lastLogTerm: 0, sender },
     };
-    const judged = this.servers.get(to)?.judged(request);
+    const judged = this.servers.get(to)?.resolved(request);
     if (judged === undefined) return undefined;
     return judged.sender?.roster === roster ? 'other' : 'same';
   }
@@ -243,9 +243,9 @@ describe('who is reached under which number', () => {
         lastLogTerm: 0,
         sender,
       } as const;
-      expect(server.judged(message)).to.equal(undefined);
+      expect(server.resolved(message)).to.equal(undefined);
       await new Promise(setImmediate);
       nowMs = 10_000;
-      expect(server.judged(message)).to.equal(message);
+      expect(server.resolved(message)).to.equal(message);
     });
 });

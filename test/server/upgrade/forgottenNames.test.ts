@@ -8,7 +8,7 @@ for (const profile of ['classic', 'tree'] as const)
     let a: Machine;
     let b: Machine;
     const safetyChecksOf = async (machine: Machine): Promise<string[]> =>
-      (await machine.sync()).brakes.map(({ kind }) => kind);
+      (await machine.sync()).failedChecks.map(({ kind }) => kind);
     const textOf = ({ files }: Machine, name: string): string | undefined => files.all().get(name);
 
     /** Folder `a` deletes these files, and the store forgets them; `b` is away. */
@@ -21,8 +21,11 @@ for (const profile of ['classic', 'tree'] as const)
     /** Two syncs, which stop at no brake and leave nothing alone; the second finds nothing to do with a file. */
     async function settles(machine: Machine): Promise<void> {
       expect(await machine.left()).to.deep.equal({});
-      const { operations, brakes } = await machine.sync();
-      expect([operations.filter(({ kind }) => kind !== 'sendAttributes'), brakes]).to.deep.equal([[], []]);
+      const { operations, failedChecks } = await machine.sync();
+      expect([operations.filter(({ kind }) => kind !== 'sendAttributes'), failedChecks]).to.deep.equal([
+        [],
+        [],
+      ]);
     }
 
     beforeEach(async () => {

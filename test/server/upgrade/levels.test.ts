@@ -36,7 +36,7 @@ class Watch {
     this.levels = new Levels({
       raft: { id: 0, servers: [0, 1, 2], hasDirectory },
       ...{ level: this.level, afterMs: AFTER_MS, silenceMs: SILENCE_MS, nowMs: () => this.nowMs },
-      shutOut: (_peer, reason) => this.warnings.push(reason),
+      fenced: (_peer, reason) => this.warnings.push(reason),
     });
   }
 

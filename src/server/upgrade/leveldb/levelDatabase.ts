@@ -226,10 +226,10 @@ export function meaningOf(directory: string, error: unknown): unknown {
   if (codeOf(reason) === 'LEVEL_CORRUPTION') return new Corruption(message);
   // LevelDB reports system errors only as text. A missing or truncated database file counts as corruption, and so does
   // anything that LevelDB cannot parse.
-  const isDamage =
+  const isCorruption =
     /^(Invalid argument|Not implemented|NotFound): /.test(message) ||
     /^IO error: .*(No such file|[Nn]ot a directory|Is a directory|Invalid argument|truncated)/s.test(message);
-  return isDamage ? new Corruption(message) : reason;
+  return isCorruption ? new Corruption(message) : reason;
 }
 
 /**
