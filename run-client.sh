@@ -5,7 +5,7 @@
 usage='usage: run-client.sh HOST:PORT BASEDIR BLOCKSIZE [flags...]
   HOST:PORT  any server of the cluster, or a cluster file; the client finds the leader
   BASEDIR    the folder that is synced
-  BLOCKSIZE  bytes of a block, such as 4096
+  BLOCKSIZE  block size in bytes, such as 4096
   flags      are passed on to `surfstore sync`; run-client.sh HOST:PORT BASEDIR BLOCKSIZE --help lists them'
 
 # Follows links to this script, to find the tree that it belongs to.

@@ -1,9 +1,9 @@
 import { allMutations } from './data/index.js';
 import type { Mutation } from './mutation.js';
 
-// The mutations of the core by the harm that they do. A new one is expected to be found unless it is listed here.
+// The core mutations that the model checker cannot find. It is expected to find every mutation that is not listed here.
 
-/** These break neither safety nor a commit in the end, as judged from their text before they were explored. */
+/** These break neither safety nor eventual commit. They were classified from their text, before any search was run. */
 export const harmless: Readonly<Record<string, string>> = {
   'costs time, messages or memory':
     't04a t06 t09a t09b t50 t51a t55a t55b t55c t55d t55e t55f t55g t55h c06 c07 c12 k01 k02 s05 s16 s29 ' +
@@ -11,19 +11,20 @@ export const harmless: Readonly<Record<string, string>> = {
   'makes elections slower, or more frequent':
     't19a t21a t21b t22a t22b t25 t30 t31 f01 f02 f03 f07 f08 f09 s12a s12b s15 s30 s54 ' +
     'q01 q02 q03 q11 q12 q13 q15 q16 q42 q43 q44 q46',
-  'makes a handover fail, slow or needless; a leader remains or is elected':
+  'makes a leadership transfer fail, slow or needless; a leader remains or is elected':
     'ho04 ho05 ho06 ho07 ho08 ho09 ho10 ho11 ho12 ho13',
   'changes when a call is answered, but not with what': 't37 c08 c13 s02 s03a s03b s28 q07',
-  'makes a learner of a voter, who is admitted again': 'q37 q45 q47 q51 q59 q60',
-  'removes a guard that another one makes up for': 't16a t35b t42a t48a s58 s59 q09 q28',
+  'demotes a voter to learner, which is promoted again': 'q37 q45 q47 q51 q59 q60',
+  'removes a redundant guard': 't16a t35b t42a t48a s58 s59 q09 q28',
   'removes a guard against messages that no correct server sends': 'c05 s06 s14 s56',
 };
 
 /** These were expected to do harm, and were not found. Each has the argument why there is nothing to find. */
 export const harmlessByArgument: Readonly<Record<string, string>> = {
   // Only a leader of a later term makes a follower drop an entry, so one that has come back is of an earlier term than
-  // the follower's. `stableIndex` decides a commit only for an entry of the present term: in a promise, and in a leader's
-  // count. Acknowledgements wait for their batch, not for `stableIndex`. What is applied too early is committed anyway.
+  // the follower's. `stableIndex` decides a commit only for an entry of the present term: in a conditional commit, and
+  // in a leader's count. Acknowledgements wait for their batch, not for `stableIndex`. What is applied too early is
+  // committed anyway.
   'calls an entry of an earlier term durable too early': 't48b s31',
   // The entry reached a majority in its own term, this follower's log included. The follower's later votes compare with
   // that log, and leave only after the entry is durable. So every later leader holds it: the commit is true.
@@ -33,16 +34,16 @@ export const harmlessByArgument: Readonly<Record<string, string>> = {
   'restarts a transfer': 's40',
   // Raft lets any server take a higher term at any moment. The message is still refused.
   'costs an election': 'q22',
-  // The read is stale only if another leader was elected with the new directory. That votes only once a leader has
-  // committed its admission, and the heartbeats of that leader say so. The old process then stops without an answer, or
-  // answers as a learner. Against any other election the old directory's answer is as good as before it was replaced.
+  // The read is stale only if another leader was elected with the new directory. The new directory votes only once a
+  // leader has committed its promotion, and the heartbeats of that leader say so. The old process then stops without an
+  // answer, or answers as a learner. Against any other election the old directory's answer is still valid.
   'counts an answer that is not sent when it matters': 'q54',
-  // The admission was committed by a majority of the others, in a later term than this leader's. That majority refuses
+  // The promotion was committed by a majority of the others, in a later term than this leader's. That majority refuses
   // it, so it commits nothing and confirms no read. It steps down at their next message, and stops at the one after.
   'delays the end of a deposed leader': 'q58',
 };
 
-/** These do harm, but only after something that the explorer's model does not have. They count as not found. */
+/** These do harm, but only after something that the model checker's model does not have. They count as not found. */
 export const beyondTheModel: Readonly<Record<string, string>> = {
   'two histories, as after the loss of a majority': 'q27',
   'a recovered directory': 'mv07',
@@ -57,7 +58,7 @@ export const coreMutations = allMutations.filter(({ edits }) =>
   edits.some(({ file }) => file.startsWith('src/raft/')),
 );
 
-/** The mutations that the explorer is tried on. */
+/** The mutations that the model checker is run against. */
 export const explorable: readonly Mutation[] = coreMutations.filter(
   ({ id }) => ![...idsIn(harmless), ...idsIn(harmlessByArgument)].includes(id),
 );

@@ -7,12 +7,12 @@ import { listing, report, resultLine } from './report.js';
 import { isKilled, runMutations } from './runner.js';
 import { allSuites, explorer, type Suite } from './suites.js';
 
-// Puts bugs back, one at a time, and expects the tests to notice each. See docs/verification.md.
+// Injects bugs, one at a time, and expects the tests to detect each. See docs/verification.md.
 
 const usage = `usage: npm run mutations -- [--list] [--only ID,...] [--sample N [--seed N]] [--jobs N] [--seeds N] [--suites NAME,...]
   --list    list the mutations with their sources, and run none
   --only    these mutations (default: all)
-  --sample  this many of them, drawn with --seed (default: 1)
+  --sample  this many of them, picked at random with --seed (default: 1)
   --jobs    how many run at the same time (default: 1)
   --seeds   runs of the simulators for each (default: 150)
   --suites  these suites (default: all but explorer, which takes the mutations that it should find)

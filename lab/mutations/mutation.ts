@@ -5,7 +5,7 @@ export interface Edit {
   readonly replace: string;
 }
 
-/** A bug put back: what is wrong with it in a few words, where it was seen, and the edits that make it. */
+/** An injected bug: a short description, where it was seen, and the edits that introduce it. */
 export interface Mutation {
   readonly id: string;
   readonly title: string;

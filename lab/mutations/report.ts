@@ -26,7 +26,7 @@ export function report(results: readonly Result[]): string {
     return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
   });
   return [
-    '| mutation | what is put back | source | killed by | seconds |',
+    '| mutation | injected bug | source | killed by | seconds |',
     '| --- | --- | --- | --- | ---: |',
     ...rows,
     '',

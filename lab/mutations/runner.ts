@@ -1,11 +1,11 @@
 import type { Mutation } from './mutation.js';
-import { inOrderFor, type Suite, type Verdict } from './suites.js';
+import { inOrderFor, type Suite, type SuiteResult } from './suites.js';
 import { Workspace } from './workspace.js';
 
 /** The result of one mutation. `suite` is the one that killed it, or the last one that it survived. */
 export interface Result {
   readonly mutation: Mutation;
-  readonly verdict: Verdict;
+  readonly verdict: SuiteResult;
   readonly suite: string;
   readonly seconds: number;
 }
@@ -85,7 +85,7 @@ async function firstFailure(
   { directory }: Workspace,
   suites: readonly Suite[],
   mutationId?: string,
-): Promise<{ suite: string; verdict: Verdict }> {
+): Promise<{ suite: string; verdict: SuiteResult }> {
   for (const { name, run } of suites) {
     const verdict = await run(directory, mutationId);
     if (verdict.kind !== 'passed') return { suite: name, verdict };

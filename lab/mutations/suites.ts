@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 
 /** How a suite ended. `broken`: it could not even be loaded, so nothing has been shown. */
-export type Verdict =
+export type SuiteResult =
   | { readonly kind: 'passed' }
   | { readonly kind: 'failed'; readonly by: string }
   | { readonly kind: 'timedOut'; readonly by: string }
@@ -14,7 +14,7 @@ export interface Suite {
   /** Files under these paths are tested by this suite above all. */
   readonly home?: string | readonly string[];
   /** @param mutationId left out for the unmutated sources; it may change the order of the tests, and nothing else */
-  readonly run: (directory: string, mutationId?: string) => Promise<Verdict>;
+  readonly run: (directory: string, mutationId?: string) => Promise<SuiteResult>;
 }
 
 const GROUP_LIMIT_MS = 180_000;
@@ -54,27 +54,27 @@ const blocks = mochaSuite('blocks', 'src/server/blocks/', [
   'test/server/stateMachine/collectionEpoch.test.ts',
 ]);
 
-/** Tokens, and the ways into a server. */
+/** Authentication and authorization. */
 const access = mochaSuite('access', 'src/server/listener/', ['test/server/listener/access']);
 
 /** Backups, and their route. */
 const backups = mochaSuite('backups', 'src/backup/', ['test/backup']);
 
-/** The verdict on a cluster's health. */
-const verdict = mochaSuite('verdict', 'src/server/health/', [
+/** The health status of a cluster. */
+const health = mochaSuite('verdict', 'src/server/health/', [
   'test/server/health/healthStatus.test.ts',
   'test/server/health/healthCheck.test.ts',
   'test/server/health/electionLog.test.ts',
 ]);
 
-/** TLS at both ends, and the making of certificates. */
+/** TLS on clients and servers, and the issuing of certificates. */
 const tls = mochaSuite(
   'tls',
   ['src/certs/', 'src/config/tls', 'src/server/listener/tls', 'src/wire/net/tls', 'src/client/denials'],
   ['test/server/listener/tls'],
 );
 
-/** Feature levels and forgetting. They reach into many files, and take seconds. */
+/** Feature levels and the purging of tombstones. They reach into many files, and take seconds. */
 const levels = mochaSuite(
   'levels',
   [
@@ -90,10 +90,10 @@ const levels = mochaSuite(
 /** Data of earlier versions. */
 const migration = mochaSuite('migration', 'src/server/upgrade/leveldb/', ['test/server/upgrade/leveldb']);
 
-/** The client of a folder. */
+/** The sync client. */
 const sync = mochaSuite('sync', 'src/sync/', ['test/sync']);
 
-/** The promises to users. */
+/** The public interface. */
 const contract = afterBuild(mochaSuite('contract', ['src/cli/', 'src/client/index.ts'], ['test/contract']));
 
 /**
@@ -114,7 +114,7 @@ export const explorer: Suite = {
 /** The suites in the order of their cost. @param seeds how many the simulator may spend */
 export function allSuites(seeds: number): Suite[] {
   return [
-    ...[core, parts, access, tls, blocks, backups, verdict, levels, migration, sync],
+    ...[core, parts, access, tls, blocks, backups, health, levels, migration, sync],
     simulator('simulator', ['lab/sim/main.ts', '--no-shrink', '--seeds', String(seeds)]),
     simulator('sync simulator', ['lab/sim/sync/main.ts', '--seed', '1', '--seeds', String(seeds)]),
     contract,
@@ -205,8 +205,11 @@ interface ProcessResult {
   readonly timedOut: boolean;
 }
 
-/** A process that died of a test's error after its first result was killed by it; before, it was never alive. */
-function unfinished({ timedOut, output, exitCode }: ProcessResult, where: string): Verdict & { by: string } {
+/** A process that crashed after its first test result counts as a kill; one that crashed earlier counts as broken. */
+function unfinished(
+  { timedOut, output, exitCode }: ProcessResult,
+  where: string,
+): SuiteResult & { by: string } {
   if (timedOut) return { kind: 'timedOut', by: `time-out of ${GROUP_LIMIT_MS / 1000} s, ${where}` };
   const error = /^\w*(?:Error|Violation)\b.*$/m.exec(output)?.[0] ?? output.trim().split('\n').at(-1) ?? '';
   const kind = where === 'no test' ? 'broken' : 'failed';

@@ -6,7 +6,10 @@ import { isLockName, isSystemName, OWNER } from '../server/storage/fileNames.js'
 import { PRIVATE_DIRECTORY, syncDirectory } from '../server/storage/fileSystem.js';
 import { unusable } from '../server/storage/storage.js';
 
-/** A server refuses a directory that has an unknown entry and no `owner` file. Its error message shows this name. */
+/**
+ * The subfolder in which a restore is prepared. A server refuses a directory that has an unknown entry and no `owner`
+ * file, and its error message shows this name.
+ */
 const WORK = 'unfinished-restore';
 
 /**

@@ -24,13 +24,13 @@ export function certsCommand(program: Command): void {
       'create a certificate authority and the files for --tls, renew the certificate, or replace the authority',
     )
     .argument('<config>', 'cluster file')
-    .argument('<folder>', 'for tls.crt, tls.key and ca.crt; all servers get the same')
+    .argument('<folder>', 'where to write tls.crt, tls.key and ca.crt; all servers use the same files')
     .option('--ca-key <file>', "the authority's key, which no server needs (default: FOLDER-ca.key)")
-    .option('--host <name>', 'one more name or address of the servers; may be repeated', collect)
+    .option('--host <name>', 'an additional name or address of the servers; may be repeated', collect)
     .option('--days <number>', 'how long the certificate is valid', parseDays, 365)
     .option('--renew', 'write a new tls.crt from the newest authority; remove tls.key first for a new key')
     .addOption(
-      new Option('--new-ca', 'add a new authority to ca.crt; --renew comes next').conflicts(
+      new Option('--new-ca', 'add a new authority to ca.crt; run --renew afterwards').conflicts(
         withoutCertificate,
       ),
     )

@@ -40,7 +40,7 @@ export function fileCommands(program: Command): void {
         print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
       }),
     );
-  clientCommand(program, 'update', 'set the hashes of a file; VERSION must be one above the stored one')
+  clientCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
     .argument('<name>', 'file name', carried)
     .argument('<version>', 'new version; 1 for a new file')
     .argument(
@@ -167,7 +167,7 @@ export function kvCommands(program: Command): void {
   clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
     .argument('<key>', 'name of the key')
     .argument('[values...]', 'the strings of the list, in order')
-    .option('--json', 'there is one value, and it is JSON')
+    .option('--json', 'take a single value, and parse it as JSON')
     .option('--file <file>', 'read the strings from this file, one on each line, or the JSON; - is stdin')
     .action(async (config: string, key: string, texts: string[], flags: Flags) => {
       const value = await givenValue(texts, flags);

@@ -24,12 +24,12 @@ import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. */
-const SYNC_EXIT = { brake: 4, conflicts: 5, incomplete: 6, interrupted: 130 } as const;
+const SYNC_EXIT = { safetyCheck: 4, conflicts: 5, incomplete: 6, interrupted: 130 } as const;
 
 /** A block travels in one request of at most 8 MiB. */
 const BLOCK_SIZE_MAX = 8 * 1024 * 1024;
 
-/** How long a watch waits after a sync that has failed as a whole, if nothing changes meanwhile. */
+/** How long `--watch` waits before it retries a failed sync, unless a change triggers a sync earlier. */
 const RETRY_MS = 30_000;
 
 interface SyncFlags {
@@ -54,10 +54,10 @@ interface SyncArguments {
 export function syncCommand(program: Command): void {
   program
     .command('sync')
-    .description('make a folder and the store equal; see docs/sync.md')
+    .description('synchronize a folder with the store in both directions; see docs/sync.md')
     .argument('<server>', 'host:port of any server, or a cluster file')
     .argument('<folder>', 'the folder; its subfolders are skipped without --tree')
-    .argument('[blocksize]', 'bytes of a block', parseBlockSize, SYNC_BLOCK_BYTES)
+    .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
     .addOption(
       new Option('--allow <what...>', 'sync even if this safety check fails')
@@ -133,7 +133,7 @@ async function syncOrReportError(folder: string, args: SyncArguments, stopper: S
   }
 }
 
-/** Whether an error has its cause outside of this program. */
+/** Whether the error comes from the cluster or the operating system, and so is not a bug in this program. */
 function isExpected(error: unknown): error is Error {
   return error instanceof ClientError || error instanceof StoreRefusal || systemCodeOf(error) !== '';
 }
@@ -150,13 +150,13 @@ const watchClock = {
 async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
   const { server, flags } = args;
   const firstCode = await syncAndReport(folder, args, stopper);
-  if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
+  if (firstCode === SYNC_EXIT.safetyCheck || firstCode === SYNC_EXIT.interrupted) return firstCode;
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const servers = await serversFor(server, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
   );
   const ended = new AbortController();
-  const questions = watchStore(servers, () => schedule.changedThere(), ended.signal);
+  const storeWatch = watchStore(servers, () => schedule.changedThere(), ended.signal);
   const close = watchFolder(
     folder,
     flags.tree === true,
@@ -166,7 +166,7 @@ async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper)
   let cancelRetry = (): void => undefined;
   try {
     let exitCode = firstCode;
-    while (exitCode !== SYNC_EXIT.brake && !stopper.isStopping) {
+    while (exitCode !== SYNC_EXIT.safetyCheck && !stopper.isStopping) {
       const isTime = await stopper.whileIdle(
         () => schedule.stop(),
         () => schedule.next(),
@@ -177,15 +177,15 @@ async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper)
       cancelRetry();
       if (exitCode === EXIT.failure) cancelRetry = watchClock.after(RETRY_MS, () => schedule.changedThere());
     }
-    return exitCode === SYNC_EXIT.brake ? exitCode : SYNC_EXIT.interrupted;
+    return exitCode === SYNC_EXIT.safetyCheck ? exitCode : SYNC_EXIT.interrupted;
   } finally {
     cancelRetry();
     ended.abort();
-    await Promise.all([questions, close()]);
+    await Promise.all([storeWatch, close()]);
   }
 }
 
-/** Most syncs of a watched folder find nothing to do, and need no line. */
+/** Most syncs of a watched folder find nothing to do; this report prints no result for them. */
 function quietWhenEqual(report: SyncReport): SyncReport {
   return {
     ...report,
@@ -256,7 +256,7 @@ function exitCodeOf(
   { failedChecks, isStopped, left, operations }: SyncResult,
   { dryRun }: SyncFlags,
 ): number {
-  if (failedChecks.length > 0) return SYNC_EXIT.brake;
+  if (failedChecks.length > 0) return SYNC_EXIT.safetyCheck;
   if (isStopped) return SYNC_EXIT.interrupted;
   if (left.length > 0) return SYNC_EXIT.incomplete;
   const hasConflict = dryRun !== true && operations.some(({ kind }) => kind === 'conflict');
@@ -292,7 +292,7 @@ class Stopper {
   waiting(reason: string | undefined): void {
     this.reason = reason;
     this.report.waiting(reason);
-    // The files in progress cannot be finished.
+    // The user asked to stop, and the files in progress cannot be finished while the cluster is unavailable.
     if (this.isStopping && reason !== undefined) this.exit();
   }
 
@@ -345,7 +345,7 @@ class Stopper {
   };
 
   private exit(): never {
-    // The progress bar has hidden the cursor.
+    // Restore the cursor, which the progress bar has hidden.
     this.report.end();
     process.exit(SYNC_EXIT.interrupted);
   }

@@ -19,7 +19,7 @@ const SILENCE_MS = 1_000;
 export class ServerList {
   /** In the order given. Modified in place, because all parts of a client share it. */
   readonly servers: ServerInfo[];
-  /** Hinted addresses for which the fetched list did not turn out to be a move within this cluster. */
+  /** Addresses from leader hints that are ignored, because the fetched list was not that of this cluster. */
   private readonly foreign = new Set<string>();
   private readonly http: HttpClient;
   private isAsking = false;
@@ -103,7 +103,7 @@ export function parseAddress(text: string): { readonly host: string; readonly po
 
 const PARTNER = 'partner_node_status_server_';
 
-/** The servers in an `/admin/status` page, which lists the partners by id; undefined for any other page. */
+/** The servers in an `/admin/status` page, which lists the peers by id; undefined for any other page. */
 export function clusterIn(page: object, self: Omit<ServerInfo, 'id'>): ServerInfo[] | undefined {
   if (!('id' in page)) return undefined;
   const own = Number(page.id);

@@ -67,7 +67,7 @@ export function validateOptions(options: ServerOptions): ServerOptions {
   return options;
 }
 
-/** Options whose values are lowered to the highest one that is useful. */
+/** Options whose values are capped instead of refused; see {@link withinBounds}. */
 export const loweredOptions = ['rpcTimeoutMs', 'waitingCallsMax'] as const;
 
 /**

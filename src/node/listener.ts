@@ -32,16 +32,16 @@ export interface NodeListener {
   persisted?(batch: TimedOperation): void;
   requestSent?(sent: RequestInFlight): void;
   requestEnded?(sent: RequestInFlight, outcome: 'answered' | 'failed' | 'abandoned'): void;
-  /** A number of entries was applied. */
+  /** The state machine has applied this many entries. */
   applied?(entries: number): void;
 
   roleChanged?(change: RoleChange): void;
   /** Reasons for the core's decisions; never empty. */
   traced?(records: readonly TraceRecord[]): void;
   lifecycleChanged?(state: LifecycleState): void;
-  /** Once per outage, not per attempt. */
+  /** Reported once per outage, not for each failed request. */
   peerUnreachable?(peer: NodeId, reason: string): void;
-  /** At the first answer of a peer, and at the first one after an outage. */
+  /** Reported at a peer's first response, and at its first response after an outage. */
   peerReachable?(peer: NodeId): void;
   /** A peer mismatch was detected or resolved. */
   peerMismatchChanged?(peerMismatch: PeerMismatch): void;

@@ -98,7 +98,7 @@ export class Snapshots {
     this.receiver.forget(snapshot);
   }
 
-  /** These entries were applied: it may be time for a snapshot. */
+  /** Counts applied entries, and starts a snapshot if one is due. */
   applied(entries: readonly Entry[]): void {
     const last = entries.at(-1);
     if (last === undefined) return;
@@ -158,7 +158,7 @@ export class SnapshotTaker {
     applied.forEach((entry) => this.note(entry));
   }
 
-  /** An entry was applied. */
+  /** Counts an applied entry towards the next snapshot. */
   note(entry: Entry): void {
     this.entries += 1;
     this.bytes += entryBytes(entry);
@@ -262,11 +262,11 @@ function sizeOf(chunks: SnapshotChunks): number {
 
 /** The outcomes of a snapshot's preparation. */
 interface ReceiverEvents {
-  /** Durable in the storage, and ready to be installed. */
+  /** The snapshot is durable, and ready to be installed. */
   ready(snapshot: Snapshot): void;
-  /** The state machine cannot decode it. */
+  /** The state machine cannot decode the snapshot. */
   unusable(error: Error): void;
-  /** The storage failed, which is final. */
+  /** The storage failed; the node cannot recover from that. */
   failed(error: Error): void;
 }
 

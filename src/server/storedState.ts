@@ -31,7 +31,7 @@ export interface StateAndStorage {
   /** True if the data directory is new or there is none, so any earlier state is lost. */
   readonly isEmpty: boolean;
   readonly stateLimit: Pick<StateLimit, 'reserve'>;
-  /** Both are undefined where the state is kept in memory. */
+  /** This field and the next are undefined if the state is kept in memory. */
   readonly disk: DiskWatch | undefined;
   readonly diskLimit: DiskLimit | undefined;
   /** `--snapshot-bytes`, or less while disk space is low. */

@@ -184,7 +184,7 @@ class AttributeRound {
     return stored === undefined || (isEqual(stored.mode, line.mode) && isEqual(stored.time, line.time));
   }
 
-  /** @returns the new entry, undefined when the one in the store is right */
+  /** @returns the new entry, or undefined if the entry in the store is up to date */
   private async send(
     directory: string,
     lines: AttributeLines,

@@ -54,7 +54,7 @@ const REPORT_EVERY_MS = 1_000;
 /** The initial deadline for a server's status. It doubles while no server meets it: the link may be slow. */
 const STATUS_MS = 900;
 const STATUS_MAX_MS = 15_000;
-const ATTEMPTS_AT_UNKNOWN_MAX = 20;
+const UNKNOWN_OUTCOME_ATTEMPTS_MAX = 20;
 
 /** The limits of a call with many updates. */
 const updateBatches = {
@@ -66,13 +66,13 @@ const updateBatches = {
 
 type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
 
-/** A cluster as a store: waits through elections and lost majorities until the signal is aborted. */
+/** The `Store` of a real cluster. Calls are retried through elections and quorum loss until the signal is aborted. */
 export class ClusterStore implements Store {
   private readonly client: SurfStoreClient;
   private readonly keys: KeyValueClient;
   private blocks: BlockTransport | undefined;
   /** Whether the servers run this implementation, which deduplicates requests by their ids. */
-  private isOwn: boolean | undefined;
+  private hasRequestIds: boolean | undefined;
   /** The calls in flight, oldest first. */
   private readonly calls = new Set<{ readonly startedAt: number }>();
   private reportTimer: NodeJS.Timeout | undefined;
@@ -110,7 +110,7 @@ export class ClusterStore implements Store {
 
   /** The cluster's tombstone purge counter. Undefined for other implementations and for releases that never purge. */
   private async forgotten(): Promise<ForgottenNames | undefined> {
-    if (!(await this.knowsRequests())) return undefined;
+    if (!(await this.supportsRequestIds())) return undefined;
     try {
       return await this.reportingWaits(() => this.client.getForgotten({ signal: this.options.signal }));
     } catch (error) {
@@ -122,7 +122,7 @@ export class ClusterStore implements Store {
   async update(update: FileUpdate): Promise<UpdateResult> {
     const { name, version, content, request, epoch } = update;
     const { signal } = this.options;
-    if (!(await this.knowsRequests())) return this.updateOnce(update);
+    if (!(await this.supportsRequestIds())) return this.updateOnce(update);
     try {
       const hashList = hashListOf(content);
       const isApplied = await this.reportingWaits(
@@ -152,7 +152,7 @@ export class ClusterStore implements Store {
   }
 
   async clusterId(mayName: boolean): Promise<string | undefined> {
-    if (!(await this.knowsRequests())) return undefined;
+    if (!(await this.supportsRequestIds())) return undefined;
     const { signal, newId } = this.options;
     const read = async (): Promise<string | undefined> => {
       const list = await this.reportingWaits(() => this.keys.get(CLUSTER_KEY, { signal }));
@@ -189,7 +189,7 @@ export class ClusterStore implements Store {
       } catch (error) {
         const isUnknown = error instanceof ClientError && error.outcome === 'unknown';
         if (!isUnknown) return refusalOf(error);
-        if (error.code === 'aborted' || attempt === ATTEMPTS_AT_UNKNOWN_MAX) throw error;
+        if (error.code === 'aborted' || attempt === UNKNOWN_OUTCOME_ATTEMPTS_MAX) throw error;
       }
       const now = (await this.readMap()).files.get(name);
       if (now !== undefined && now.version >= version)
@@ -197,11 +197,11 @@ export class ClusterStore implements Store {
     }
   }
 
-  private async knowsRequests(): Promise<boolean> {
-    this.isOwn ??= await this.reportingWaits(() =>
+  private async supportsRequestIds(): Promise<boolean> {
+    this.hasRequestIds ??= await this.reportingWaits(() =>
       this.firstAnswer((id, limits) => this.client.status(id, limits)),
     );
-    return this.isOwn;
+    return this.hasRequestIds;
   }
 
   private async transport(): Promise<BlockTransport> {

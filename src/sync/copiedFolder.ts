@@ -4,8 +4,8 @@ import type { Scan } from './scan.js';
 import type { BaseEntry, SyncState } from './state.js';
 
 /**
- * Whether the base came here with a copy of the folder, or out of a backup. The copy may have been interrupted: then a
- * file that is missing was not deleted, and one that is shorter was not edited.
+ * Whether this folder, with its sync state, was copied or restored from a backup. The copy may have been interrupted,
+ * so a missing file must not count as deleted, nor a truncated file as edited.
  *
  * @param isPlaceKnown this machine has synced at this path before
  */

@@ -80,7 +80,7 @@ describe('a backup file', () => {
       expectVersion1(await readBackup(fileOf(content)));
     });
 
-  describe('that is damaged', () => {
+  describe('that is corrupt', () => {
     let whole: Buffer;
 
     before(async () => {
@@ -91,7 +91,7 @@ describe('a backup file', () => {
     });
 
     for (const [what, damage] of Object.entries(damages))
-      it(`is refused as damaged when it ${what}`, async () => {
+      it(`is refused as corrupt when it ${what}`, async () => {
         const { kind, message } = await refusalOf(damage(whole));
         expect(kind).to.equal('damaged');
         expect(message).to.match(
@@ -122,7 +122,7 @@ describe('a backup file', () => {
     ['kind of record', 3, [header, records, '[{"lease":7}]']],
     ['kind of line', 3, [header, records, '{"members":[]}']],
   ] as const)
-    it(`of a newer ${what} is refused in words, and not called damaged`, async () => {
+    it(`of a newer ${what} is refused with an explanation, and not reported as corrupt`, async () => {
       expect(await refusalOf(sealed(lines))).to.include({
         kind: 'failed',
         message:

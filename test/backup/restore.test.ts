@@ -75,7 +75,7 @@ describe('restoring a backup', () => {
     return hashes.filter((_hash, at) => blocks[at] !== undefined);
   }
 
-  it('gives one server the state and all blocks, as the founder of a new cluster', async () => {
+  it('gives one server the state and all blocks, as the bootstrap member of a new cluster', async () => {
     const result = await restore();
     expect(readdirSync(path)).to.have.members([
       'acknowledged',

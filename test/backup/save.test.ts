@@ -54,7 +54,7 @@ describe('saving a backup', () => {
     expect([await lostIn(first.file), await lostIn(second.file)]).to.deep.equal([[], []]);
   });
 
-  it('notices a block of the backup that is missing or damaged, and the next save replaces it', async () => {
+  it('notices a block of the backup that is missing or corrupt, and the next save replaces it', async () => {
     const [missing = '', damaged = ''] = await server.write('a', 'one', 'two', 'three');
     const { file } = await server.save(folder);
     const saved = new SavedBlocks(folder);

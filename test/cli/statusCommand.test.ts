@@ -62,7 +62,7 @@ describe('command line: the leader of a cluster', () => {
     expect(leaderOf(viewOf({}, { role: 'leader' }, {}))?.id).to.equal(1);
   });
 
-  it('is of several that say so the one of the highest term, wherever it stands', () => {
+  it('is the one with the highest term among several that claim it, in any order', () => {
     const [old, recent] = [
       { role: 'leader', term: 3 },
       { role: 'leader', term: 10 },

@@ -15,7 +15,7 @@ async function clusterOf(...scripts: Script[]): Promise<ScriptedCluster> {
 const kinds = Object.keys(errorTable) as ErrorKind[];
 /** Refusals of the request id; requestIds.test.ts is about them. */
 const ofSessions: readonly ErrorKind[] = ['sessionExpired', 'staleRequest', 'requestReused'];
-/** Refusals that asking again cannot mend. */
+/** Refusals that a retry cannot fix. */
 const final: readonly ErrorKind[] = ['notHandedOver', 'levelTooLow', 'notAllowed'];
 const ofTheLog = kinds.filter(
   (kind) => !/^block|^epoch/.test(kind) && ![...ofSessions, ...final].includes(kind),

@@ -99,7 +99,7 @@ describe('documents: their commands', function () {
   });
 
   for (const [page, blocks] of commands) {
-    it(`${page} can be typed as it stands`, async () => {
+    it(`${page} can be typed as written`, async () => {
       if (page === 'README.md') {
         const own = await Workplace.make();
         try {

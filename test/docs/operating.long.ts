@@ -7,7 +7,7 @@ const PAGE_MS = 600_000;
 describe('documents: the page for operators', function () {
   this.timeout(PAGE_MS + 10_000);
 
-  it('can be typed as it stands, with the commands of the systemd unit', async function () {
+  it('can be typed as written, with the commands of the systemd unit', async function () {
     if (process.platform !== 'linux') this.skip();
     const blocks = readPages()
       .filter(({ path }) => path === OPERATING)

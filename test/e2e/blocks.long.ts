@@ -290,7 +290,7 @@ describe('blocks on real servers', function () {
       expect(await shared.call(1, 'hasblocks', [[hash]])).to.deep.equal([hash]);
       expect([...fake.objects.keys()]).to.deep.equal([`blocks/${hash.slice(0, 2)}/${hash}`]);
       // A store that falls silent hides no other metric.
-      fake.mishapOf = () => ({ connection: 'silent' });
+      fake.faultOf = () => ({ connection: 'silent' });
       const asked = fake.asked;
       for (let scrape = 0; scrape < 2; scrape += 1) {
         const metrics = await (await fetch(`http://localhost:${shared.port(0)}/metrics`)).text();

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { bytesOf } from '../server/storage/damage.js';
+import { bytesOf } from '../server/storage/corruption.js';
 import { novelties, writeNewer } from '../server/storage/newerDirectory.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 

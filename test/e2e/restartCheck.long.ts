@@ -159,7 +159,7 @@ describe('the restart check of surfstore health', function () {
   it('finds an object store that refuses everything, or only writes', async () => {
     const store = await FakeS3.start();
     try {
-      store.mishapOf = () => ({ status: 403, code: 'AccessDenied' });
+      store.faultOf = () => ({ status: 403, code: 'AccessDenied' });
       const { cluster } = await Cluster.startWithLeader(1, {
         flags: ['--blocks', `s3://bucket/?endpoint=${store.endpoint}`],
         env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
@@ -171,10 +171,10 @@ describe('the restart check of surfstore health', function () {
         async () => (await operator.gauge(0, 'block_store_failing')) === 1,
         PATIENCE_MS,
       );
-      store.mishapOf = () => undefined;
+      store.faultOf = () => undefined;
       expect((await health(cluster.configFile)).text).not.to.include('block store');
       expect([...store.objects.keys()]).to.deep.equal([]);
-      store.mishapOf = ({ kind }) => (kind === 'PUT' ? { status: 403, code: 'AccessDenied' } : undefined);
+      store.faultOf = ({ kind }) => (kind === 'PUT' ? { status: 403, code: 'AccessDenied' } : undefined);
       expect(await operator.expectDegraded()).to.match(
         /server 0 cannot use its block store: .* 403 AccessDenied/,
       );

@@ -7,7 +7,7 @@ import { ManualCluster } from '../support/manualCluster.js';
 import { failure, RouterBench, turn } from './routerBench.js';
 
 describe('a server that is about to stop', () => {
-  /** Begins to leave; returns whether it may stop by now. Its handover ends like this, or as that of a follower. */
+  /** Starts draining; returns whether it may stop by now. The leadership transfer ends with the given result. */
   function leaving(
     bench: RouterBench,
     failed: LeadershipTransferResult['failure'] = null,

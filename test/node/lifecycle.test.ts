@@ -61,7 +61,7 @@ describe('lifecycle', () => {
     expect(epochs).to.deep.equal([0, 1, 1, 2, 2, 3]);
   });
 
-  it('a server on its way back is still crashed, one that failed is not', () => {
+  it('a server that is being restored is still crashed, and a failed one is not', () => {
     const crashed = states.filter((state) => lifecycleIn(state).isCrashed);
     expect(crashed).to.deep.equal(['crashed', 'restoring']);
   });

@@ -1,6 +1,6 @@
 import { Soak } from '../support/soak.js';
 
-/** Give one seed to see its life again: SOAK_SEED=1234. SOAK_RUNS sets how many lives there are. */
+/** SOAK_SEED=1234 repeats the run of one seed. SOAK_RUNS sets the number of runs. */
 const seeds = process.env['SOAK_SEED'];
 const runs = Number(process.env['SOAK_RUNS'] ?? 60);
 const firstSeed = seeds === undefined ? Date.now() % 1_000_000_000 : Number(seeds);

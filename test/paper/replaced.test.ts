@@ -13,11 +13,11 @@ import { agree, from, leader, member, Server } from '../support/directories.js';
 
 const admission = (index: number, command: string) => ({ term: 1, index, kind: 'admit', command }) as const;
 
-/** Server 2 runs twice: with the directory `new2`, which the cluster has admitted, and still with `old2`. */
+/** Server 2 runs twice: with the directory `new2`, which the cluster has promoted, and still with `old2`. */
 const [fresh, old] = [{ directory: 'new2' }, { directory: 'old2' }];
 const inPlaceOfOld2 = { entries: [admission(1, '2 new2')] };
 
-/** A follower with the entry that admits `new2` in its log. */
+/** A follower with the entry that promotes `new2` in its log. */
 function follower(id: 0 | 1, leaderCommit: number, identity = member('X', 'mine')): Server {
   const server = new Server(id, identity);
   const other = { from: id === 0 ? 1 : 0, to: { id, term: 1 } };
@@ -36,7 +36,7 @@ function roleAfterVote(server: Server, sender: Partial<Sender>): string {
   return server.core.status.role;
 }
 
-/** A leader whose log admits `new2` at index 2; of that entry only server 1 may have heard. */
+/** A leader whose log promotes `new2` at index 2; of that entry only server 1 may have heard. */
 function admittingLeader(isCommitted: boolean): Server {
   const server = leader();
   const answer = { type: 'appendEntriesResponse', to: 0, term: 1, success: true, conflict: null } as const;

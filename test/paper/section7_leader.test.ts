@@ -199,7 +199,7 @@ describe('7 and figure 13 InstallSnapshot: the leader', () => {
     });
   });
 
-  it('counts the answers as signs of life', () => {
+  it('counts the responses as contact with the follower', () => {
     const { electionMaxTicks } = defaultRaftConfig;
     const { harness, first } = lagging({ config: { checkQuorum: true } });
     harness.receive(wantChunk(first, 3));

@@ -56,7 +56,7 @@ function offering(to?: NodeId): { leader: CoreHarness; offer: Heartbeat } {
   return { leader, offer: only(answer(leader, leader.step({ type: 'handOver', to }), 1, 2), 'heartbeat', 1) };
 }
 
-/** Ticks until the handover ends, while these peers answer. */
+/** Ticks until the transfer ends, while these peers answer. */
 function runOut(leader: CoreHarness, ...peers: NodeId[]): { end: Outcome; ticks: number } {
   for (let ticks = 1; ticks <= 2 * electionMinTicks; ticks += 1) {
     const end = leader.step({ type: 'tick' });

@@ -102,7 +102,7 @@ class Model {
     this.checkStable();
   }
 
-  /** Stable entries are on the disk as they are in the log; with no write under way, all entries are stable. */
+  /** Stable entries are on the disk as they are in the log; with no write in flight, all entries are stable. */
   private checkStable(): void {
     const { log, disk, plain } = this;
     expect(log.stableIndex).to.be.at.most(log.lastIndex);

@@ -29,7 +29,7 @@ async function compare(
 }
 
 describe('server: the disks of the peers', () => {
-  it('lift the limit of a leader when a majority without it has much more room', async () => {
+  it('lift the limit of a leader when a majority without it has much more free space', async () => {
     expect(await compare([201, 'in memory'])).to.deep.equal([true, 2]);
     expect(await compare([999, 999, 999, 0])).to.deep.equal([true, 4]);
   });

@@ -7,7 +7,7 @@ import { tuneV8 } from '../../src/server/process/v8.js';
 
 const program = fileURLToPath(new URL('v8Program.ts', import.meta.url));
 
-describe('the room for new objects', () => {
+describe('the size of the young generation', () => {
   it('is as large after a pause as before it', async () => {
     const child = fork(program, { execArgv: ['--import', 'tsx'] });
     // A program that fails ends without a message.

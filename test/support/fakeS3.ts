@@ -9,7 +9,7 @@ import type { Prng } from '../../lab/sim/prng.js';
 const PAGE_MAX = 7;
 
 /** A wrong answer, or the end of the connection. */
-export type Mishap = {
+export type InjectedFault = {
   /** Whether the request is carried out all the same. */
   readonly isDone?: boolean;
 } & (
@@ -19,7 +19,7 @@ export type Mishap = {
 );
 
 /** The transient errors that are normal in real stores, and in their proxies. */
-const PASSING: readonly Mishap[] = [
+const PASSING: readonly InjectedFault[] = [
   { status: 503, code: 'SlowDown' },
   { status: 500, code: 'InternalError' },
   { status: 500, code: 'InternalError', isDone: true },
@@ -33,7 +33,7 @@ const PASSING: readonly Mishap[] = [
 ];
 const XML_TYPES = ['application/xml', 'application/xml; charset=utf-8', 'text/xml', 'text/plain'];
 
-/** A request, as far as mishaps are chosen by it. */
+/** The parts of a request by which a fault is chosen. */
 interface S3Call {
   readonly kind: 'GET' | 'HEAD' | 'PUT' | 'DELETE' | 'copy' | 'list';
   readonly name: string;
@@ -70,7 +70,7 @@ export class FakeS3 {
   lagMs = 0;
   /** The Content-Type of every answer. */
   typeOf = (): string => 'application/xml';
-  mishapOf: (call: S3Call) => Mishap | undefined = () => undefined;
+  faultOf: (call: S3Call) => InjectedFault | undefined = () => undefined;
   /** An answer is sent when this has resolved. */
   delayOf: (call: S3Call) => Promise<unknown> | undefined = () => undefined;
   private readonly times = new Map<string, number>();
@@ -106,18 +106,18 @@ export class FakeS3 {
   beBusy(random: Prng, share: number): void {
     this.typeOf = () => random.pick(XML_TYPES);
     this.delayOf = () => (random.chance(share) ? sleep(random.between(1, 5)) : undefined);
-    this.mishapOf = ({ kind }) => {
+    this.faultOf = ({ kind }) => {
       if (!random.chance(share)) return undefined;
       if (kind === 'copy' && random.chance(0.3)) return { status: 200, code: 'InternalError' };
-      const mishap = random.pick(PASSING);
+      const fault = random.pick(PASSING);
       // An answer to HEAD has no code, and 400 alone is no reason to try again.
-      return kind === 'HEAD' && 'status' in mishap && mishap.status === 400 ? undefined : mishap;
+      return kind === 'HEAD' && 'status' in fault && fault.status === 400 ? undefined : fault;
     };
   }
 
-  /** The next requests meet these mishaps, one each. */
-  failNext(...mishaps: Mishap[]): void {
-    this.mishapOf = () => mishaps.shift();
+  /** Injects these faults into the next requests, one each. */
+  failNext(...faults: InjectedFault[]): void {
+    this.faultOf = () => faults.shift();
   }
 
   /** The place of a store of blocks in its bucket. */
@@ -152,15 +152,17 @@ export class FakeS3 {
       if (kind === 'PUT') return this.put(call.name, body);
       return kind === 'DELETE' ? this.remove(call.name) : this.read(call.name);
     };
-    const mishap: Mishap | undefined = this.dead.has(socket) ? { connection: 'reset' } : this.mishapOf(call);
-    const reply = mishap === undefined || mishap.isDone === true ? carryOut() : { status: 200 };
+    const fault: InjectedFault | undefined = this.dead.has(socket)
+      ? { connection: 'reset' }
+      : this.faultOf(call);
+    const reply = fault === undefined || fault.isDone === true ? carryOut() : { status: 200 };
     await this.delayOf(call);
-    if (mishap === undefined) this.send(response, reply);
-    else if ('code' in mishap) this.send(response, refusal(mishap.status, mishap.code));
-    else if ('page' in mishap) this.send(response, { status: mishap.status, body: mishap.page });
-    else if (mishap.connection === 'cut' && method !== 'HEAD')
+    if (fault === undefined) this.send(response, reply);
+    else if ('code' in fault) this.send(response, refusal(fault.status, fault.code));
+    else if ('page' in fault) this.send(response, { status: fault.status, body: fault.page });
+    else if (fault.connection === 'cut' && method !== 'HEAD')
       response.writeHead(200, { 'Content-Length': 1_000 }).write('<', () => socket.destroy());
-    else if (mishap.connection !== 'silent') socket.resetAndDestroy();
+    else if (fault.connection !== 'silent') socket.resetAndDestroy();
   }
 
   private send(response: ServerResponse, { status, body = '' }: Reply): void {

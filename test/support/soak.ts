@@ -8,7 +8,7 @@ const FILES = ['a', 'b', 'c', 'd'] as const;
 const CHAOS_MS = 30_000;
 
 /**
- * One random life of a cluster: crashes, kills, slow disks, cuts, delays, lost and repeated packets, and clients
+ * One random run of a cluster: crashes, kills, slow disks, cuts, delays, lost and repeated packets, and clients
  * that write and read on any server. After every packet the safety rules are checked. Then all faults end, and
  * the cluster must soon lead, agree, hold every acknowledged write and answer every call.
  */

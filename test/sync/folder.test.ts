@@ -72,7 +72,7 @@ describe('the lock of a folder', () => {
     expect(readdirSync(own)).to.deep.equal([`owner.${pid}.${hostname()}`]);
   });
 
-  it('is refused while its owner lives, and the refusal names it', async () => {
+  it('is refused while its owner is running, and the refusal names the owner', async () => {
     const { pid } = await process();
     claim(pid);
     mkdirSync(join(own, 'lock'));

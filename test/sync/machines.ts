@@ -43,7 +43,7 @@ export class Machine {
     });
   }
 
-  /** One sync, which no brake may stop. @returns the reason for each file that it has left alone */
+  /** One sync, which no safety check may stop. @returns the reason for each file that it has left alone */
   async left(changes: Partial<SyncOptions> = {}): Promise<Record<string, string>> {
     const { failedChecks, left } = await this.sync(changes);
     if (failedChecks.length > 0) throw new Error(`a brake: ${JSON.stringify(failedChecks)}`);

@@ -71,14 +71,14 @@ describe('names from other clients', () => {
     expect([...kept.remote.keys()]).to.deep.equal(['.git/config']);
   });
 
-  it('of twins by case or Unicode form one is kept: known to both, else in the store, else the first', () => {
+  it('of names that differ only in case or Unicode form, one is kept: the one known to both, else in the store, else the first', () => {
     expect(refusedIn(trees(['A.txt'], ['a.txt']))).to.deep.equal(['A.txt']);
     expect(refusedIn(trees(['A.txt'], ['a.txt', 'A.txt'], ['A.txt']))).to.deep.equal(['a.txt']);
     expect(refusedIn(trees(['e\u0301', '\u00e9'], []))).to.deep.equal(['\u00e9']);
     expect(refusedIn(trees(['a', 'b'], ['c']))).to.deep.equal([]);
   });
 
-  it('a deleted twin does not count', () => {
+  it('a deleted case variant does not count', () => {
     const drawn = trees(['A.txt'], []);
     const remote = new Map([['a.txt', { version: 2, content: null }]]);
     expect(refusedIn({ ...drawn, remote })).to.deep.equal([]);

@@ -235,7 +235,7 @@ describe('what belongs to the user of a synced folder', () => {
       expect(kindsOf(await b.sync())).to.deep.equal(['deleteRemote gone']);
     });
 
-  it('a line of the base that is JSON and no record stops the sync with a brake', async () => {
+  it('a line of the base that is JSON but not a record stops the sync with a safety check', async () => {
     await syncBoth({ f: '1' });
     await b.write('.surfstore/base', (await b.text('.surfstore/base')).replace('"content"', '"contents"'));
     expect((await b.sync()).failedChecks.map(({ reason }) => reason)).to.deep.equal([

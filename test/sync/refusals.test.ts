@@ -78,7 +78,7 @@ describe('a sync of which one part cannot be done', () => {
     });
 
   for (const hidesSpace of [false, true])
-    it(`gives back the room of a file that does not fit, on a disk that ${hidesSpace ? 'hides' : 'tells'} its room`, async () => {
+    it(`releases the space of a file that does not fit, on a disk that ${hidesSpace ? 'hides' : 'reports'} its free space`, async () => {
       const { a, b } = await twoMachines('classic', {}, { hidesSpace });
       const large = Array.from({ length: 8_000 }, (_, index) => index).join();
       a.write({ 'a-large': large, ...manyFiles(10, 'doc') });
@@ -91,7 +91,7 @@ describe('a sync of which one part cannot be done', () => {
       expect(b.files.usedBytes).to.be.below(5_000);
     });
 
-  it('keeps its base whole when the disk is full in the middle of a line', async () => {
+  it('keeps its base intact when the disk is full in the middle of a line', async () => {
     const { a, b } = await twoMachines('classic', { kept: 'k' });
     b.write(manyFiles(5, 'f'));
     b.files.drive.capacityBytes = b.files.usedBytes + 300;

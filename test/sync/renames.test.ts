@@ -66,7 +66,7 @@ describe('a sync of names that change', () => {
     expect(b.files.visible()).to.deep.equal({ 'Docs/n': 'text', other: 'new' });
   });
 
-  it('lets an empty folder give way to its twin with files, on a disk that takes them for one', async () => {
+  it('renames an empty folder to its case variant with files, on a case-insensitive disk', async () => {
     const { a, b } = await twoMachines('tree', { 'docs/old': '1', kept: 'k' }, { ignoresCase: true });
     a.files.delete('docs/old');
     a.write({ 'Docs/new': '2' });

@@ -16,10 +16,10 @@ function local(files: readonly string[]): Trees['local'] {
   return new Map(files.map((name) => [name, { content: ['x'], mtimeMs: 0 }]));
 }
 
-const kindsOf = (brakes: readonly { kind: string }[]): string[] => brakes.map(({ kind }) => kind);
+const kindsOf = (checks: readonly { kind: string }[]): string[] => checks.map(({ kind }) => kind);
 
 /**
- * The brakes on the plan for this many files, of which the given numbers were deleted in the folder and in the store.
+ * The failed checks of the plan for this many files, of which the given numbers were deleted in the folder and in the store.
  */
 function onDeletions(files: number, inFolder: number, inStore: number): string[] {
   const all = names(files);
@@ -31,7 +31,7 @@ function onDeletions(files: number, inFolder: number, inStore: number): string[]
   return checksOnPlan(plan(trees, { host: 'h' }), trees).map(({ reason }) => reason);
 }
 
-describe('brakes', () => {
+describe('safety checks', () => {
   it('let an ordinary sync through', () => {
     const trees = { local: local(names(3)), remote: stored(names(3)), base: stored(names(2)) };
     expect(checksBeforePlan(trees, {})).to.deep.equal([]);

@@ -202,7 +202,7 @@ describe('the client of a folder', () => {
     expect(other.read('f')).to.equal('x');
   });
 
-  it('stops when the base is damaged or missing, and with leave deletes nothing', async () => {
+  it('stops when the base is corrupt or missing, and deletes nothing when allowed to continue', async () => {
     await a.write('f', 'x');
     await a.sync();
     await writeFile(join(a.path, '.surfstore/base'), '{"format":1\n');
@@ -358,7 +358,7 @@ describe('the client of a folder', () => {
     expect(store.read('f')).to.equal(undefined);
   });
 
-  it('takes damaged and missing blocks for no file, and keeps what it has', async () => {
+  it('does not build a file from corrupt or missing blocks, and keeps the local file', async () => {
     await a.write('f', 'mine');
     await a.sync();
     store.write('f', 'other bytes');

@@ -81,7 +81,7 @@ describe('when a watched folder is synced', () => {
     expect(watched.syncsMs).to.deep.equal([7]);
   });
 
-  it('is after the sync under way, for what has changed meanwhile', async () => {
+  it('follows the sync in progress, for what has changed meanwhile', async () => {
     watched.schedule.changedThere();
     await watched.pass(50);
     expect(watched.syncsMs).to.deep.equal([]);

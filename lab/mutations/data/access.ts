@@ -11,7 +11,7 @@ function mutation(id: string, title: string, file: string, find: string, replace
   return { id, title, source: ours, edits: [{ file, find, replace }] };
 }
 
-/** Tokens, and the ways into a server. */
+/** Bugs in authentication and authorization. */
 export const accessMutations: readonly Mutation[] = [
   mutation(
     'ac01',
@@ -78,7 +78,13 @@ export const accessMutations: readonly Mutation[] = [
     'messageLevels[message.type]',
     "'read'",
   ),
-  mutation('ac12', 'the long body of a stranger is read', gate, "? 'open' : 'read'", "? 'open' : 'open'"),
+  mutation(
+    'ac12',
+    'the long body of an unauthenticated request is read',
+    gate,
+    "? 'open' : 'read'",
+    "? 'open' : 'open'",
+  ),
   mutation(
     'ac13',
     'a request that was given no level is served to readers',

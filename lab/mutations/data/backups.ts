@@ -29,7 +29,7 @@ const rows: readonly Row[] = [
   ['a backup needs no last line', reader, 'if (!this.isSealed)', 'if (this.number === 0)'],
   ['a block that a backup lacks goes unnoticed', blocks, 'if (!absent.has(hash)) count.lost.add(hash);', ''],
   [
-    'a damaged block of a backup passes for whole',
+    'a corrupt block of a backup is accepted as intact',
     blocks,
     'keyOf(block) === hash ? block : undefined',
     'block',

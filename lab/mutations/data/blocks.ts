@@ -180,7 +180,7 @@ export const blockMutations: readonly Mutation[] = [
   },
   {
     id: 'b18',
-    title: 'a block that was damaged counts as stored when it is put again',
+    title: 'a corrupt block counts as stored when it is put again',
     source: ours,
     edits: [
       {

@@ -176,7 +176,7 @@ export const crashes: readonly Mutation[] = [
   },
   {
     id: 's31',
-    title: 'a second truncation hides what the first took from writes under way',
+    title: 'a second truncation hides what the first removed from writes in flight',
     source: 'etcd async_storage_writes_append_aba_race.txt',
     edits: [
       {

@@ -6,7 +6,7 @@ const pacing = 'src/raft/pacing.ts';
 const groups = 'src/node/groupCommit.ts';
 const source = 'ours';
 
-/** Followers that find out by themselves that an entry is committed, and requests that reach the core together. */
+/** Bugs in conditional commits and in group commit. */
 export const earlyCommits: readonly Mutation[] = [
   {
     id: 'c01',
@@ -22,7 +22,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c02',
-    title: 'a leader promises a commit by what its own disk does not hold yet',
+    title: 'a leader sends a conditional commit for entries that are not yet on its own disk',
     source,
     edits: [
       {
@@ -34,7 +34,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c03',
-    title: 'a follower keeps the promise of a leader whose term has ended',
+    title: 'a follower keeps the conditional commit of a leader whose term has ended',
     source,
     edits: [
       {
@@ -80,7 +80,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c08',
-    title: 'an answer reports the commit that an earlier leader promised',
+    title: 'a response reports the conditional commit of an earlier leader',
     source,
     edits: [
       {
@@ -122,7 +122,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c13',
-    title: 'a follower answers a promise before it has stored the entries',
+    title: 'a follower answers a conditional commit before it has stored the entries',
     source,
     edits: [
       {
@@ -134,7 +134,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c14',
-    title: 'a read shows less than a follower has shown after a promise that came by itself',
+    title: 'a read shows less than a follower has shown after a conditional commit in a heartbeat',
     source,
     edits: [
       {
@@ -146,7 +146,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c15',
-    title: 'a promise that came by itself counts for an entry of another term',
+    title: 'a conditional commit in a heartbeat counts for an entry of another term',
     source,
     edits: [
       {
@@ -158,7 +158,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c09',
-    title: 'a write of the turn in which the server crashed is proposed after the restore',
+    title: 'a write from the event-loop iteration of a crash is proposed after the restore',
     source,
     edits: [
       {
@@ -170,7 +170,7 @@ export const earlyCommits: readonly Mutation[] = [
   },
   {
     id: 'c10',
-    title: 'only the first request of a turn reaches the core',
+    title: 'only the first request of an event-loop iteration reaches the core',
     source,
     edits: [
       {

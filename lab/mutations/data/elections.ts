@@ -272,7 +272,7 @@ export const elections: readonly Mutation[] = [
   },
   {
     id: 't30',
-    title: 'the election timeout is drawn once and for all',
+    title: 'the election timeout is randomized only once',
     source: 'openraft #1959, the assignment',
     edits: [
       {
@@ -352,7 +352,7 @@ export const elections: readonly Mutation[] = [
   },
   {
     id: 'f07',
-    title: 'a follower that has granted a pre-vote takes its turn all the same',
+    title: 'a follower that has granted a pre-vote still campaigns in its election slot',
     source: 'our own',
     edits: [
       {

@@ -8,7 +8,7 @@ function ours(id: string, title: string, file: string, find: string, replace: st
   return { id, title, source: 'ours', edits: [{ file, find, replace }] };
 }
 
-/** Verdicts that let an operator stop a server too early, or never. */
+/** Wrong health statuses that let an operator stop a server too early, or never. */
 export const healthMutations: readonly Mutation[] = [
   ours('v01', 'a cluster with a learner is healthy', notes, 'if (isLearner) notes', 'if (false) notes'),
   ours('v02', 'a learner counts among those that may fail', verdict, ' && mayVote(one)', ''),
@@ -55,7 +55,7 @@ export const healthMutations: readonly Mutation[] = [
     'leaderlessMs, notes.length > 0',
     'leaderlessMs, notes.length + warningsOf(cluster, elections).length > 0',
   ),
-  ours('v10', 'a handover counts as a lost leader', notes, ' && isHandedOver !== true', ''),
+  ours('v10', 'a leadership transfer counts as a lost leader', notes, ' && isHandedOver !== true', ''),
   ours(
     'v11',
     'checksums of different entries are compared',
@@ -65,7 +65,7 @@ export const healthMutations: readonly Mutation[] = [
   ),
   ours(
     'v12',
-    'the verdict on one server waits for all others',
+    'the health of one server waits for all others',
     verdict,
     'about.includes(id) ? text : []',
     'text',
@@ -73,7 +73,7 @@ export const healthMutations: readonly Mutation[] = [
   ours('v13', 'an expired certificate is healthy', notes, 'if (certificateDays(sample) <= 0)', 'if (false)'),
   ours(
     'v14',
-    'only its winner knows of a handover',
+    'only the new leader knows of a leadership transfer',
     'src/server/health/electionLog.ts',
     'term === this.handedOverTerm || ',
     '',

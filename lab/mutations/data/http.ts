@@ -17,7 +17,7 @@ const fileXml = 'src/server/api/fileXml.ts';
 const stringCall = 'src/wire/xmlrpc/encoding.ts';
 const messageXml = 'src/server/peers/messageXml.ts';
 
-/** Both ends of HTTP. */
+/** Bugs in the HTTP client and server. */
 export const httpMutations: readonly Mutation[] = [
   {
     id: 'h01',

@@ -9,7 +9,7 @@ const roles = 'src/raft/roles.ts';
 const state = 'src/raft/state.ts';
 const ours = 'our own rules';
 
-/** Bugs in what keeps a leader wherever a majority is connected, and in which servers belong to a cluster. */
+/** Bugs in liveness under partial connectivity, and in the rules for which directories belong to a cluster. */
 export const membershipMutations: readonly Mutation[] = [
   {
     id: 'q01',
@@ -49,7 +49,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q05',
-    title: 'a heartbeat commits whatever entry stands at its index',
+    title: 'a heartbeat commits whatever entry is at its index',
     source: ours,
     edits: [
       {
@@ -205,7 +205,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q19',
-    title: 'an entry that admits another directory will do',
+    title: 'an entry that promotes another directory is accepted',
     source: ours,
     edits: [
       {
@@ -260,7 +260,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q24',
-    title: 'whoever holds any founding entry is a voter',
+    title: 'any server that holds a bootstrap entry is a voter',
     source: ours,
     edits: [
       {
@@ -272,7 +272,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q25',
-    title: 'an older copy of a directory keeps its vote: acknowledgements',
+    title: 'a rolled-back directory keeps its vote: acknowledgements',
     source: ours,
     edits: [
       {
@@ -284,7 +284,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q26',
-    title: 'an older copy of a directory keeps its vote: lives',
+    title: 'a rolled-back directory keeps its vote: incarnations',
     source: ours,
     edits: [
       {
@@ -320,7 +320,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q29',
-    title: 'a life is told to others before it is durable',
+    title: 'an incarnation is announced before it is durable',
     source: ours,
     edits: [
       {
@@ -369,7 +369,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q33',
-    title: 'an answer of before a reset is handed over',
+    title: 'a response from before a reset is delivered',
     source: ours,
     edits: [
       {
@@ -405,13 +405,13 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q36',
-    title: 'a founder that was restarted counts at once',
+    title: 'a restarted bootstrap member counts at once',
     source: ours,
     edits: [{ file: membership, find: ' && identity.starts === 1;', replace: ';' }],
   },
   {
     id: 'q37',
-    title: 'a founder that the founding entry names is a learner like any other',
+    title: 'a member that the bootstrap entry names is a learner like any other',
     source: ours,
     edits: [
       {
@@ -428,7 +428,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q47',
-    title: 'a founder counts only for those who have met it',
+    title: 'a bootstrap member counts only for servers that have seen it',
     source: 'ours, seen in the simulator',
     edits: [
       {
@@ -440,7 +440,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q38',
-    title: 'a leader keeps the lives that it has met to itself',
+    title: 'a leader does not pass on the incarnations that it has seen',
     source: ours,
     edits: [
       {
@@ -476,7 +476,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q42',
-    title: 'two servers whose turns overlap split the votes',
+    title: 'two servers whose election slots overlap split the votes',
     source: ours,
     edits: [
       {
@@ -488,7 +488,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q43',
-    title: 'of two servers whose turns overlap both stand back',
+    title: 'two servers whose election slots overlap both withdraw',
     source: ours,
     edits: [
       {
@@ -500,7 +500,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q44',
-    title: 'a server whose election timeout has passed stands back, too',
+    title: 'a server whose election timeout has passed withdraws, too',
     source: ours,
     edits: [
       {
@@ -512,7 +512,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q45',
-    title: 'the founding entry names no directory that was seen in a pre-vote alone',
+    title: 'the bootstrap entry omits directories that were seen only in a pre-vote',
     source: ours,
     edits: [
       { file: membership, find: 'this.sighted.set(from, directory);', replace: 'this.sighted.delete(from);' },
@@ -520,7 +520,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q46',
-    title: 'a server campaigns before its life is durable',
+    title: 'a server campaigns before its incarnation is durable',
     source: ours,
     edits: [{ file: election, find: ' || !identityGuard.isAnnounced', replace: '' }],
   },
@@ -538,7 +538,7 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q51',
-    title: 'the life of a replaced directory is remembered in place of the newer one',
+    title: 'the incarnation of a replaced directory overwrites that of the new directory',
     source: ours,
     edits: [
       {
@@ -636,13 +636,13 @@ export const membershipMutations: readonly Mutation[] = [
   },
   {
     id: 'q59',
-    title: 'what another directory has acknowledged makes this one an older copy',
+    title: 'what another directory has acknowledged marks this directory as rolled back',
     source: ours,
     edits: [{ file: membership, find: 'return isAboutThis && acknowledged', replace: 'return acknowledged' }],
   },
   {
     id: 'q60',
-    title: 'an admission that may still come to nothing takes the vote from a healthy server',
+    title: 'an uncommitted promotion takes the vote from a healthy server',
     source: ours,
     edits: [
       {

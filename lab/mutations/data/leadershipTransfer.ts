@@ -10,7 +10,7 @@ const ours = 'ours';
 const rows: Readonly<Record<string, readonly [string, string, file: string, find: string, replace: string]>> =
   {
     ho01: [
-      'a handover has no time limit',
+      'a leadership transfer has no time limit',
       'openraft#1747',
       handOver,
       'this.elapsed >= this.state.config.electionMinTicks',
@@ -31,7 +31,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'of this.held.splice(0, 0))',
     ],
     ho04: [
-      'writes enter the log during a handover',
+      'writes enter the log during a leadership transfer',
       'hashicorp/raft PR#581',
       core,
       '        else if (this.transfer !== null) this.transfer.hold(input.proposals);\n',
@@ -59,21 +59,21 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'this.isSticky',
     ],
     ho08: [
-      'a late offer of an earlier term deposes the next leader',
+      'a late TimeoutNow of an earlier term deposes the next leader',
       ours,
       core,
       '    else this.follower.refuseOutdated(request);',
       "    else if (request.type === 'heartbeat' && this.election.mayTakeOver(request.handOver)) this.election.takeOver();\n    else this.follower.refuseOutdated(request);",
     ],
     ho09: [
-      'an offer stays valid when the leader has given up',
+      'a TimeoutNow stays valid after the leader has aborted the transfer',
       ours,
       handOver,
       "    if (this.transferRound !== null) leader.append('noop', '', 'commit');\n",
       '',
     ],
     ho10: [
-      'the leadership is offered while writes wait for their answers',
+      'TimeoutNow is sent while writes wait for their responses',
       ours,
       handOver,
       'hasMajority && leader.hasAnsweredAllWrites ?',
@@ -87,7 +87,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'return follower.silentTicks >= 0 || (',
     ],
     ho12: [
-      'a leader waits for a server that ignores its offer',
+      'a leader waits for a server that ignores its TimeoutNow',
       ours,
       handOver,
       'if (isAnswer && takesOver !== true)',
@@ -108,7 +108,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       "if (call.kind === 'write')",
     ],
     ho15: [
-      'a server stops before the calls that it has passed on are answered',
+      'a server stops before the calls that it has forwarded are answered',
       ours,
       leave,
       'node.status.waitingCalls + router.waitingCalls > 0',
@@ -137,7 +137,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
     ],
   };
 
-/** Handing the leadership over, and stopping without leaving a call in doubt. */
+/** Bugs in leadership transfer and graceful shutdown. */
 export const handOverMutations: readonly Mutation[] = Object.entries(rows).map(
   ([id, [title, source, file, find, replace]]) => ({ id, title, source, edits: [{ file, find, replace }] }),
 );

@@ -37,7 +37,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'if (reported >= 0) {',
   ],
   [
-    'only those who met an older program keep the way back open',
+    'only servers that have seen an older release keep a downgrade possible',
     levels,
     'sender.isUpgrading === true || ',
     '',
@@ -54,7 +54,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'super.propose(withoutOpening(command), replyAfter)',
     'super.propose(command, replyAfter)',
   ],
-  ['a client that names its session leaves the way back open', node, '    void this.raise();\n', ''],
+  ['a client that names its session leaves a downgrade possible', node, '    void this.raise();\n', ''],
   [
     'a directory holds the raise, and has the old format',
     storage,
@@ -115,7 +115,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   ['a file above all forgotten versions is taken for forgotten', sync, 'entry.version > now.version || ', ''],
 ];
 
-/** Mistakes of upgrades, and of forgetting deleted files. */
+/** Bugs in rolling upgrades, and in the purging of tombstones. */
 export const levelMutations: readonly Mutation[] = bugs.map(([title, file, find, replace], at) => ({
   id: `lv${at + 1}`,
   title,

@@ -82,7 +82,7 @@ export const memoryMutations: readonly Mutation[] = [
   },
   {
     id: 'm08',
-    title: 'a call that is given up holds its room in the state for ever',
+    title: 'an abandoned call never releases its reserved capacity',
     source: ours,
     edits: [
       {

@@ -78,7 +78,7 @@ export const moveMutations: readonly Mutation[] = [
   ),
   mutation(
     'mv13',
-    'messages wait for a verdict during a move',
+    'messages wait for peer resolution during a move',
     'src/server/peers/peerResolver.ts',
     'isNew && !this.isKnownById(sender)',
     'isNew',

@@ -22,7 +22,7 @@ export const readsAndClients: readonly Mutation[] = [
   },
   {
     id: 't33a',
-    title: 'a read joins a round that is under way',
+    title: 'a read joins a round that is already in flight',
     source: 'etcd#20418',
     edits: [
       { file: readIndex, find: 'this.counter += 1;', replace: 'if (!this.isWaiting) this.counter += 1;' },

@@ -175,7 +175,7 @@ export const sessionMutations: readonly Mutation[] = [
   },
   {
     id: 's102',
-    title: 'a write that was passed on and not answered is said not to be done',
+    title: 'a forwarded write without a response is reported as not done',
     source: ours,
     edits: [
       {
@@ -344,7 +344,7 @@ export const sessionMutations: readonly Mutation[] = [
   },
   {
     id: 's117',
-    title: 'a read through the leader joins the call that is under way already',
+    title: 'a read through the leader joins a call that is already in flight',
     source: 'etcd#20418',
     edits: [
       {

@@ -160,7 +160,7 @@ export const storageMutations: readonly Mutation[] = [
   },
   {
     id: 'w03',
-    title: 'damage in the middle of the log passes for its torn end',
+    title: 'corruption in the middle of the log is mistaken for a torn write',
     source: 'torn group',
     edits: [
       { file: recovery, find: '  if (later !== null)\n', replace: '  if (later !== null && later < 0)\n' },
@@ -259,7 +259,7 @@ export const storageMutations: readonly Mutation[] = [
   },
   {
     id: 'w12',
-    title: 'a write that was never completed passes for damage',
+    title: 'a torn write is mistaken for corruption',
     source: 'torn group',
     edits: [
       {
@@ -301,7 +301,7 @@ export const storageMutations: readonly Mutation[] = [
   },
   {
     id: 'w17',
-    title: 'a directory of a newer version is called damaged, with the advice to remove it',
+    title: 'a directory of a newer version is reported as corrupt, with the advice to remove it',
     source: ours,
     edits: [
       {
@@ -321,7 +321,7 @@ export const storageMutations: readonly Mutation[] = [
   },
   {
     id: 'w19',
-    title: 'a directory that is brought over founds a cluster',
+    title: 'a migrated directory bootstraps a cluster',
     source: 'two emptied servers elect each other',
     edits: [{ file: migrate, find: ", standing: 'voter' }", replace: ' }' }],
   },

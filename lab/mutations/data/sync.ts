@@ -72,7 +72,7 @@ export const syncMutations: readonly Mutation[] = [
   ),
   mutation(
     'y7',
-    'ten deletions too many pass the brake',
+    'ten deletions too many pass the safety check',
     brakes,
     'deletions * 2 <= files',
     'deletions <= files',
@@ -100,7 +100,7 @@ export const syncMutations: readonly Mutation[] = [
   ),
   mutation(
     'y11',
-    'twins by Unicode form are written over each other',
+    'names that differ only in Unicode form overwrite each other',
     plan,
     "name.normalize('NFC').toLowerCase().normalize('NFC')",
     'name.toLowerCase()',

@@ -83,7 +83,7 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
   ],
 ];
 
-/** TLS at both ends, and the making of certificates. */
+/** Bugs in TLS on clients and servers, and in the issuing of certificates. */
 export const tlsMutations: readonly Mutation[] = bugs.map(([title, file, find, replace], at) => ({
   id: `tl${String(at + 1).padStart(2, '0')}`,
   title,

@@ -109,7 +109,7 @@ export class MisconfiguredPeerCheck implements PeerRequestHandler {
 
   /**
    * @param found called once for each id
-   * @param resolved prepares a request for the core (see `PeerResolver.judged`); if it returns undefined, the request
+   * @param resolved prepares a request for the core (see `PeerResolver.resolved`); if it returns undefined, the request
    * gets no response
    */
   constructor(

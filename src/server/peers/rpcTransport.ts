@@ -54,7 +54,7 @@ export class RpcTransport implements Transport {
 
   /**
    * @param timeoutMs the timeout of a small request; large requests get more time, according to the link's speed
-   * @param resolved prepares a response for the core (see `PeerResolver.judged`); undefined discards it
+   * @param resolved prepares a response for the core (see `PeerResolver.resolved`); undefined discards it
    * @param failed called with the reason when a request fails
    */
   constructor(

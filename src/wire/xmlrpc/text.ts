@@ -1,4 +1,4 @@
-/** Which characters XML 1.0 can carry (section 2.2), and the few that the parser asks for by code. */
+/** Character handling for XML 1.0: the legal characters (section 2.2), character references, and escaping. */
 
 const TAB = 0x09;
 const LINE_FEED = 0x0a;
@@ -15,15 +15,15 @@ export const QUESTION_MARK = 0x3f;
 export const BYTE_ORDER_MARK = 0xfeff;
 
 const FORBIDDEN = /[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
-/** The same, plus all surrogates: a search by code units is several times faster. */
-const DOUBTFUL = /[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/;
+/** Matches the forbidden characters and every surrogate. This pre-check by code units is several times faster. */
+const MAYBE_FORBIDDEN = /[^\t\n\r\u0020-\ud7ff\ue000-\ufffd]/;
 const NOT_BLANK = /[^\t\n\r ]/;
 
 /**
  * Index of the first character that XML 1.0 cannot carry (control characters, lone surrogates, U+FFFE, U+FFFF), or -1.
  */
 export function indexOfForbidden(text: string): number {
-  return DOUBTFUL.test(text) ? text.search(FORBIDDEN) : -1;
+  return MAYBE_FORBIDDEN.test(text) ? text.search(FORBIDDEN) : -1;
 }
 
 /** Whether XML 1.0 can carry this code point. */
@@ -33,7 +33,7 @@ function isAllowed(codePoint: number): boolean {
   return (codePoint >= 0xe000 && codePoint <= 0xfffd) || (codePoint >= 0x10000 && codePoint <= 0x10ffff);
 }
 
-/** Whether this code unit is white space as XML defines it. False for the NaN that follows the end of a text. */
+/** Whether this code unit is white space as XML defines it. False for NaN, which is read past the end of a text. */
 export function isSpace(code: number): boolean {
   return code === SPACE || code === LINE_FEED || code === TAB || code === CARRIAGE_RETURN;
 }
@@ -70,7 +70,7 @@ const REFERENCE_LENGTH_MAX = 16;
 
 /**
  * The character that `&name;` stands for: one of the five that XML defines, or a numeric one that XML 1.0 can carry.
- * Undefined for any other, since without a document type there are no more.
+ * Undefined for any other name, because only a document type declaration could define more entities.
  */
 function resolveReference(name: string): string | undefined {
   const named = NAMED.get(name);
@@ -88,8 +88,8 @@ function codePointOf([, hexadecimal, decimal = '']: RegExpExecArray): number {
 const SURROGATES = /&#(?:x([0-9a-fA-F]{1,12})|([0-9]{1,12}));/y;
 
 /**
- * The two references to the halves of one character beyond U+FFFF that begin at `start`, as Apache XML-RPC 2 for Java
- * writes an emoji. Undefined when there is no such pair: a lone surrogate is not a character.
+ * Decodes a surrogate pair that is written as two character references at `start`, which is how Apache XML-RPC 2 for
+ * Java writes an emoji. Undefined when there is no such pair: a lone surrogate is not a character.
  */
 function surrogatePair(
   text: string,
@@ -140,8 +140,8 @@ export function expandReferences(text: string, start: number, end: number): stri
 }
 
 /**
- * The character of `lt;`, `gt;` or `amp;` at this index, the three that writers use, without allocating a string; else
- * ''.
+ * Decodes the three common references (`lt;`, `gt;` and `amp;`) at this index without allocating a string. Returns ''
+ * for anything else.
  */
 function frequentReference(text: string, at: number): '<' | '>' | '&' | '' {
   switch (text.charCodeAt(at)) {
@@ -156,7 +156,7 @@ function frequentReference(text: string, at: number): '<' | '>' | '&' | '' {
   }
 }
 
-/** By code units, like {@link DOUBTFUL}. */
+/** A fast pre-check by code units for characters that may need escaping. */
 const SPECIAL = /[^\t\n\u0020-%'-;=?-\ud7ff\ue000-\ufffd]/;
 const UNWRITABLE = /[^\t\n\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/gu;
 const REPLACEMENT_CHARACTER = '\ufffd';

@@ -7,7 +7,7 @@ import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { S3BlockStore, type S3Location } from '../../../src/server/blocks/s3BlockStore.js';
 import type { S3HttpOptions } from '../../../src/server/blocks/s3Http.js';
 import { Prng } from '../../../lab/sim/prng.js';
-import { FakeS3, type Mishap } from '../../support/fakeS3.js';
+import { FakeS3, type InjectedFault } from '../../support/fakeS3.js';
 import { all, blockStoreSuite, gate, rejection } from './suite.js';
 
 const kelp = Buffer.from('kelp');
@@ -49,7 +49,7 @@ describe('an object store as real ones are', () => {
       'without limits',
     );
 
-  const passing: readonly Mishap[] = [
+  const passing: readonly InjectedFault[] = [
     ...[500, 502, 503, 504, 429].map((status) => ({ status, page: '' })),
     { status: 400, code: 'RequestTimeout' },
     { status: 200, code: 'InternalError' },
@@ -57,18 +57,18 @@ describe('an object store as real ones are', () => {
     { connection: 'reset' },
     { connection: 'cut' },
   ];
-  for (const mishap of passing)
-    it(`is asked again after ${JSON.stringify(mishap)}`, async () => {
+  for (const fault of passing)
+    it(`is asked again after ${JSON.stringify(fault)}`, async () => {
       await store.put(kelp);
-      fake.failNext(mishap, mishap, mishap);
+      fake.failNext(fault, fault, fault);
       expect(await store.aside.copyOut(hash, 'a-collection')).to.equal(true);
       expect(fake.objects.size).to.equal(2);
-      fake.failNext(mishap);
+      fake.failNext(fault);
       expect(await all(store.list())).to.have.lengthOf(1);
     });
 
   it('is asked again after growing pauses, and given up with its own words', async () => {
-    fake.mishapOf = () => ({ status: 503, code: 'SlowDown' });
+    fake.faultOf = () => ({ status: 503, code: 'SlowDown' });
     expect(await reasonOf(store.put(kelp))).to.contain('answers 503 SlowDown: no (10 attempts)');
     expect(pauses).to.have.lengthOf(9);
     expect(pauses[8]).to.be.above(100 * (pauses[0] ?? Infinity));
@@ -76,7 +76,7 @@ describe('an object store as real ones are', () => {
   });
 
   it('is not asked again when it refuses for good', async () => {
-    fake.mishapOf = () => ({ status: 403, code: 'SignatureDoesNotMatch' });
+    fake.faultOf = () => ({ status: 403, code: 'SignatureDoesNotMatch' });
     expect(await reasonOf(store.put(kelp))).to.contain('403 SignatureDoesNotMatch');
     expect(fake.asked).to.equal(1);
     // The answer to HEAD has no body.
@@ -118,10 +118,10 @@ describe('an object store as real ones are', () => {
   });
 
   it('stores nothing, and has nothing, when it is a web server that answers everything with its page', async () => {
-    fake.mishapOf = () => ({ status: 200, page: WEB_PAGE });
+    fake.faultOf = () => ({ status: 200, page: WEB_PAGE });
     for (const call of [() => store.put(kelp), () => store.has([hash]), () => store.usage()])
       expect(await reasonOf(call())).to.contain('check the endpoint');
-    fake.mishapOf = () => ({ status: 404, page: WEB_PAGE });
+    fake.faultOf = () => ({ status: 404, page: WEB_PAGE });
     expect(await reasonOf(store.get(hash))).to.contain('check the endpoint');
   });
 
@@ -134,20 +134,20 @@ describe('an object store as real ones are', () => {
 
   it('may answer the removal of a missing object with 404', async () => {
     await store.put(kelp);
-    fake.mishapOf = ({ kind }) => (kind === 'DELETE' ? { status: 404, code: 'NoSuchKey' } : undefined);
+    fake.faultOf = ({ kind }) => (kind === 'DELETE' ? { status: 404, code: 'NoSuchKey' } : undefined);
     expect(await store.remove([hash], () => false)).to.deep.equal([hash]);
   });
 
   it('is full in the words of every maker, whatever type they have', async () => {
-    const full: readonly Mishap[] = [
+    const full: readonly InjectedFault[] = [
       { status: 400, code: 'XMinioAdminBucketQuotaExceeded' },
       { status: 403, code: 'QuotaExceeded' },
       { status: 507, page: 'no room' },
     ];
     for (const type of ['application/xml; charset=utf-8', 'text/xml'])
-      for (const mishap of full) {
+      for (const fault of full) {
         fake.typeOf = () => type;
-        fake.failNext(mishap);
+        fake.failNext(fault);
         expect(await rejection(store.put(kelp))).to.be.instanceOf(BlockStoreFullError);
       }
   });
@@ -174,7 +174,7 @@ describe('an object store as real ones are', () => {
   });
 
   it('is given up when it is silent', async () => {
-    fake.mishapOf = () => ({ connection: 'silent' });
+    fake.faultOf = () => ({ connection: 'silent' });
     expect(await reasonOf(open({}, { silenceMs: 50 }).put(kelp))).to.contain('silent for 50 ms');
   });
 
@@ -204,7 +204,7 @@ describe('an object store as real ones are', () => {
   });
 
   it('does not keep a server alive that stops', async () => {
-    fake.mishapOf = () => {
+    fake.faultOf = () => {
       store.close();
       return { connection: 'silent' };
     };

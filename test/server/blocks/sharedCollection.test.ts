@@ -177,7 +177,7 @@ describe('the garbage collection of a store that all servers share', () => {
 
   it('keeps the copy of a needed block that the store does not find at the moment', async () => {
     await put('told');
-    fake.mishapOf = ({ kind }) => (kind === 'GET' ? { status: 404, code: 'NoSuchKey' } : undefined);
+    fake.faultOf = ({ kind }) => (kind === 'GET' ? { status: 404, code: 'NoSuchKey' } : undefined);
     expect(await collect(naming('told'))).to.include({ failed: 1 });
     fake.failNext();
     expect((await found('told')).read).to.deep.equal(['told']);
@@ -186,7 +186,7 @@ describe('the garbage collection of a store that all servers share', () => {
   it('keeps the copy of a needed block whose DELETE a proxy gave up, and the store may yet carry out', async () => {
     await put('told');
     let deletes = 0;
-    fake.mishapOf = ({ kind }) =>
+    fake.faultOf = ({ kind }) =>
       kind === 'DELETE' && ++deletes === 1 ? { status: 504, page: '' } : undefined;
     expect((await collect(naming('told'))).failure).to.contain('may yet carry out a DELETE');
     fake.objects.delete(`blocks/${nameOf('told')}`);
@@ -198,7 +198,7 @@ describe('the garbage collection of a store that all servers share', () => {
 
   it('leaves alone a block that cannot be removed, goes on, and says why', async () => {
     await put('locked', ...numbered(20));
-    fake.mishapOf = ({ kind, name }) =>
+    fake.faultOf = ({ kind, name }) =>
       kind === 'DELETE' && name.endsWith(hashOf('locked'))
         ? { status: 403, code: 'ObjectLocked' }
         : undefined;

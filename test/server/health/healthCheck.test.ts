@@ -49,7 +49,7 @@ describe('the health check of a cluster', () => {
       });
     });
 
-  it('waits for entries that are not committed yet, such as the one that founds the cluster', () => {
+  it('waits for entries that are not committed yet, such as the one that bootstraps the cluster', () => {
     const round = { last: 0, applied: 0, leader: { lastIndex: 1 } };
     expect(new HealthCheck().evaluate(answers(round), 0)).to.equal(undefined);
   });

@@ -132,7 +132,7 @@ describe('the health status', () => {
     );
   });
 
-  it('claims nothing about a server that denies access, and passes on the advice', () => {
+  it('claims nothing about a server that denies access, and reports the advice', () => {
     const failure = 'it does not speak TLS; unset SURFSTORE_CA';
     const denied = (id: number): ServerView => viewOf(id, {}, { sample: null, failure, isDenied: true });
     const servers = [viewOf(0, { leader: 2 }), viewOf(1, { leader: 2 }), denied(2)];

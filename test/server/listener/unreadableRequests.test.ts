@@ -160,7 +160,7 @@ describe('api: requests that are not as they should be', () => {
       expect(done).to.deep.equal(['next']);
     });
 
-    it('"100 Continue" stands before the answer that it belongs to', async () => {
+    it('"100 Continue" comes before the answer that it belongs to', async () => {
       const second = post('x', ['Expect: 100-continue', 'Connection: close']).replace('/RPC2', '/bytes');
       const client = await answersTo(call('a', UNUSUAL) + second);
       expect(statusesIn(client)).to.deep.equal([200, 100, 200]);

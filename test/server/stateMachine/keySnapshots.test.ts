@@ -74,7 +74,7 @@ describe('snapshots of keys', () => {
     );
   });
 
-  it('a restored list has as much room left as the one it was', () => {
+  it('a restored list has as much capacity left as the one it was', () => {
     const items = Array.from({ length: 4_000 }, (_, item) => `${item}`.padEnd(1_000, '\u0001'));
     const one = stateOf(
       append('a', ...items.slice(0, 2_000)),
@@ -107,7 +107,7 @@ describe('snapshots of keys', () => {
     );
   });
 
-  it('also when the list in the middle of which it stands grows, and is replaced', () => {
+  it('also when the list that it has partly read grows, and is replaced', () => {
     const items = Array.from({ length: 5 }, (_, item) => `${item}`.padEnd(6_000, '.'));
     const state = stateOf(append('a', ...items), append('b', 'x'));
     const reader = state.snapshot(1);

@@ -27,7 +27,7 @@ describe('the measurement of a disk', () => {
     expect(watch.announcedBytes).to.equal(7);
   });
 
-  it('is not taken while a file is being deleted, whose room is neither used nor free', async () => {
+  it('is not taken while a file is being deleted, whose space is neither used nor free', async () => {
     const watch = new DiskWatch(newDirectory());
     const storage = { deletion: Promise.resolve() };
     watch.storage = storage;

@@ -9,7 +9,7 @@ import type { StorageBatch } from '../../../src/raft/output.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
-import { bytesOf } from './damage.js';
+import { bytesOf } from './corruption.js';
 import { identity, inMemory, refusalOf, temporaryDirectories } from './dataDirectories.js';
 
 const SMALL = { first: 256, max: 256 };

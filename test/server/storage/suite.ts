@@ -100,7 +100,7 @@ function itKeepsTermVoteAndLog(withStorage: WithStorage): void {
 
 function itKeepsOrder(withStorage: WithStorage): void {
   it(
-    'calls back once for each batch, in the order in which they were handed over',
+    'calls back once for each batch, in the order in which they were submitted',
     withStorage(async (writer) => {
       const done: number[] = [];
       await new Promise<void>((resolve, reject) => {
@@ -133,7 +133,7 @@ function itKeepsOrder(withStorage: WithStorage): void {
   );
 
   it(
-    'load gives back everything handed over, also what is still being written',
+    'load returns everything that was submitted, including writes in flight',
     withStorage(async (writer) => {
       writer.storage.persist(writer.batch({ appended: entriesOf([1, 1]) }), () => undefined);
       writer.storage.persist(writer.batch({ hardState: { term: 5, votedFor: 1 } }), () => undefined);

@@ -18,7 +18,7 @@ for (const profile of ['classic', 'tree'] as const)
       store.forget();
     }
 
-    /** Two syncs, which stop at no brake and leave nothing alone; the second finds nothing to do with a file. */
+    /** Two syncs, which fail no safety check and skip no file; the second finds nothing to do with a file. */
     async function settles(machine: Machine): Promise<void> {
       expect(await machine.left()).to.deep.equal({});
       const { operations, failedChecks } = await machine.sync();

@@ -52,7 +52,7 @@ describe('XML-RPC server: large answers', () => {
   describe('a large answer', () => {
     const map = mapOf(10_000);
 
-    it('is whole, and has a Content-Length', async () => {
+    it('is complete, and has a Content-Length', async () => {
       const { port } = await startServer(() => map);
       const { headers, text } = await exchangeRaw(port, closingCall);
       expect(headers).to.include(`content-length: ${Buffer.byteLength(text)}`);

@@ -136,7 +136,7 @@ describe('every way into a server with tokens', () => {
     return surprises;
   }
 
-  describe('stands in the table of the reference', () => {
+  describe('is listed in the table of the reference', () => {
     it('each method', async () => {
       const { text } = await server.ask('POST /RPC2', [bearer('read')], callXml('system.listMethods'));
       const names = [...text.matchAll(/<string>(?:surfstore\.)?([^<]+)</g)].map(([, name]) => name);

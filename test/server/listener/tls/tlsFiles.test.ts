@@ -124,7 +124,7 @@ describe('the credentials of a client', () => {
     );
   });
 
-  it('follow the file of the authority, and keep the last one that was whole', async () => {
+  it('reload the CA file, and keep the last valid one', async () => {
     const [folder, other] = [await TestFolder.filled(), await TestFolder.filled()];
     const { ca } = credentialsOf({ ca: folder.paths.ca });
     const first = folder.text('ca');

@@ -15,7 +15,7 @@ import type { StoredState } from '../../../../src/node/storage.js';
 import { readingOf, unpackData } from '../../../compat/release.js';
 import { writeLevelDirectory, type LevelContent } from '../../../compat/levelDirectory.js';
 import { close, load } from '../../storage/batchWriter.js';
-import { bytesOf } from '../../storage/damage.js';
+import { bytesOf } from '../../storage/corruption.js';
 import { identity, inMemory, temporaryDirectories } from '../../storage/dataDirectories.js';
 
 const OLD = '26f7e91';
@@ -116,7 +116,7 @@ describe('a data directory of release 0.1', function () {
     expect(new Set(identities.map((each) => each?.directory)).size).to.equal(3);
   });
 
-  it('is whole, as the old one or as the new one, at whatever step the process ends', async () => {
+  it('is intact, in the old or the new format, at whichever step the process ends', async () => {
     const { behind } = readingOf(OLD);
     const data = newDirectory();
     unpackData(OLD, data);

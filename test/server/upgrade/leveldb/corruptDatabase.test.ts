@@ -8,11 +8,11 @@ import { StorageError } from '../../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../../src/node/storage.js';
 import { unpackData } from '../../../compat/release.js';
 import { close, load } from '../../storage/batchWriter.js';
-import { bytesOf, damageOneFile } from '../../storage/damage.js';
+import { bytesOf, corruptOneFile } from '../../storage/corruption.js';
 import { identity, inMemory, temporaryDirectories } from '../../storage/dataDirectories.js';
 
 const SEED = 7;
-const DAMAGES = 120;
+const CORRUPTIONS = 120;
 
 describe('a corrupt data directory of release 0.1', function () {
   this.timeout(120_000);
@@ -38,11 +38,11 @@ describe('a corrupt data directory of release 0.1', function () {
     const expected = await Promise.all(states);
     const random = new Prng(SEED);
     let refused = 0;
-    for (let damage = 1; damage <= DAMAGES; damage += 1) {
+    for (let damage = 1; damage <= CORRUPTIONS; damage += 1) {
       const server = damage % 3;
       const directory = newDirectory();
       cpSync(join(data, `server${server}`), directory, { recursive: true });
-      const what = `damage ${damage}: ${damageOneFile(directory, random.fork(damage))}`;
+      const what = `damage ${damage}: ${corruptOneFile(directory, random.fork(damage))}`;
       const before = bytesOf(directory);
       try {
         expect(await migrated(directory, server), what).to.deep.equal(expected[server]);
@@ -55,7 +55,7 @@ describe('a corrupt data directory of release 0.1', function () {
       rmSync(directory, { recursive: true });
     }
     expect(refused)
-      .to.be.above(DAMAGES / 3)
-      .and.below(DAMAGES);
+      .to.be.above(CORRUPTIONS / 3)
+      .and.below(CORRUPTIONS);
   });
 });

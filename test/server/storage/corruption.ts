@@ -19,8 +19,8 @@ export function bytesOf(directory: string): Record<string, string> {
   );
 }
 
-/** Damages one file of the directory in one way, and returns a description. */
-export function damageOneFile(directory: string, random: Prng): string {
+/** Corrupts one file of the directory in one way, and returns a description. */
+export function corruptOneFile(directory: string, random: Prng): string {
   const name = random.pick(filesOf(directory));
   const path = join(directory, name);
   const { size } = statSync(path);

@@ -16,13 +16,13 @@ import { StorageError } from '../../../src/server/storage/storage.js';
 import type { StoredState } from '../../../src/node/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { BatchWriter, close, load, snapshotUpTo } from './batchWriter.js';
-import { bytesOf, damageOneFile, filesOf } from './damage.js';
+import { bytesOf, corruptOneFile, filesOf } from './corruption.js';
 import { identity, inMemory, temporaryDirectories } from './dataDirectories.js';
 import { History } from './history.js';
 
 const SEED = 7;
 const STEPS = 1500;
-const DAMAGES = 300;
+const CORRUPTIONS = 300;
 
 describe('a corrupt data directory', function () {
   this.timeout(60_000);
@@ -36,7 +36,7 @@ describe('a corrupt data directory', function () {
     whole.state = await history.state();
   });
 
-  /** A copy of the whole directory, to be damaged. */
+  /** A copy of the whole directory, to be corrupted. */
   function copy(): string {
     const directory = newDirectory();
     cpSync(whole.directory, directory, { recursive: true });
@@ -55,9 +55,9 @@ describe('a corrupt data directory', function () {
 
   it('is refused, now and later, or loads exactly as it was written, whatever file is corrupt', async () => {
     let refused = 0;
-    for (let damage = 1; damage <= DAMAGES; damage += 1) {
+    for (let damage = 1; damage <= CORRUPTIONS; damage += 1) {
       const directory = copy();
-      const what = `damage ${damage}: ${damageOneFile(directory, new Prng(SEED).fork(damage))}`;
+      const what = `damage ${damage}: ${corruptOneFile(directory, new Prng(SEED).fork(damage))}`;
       const outcome = await outcomeOf(directory);
       const isRefused = outcome instanceof StorageError;
       if (isRefused) expect(outcome.kind, `${what}: ${outcome.message}`).to.equal('damaged');
@@ -67,8 +67,8 @@ describe('a corrupt data directory', function () {
       rmSync(directory, { recursive: true });
     }
     expect(refused)
-      .to.be.above(DAMAGES / 3)
-      .and.below(DAMAGES);
+      .to.be.above(CORRUPTIONS / 3)
+      .and.below(CORRUPTIONS);
   });
 
   it('is left as it was found when it is refused', async () => {
@@ -164,7 +164,7 @@ describe('every byte of a small data directory', function () {
           for (const other of files) writeFileSync(join(directory, other.file), other.bytes);
         }
       }
-      // Damage to preallocated zeros, or to one of the two numbers of the newest acknowledged group, loses nothing.
+      // Corruption of preallocated zeros, or to one of the two numbers of the newest acknowledged group, loses nothing.
       expect(started).to.be.above(100);
       expect(refused).to.be.above(1000);
     });
