@@ -58,7 +58,8 @@ export function addFlags(command: Command): Command {
     .option('--server-program <file>', 'with --managed: run this JavaScript file as the server');
 }
 
-function whole(least: number, most: number): (text: string) => number {
+/** A parser of a flag whose value is a whole number in this range. */
+export function whole(least: number, most: number): (text: string) => number {
   return (text) => {
     const number = /^\d{1,12}$/.test(text) ? Number(text) : NaN;
     if (number >= least && number <= most) return number;

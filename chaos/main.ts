@@ -3,6 +3,8 @@ import { Command, CommanderError } from 'commander';
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { counted } from '../src/util/format.js';
+import { dateText } from './format.js';
 import { credentialsOf } from '../src/client/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
 import { expandHomePaths } from '../src/config/homePaths.js';
@@ -70,7 +72,9 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   try {
     const story = cluster.dialect === 'own' ? wanted : storyFrom(flags, size, seed, cluster.dialect);
     const settings = settingsOf(flags, story, seed, cluster, interrupted);
-    process.stderr.write(`chaos: ${story.scenario}, seed ${seed}, ${cluster.servers.length} servers\n`);
+    process.stderr.write(
+      `chaos: ${story.scenario}, seed ${seed}, ${counted(cluster.servers.length, 'server')}\n`,
+    );
     const { record, notes } = await runChaos(cluster, settings);
     const files = writeRun(out, record);
     if (flags.writeEvaluation !== undefined) {
@@ -173,11 +177,6 @@ function leftBehind(config: string): string {
     '\nchaos: servers may stay crashed, or cut off from others: restore them with ' +
     `surfstore restore ${config} all; to heal their links too, run the monkey again, which heals everything first\n`
   );
-}
-
-/** For example 20261121-094512. */
-function dateText(date: Date): string {
-  return date.toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
 /** Prints one line about an error on stderr, and returns its exit code. */

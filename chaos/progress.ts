@@ -1,3 +1,5 @@
+import { counted } from '../src/util/format.js';
+import { seconds } from './format.js';
 import type { RunMs, ServerId } from '../lab/runRecord.js';
 
 const TTY_EVERY_MS = 250;
@@ -37,5 +39,5 @@ export class Progress {
 function glanceText({ at, leader, down, operations, doing }: Glance): string {
   const leads = leader === undefined ? 'no leader' : `server ${leader} leads`;
   const ill = down.length === 0 ? 'all up' : `down: ${down.join(', ')}`;
-  return `${(at / 1_000).toFixed(0)} s, ${operations} operations, ${leads}, ${ill}; ${doing}`;
+  return `${seconds(at, 0)}, ${counted(operations, 'operation')}, ${leads}, ${ill}; ${doing}`;
 }

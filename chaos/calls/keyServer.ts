@@ -1,5 +1,6 @@
 import { type Agent, request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import { seconds } from '../format.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import { agentFor, headersFor, isSecure, type CalledServer } from './agent.js';
@@ -127,7 +128,7 @@ export class KeyServer {
       };
       const onError = (error: unknown): void => fail(errorOfExchange(error));
       const timer = setTimeout(() => {
-        fail(new NoAnswerError(`no answer within ${patienceMs / 1000} s`));
+        fail(new NoAnswerError(`no answer within ${seconds(patienceMs)}`));
         this.hangUp();
       }, patienceMs);
       const options = {

@@ -1,5 +1,6 @@
 import type { Agent } from 'node:http';
 import xmlrpc from 'xmlrpc';
+import { seconds } from '../format.js';
 import type { Credentials } from '../../src/wire/net/credentials.js';
 import { lookupOptions } from '../../src/wire/net/lookup.js';
 import { agentFor, headersFor, isSecure } from './agent.js';
@@ -37,7 +38,7 @@ export class RpcClient {
   call(method: string, params: readonly RpcParameter[], timeoutMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
-        reject(new NoAnswerError(`no answer within ${timeoutMs / 1000} s`));
+        reject(new NoAnswerError(`no answer within ${seconds(timeoutMs)}`));
         this.hangUp();
       }, timeoutMs);
       // The callback may be called more than once, as when a connection breaks in the middle of an answer: the first

@@ -1,7 +1,7 @@
 import type { CheckResult } from '../../lab/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** Whether everything that the story expects came true; of no use to a story that expects nothing. */
 export function asExpected({ expectations }: RunFacts): CheckResult {

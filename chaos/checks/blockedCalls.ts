@@ -3,7 +3,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** How long a call may still wait after a majority is back. */
 const ANSWER_MS = 5_000;

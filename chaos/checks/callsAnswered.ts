@@ -3,7 +3,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs, StatusSample } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** A server that leads again so soon after it stopped may have refused the call in between. */
 const SETTLED_MS = 1_000;

@@ -1,6 +1,6 @@
 import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** "A node receives on the order of 10 RPCs per second or fewer." */
 const PER_SECOND_MAX = 10;

@@ -11,7 +11,7 @@ import { noMajorityNoAnswer } from './noMajorityNoAnswer.js';
 import { nothingLost } from './nothingLost.js';
 import { replicasEqual } from './replicasEqual.js';
 import { standStill } from './standStill.js';
-import { withSingleStops } from './words.js';
+import { withSingleStops } from '../format.js';
 
 /**
  * Every verdict of a run, in the order in which they are shown. A story that expects nothing is not judged by itself, and what

@@ -1,9 +1,9 @@
 import type { CheckResult, RunMs, ServerId } from '../../lab/runRecord.js';
-import { counted } from '../../src/util/format.js';
+import { counted, listed } from '../../src/util/format.js';
 import { type Conditions, conditionsOf } from '../watch/conditions.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 import type { RunFacts } from './facts.js';
-import { duration, percentile } from './words.js';
+import { duration, quantiles } from '../format.js';
 
 /** Whether at most one server was ever seen to lead each term (election safety, paper 5.2). */
 export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {
@@ -20,7 +20,7 @@ export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {
   const doubled = terms.find(({ servers }) => servers.length > 1);
   if (doubled !== undefined) {
     const { term, servers } = doubled;
-    const summary = `Term ${term} had ${servers.length} leaders: servers ${servers.join(' and ')}.`;
+    const summary = `Term ${term} had ${servers.length} leaders: servers ${listed(servers)}.`;
     return { name, verdict: 'fail', summary, details };
   }
   if (terms.length === 0) return { name, verdict: 'unknown', summary: 'Nobody was seen to lead.', details };
@@ -113,11 +113,12 @@ export function leaderInTime({ gaps, blindMs, allowance }: RunFacts): CheckResul
     const summary = `${counted(late.length, 'time')} there was no leader in time: ${late.map(gapText).join('; ')}.`;
     return { name, verdict: 'fail', summary, details };
   }
-  const lengths = gaps.filter(({ elected }) => elected !== null).map(lengthOf);
-  if (lengths.length === 0) return { name, verdict: 'unknown', summary: 'No election was needed.', details };
-  const [p50, p95, max] = [0.5, 0.95, 1].map((share) => duration(percentile(lengths, share)));
+  const elections = gaps.filter(({ elected }) => elected !== null);
+  const lengths = quantiles(elections.map(lengthOf));
+  if (lengths === undefined) return { name, verdict: 'unknown', summary: 'No election was needed.', details };
+  const { p50, p95, max } = lengths;
   const summary =
-    `${counted(lengths.length, 'election')}: p50 ${p50 ?? ''}, p95 ${p95 ?? ''}, longest ${max ?? ''}` +
+    `${counted(elections.length, 'election')}: p50 ${duration(p50)}, p95 ${duration(p95)}, longest ${duration(max)}` +
     ` (seen with up to ${duration(blindMs)} between two looks).`;
   return { name, verdict: 'pass', summary, details };
 }

@@ -2,7 +2,7 @@ import { checkHistory, isFileOperation, type Operation } from '../../lab/lineari
 import type { CheckResult } from '../../lab/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
-import { sentence } from './words.js';
+import { seconds, sentence } from '../format.js';
 
 /** Whether one server without faults, taking the calls one at a time, could have given the same answers. */
 export function linearizable({ operations }: RunFacts): CheckResult {
@@ -36,12 +36,8 @@ export function linearizable({ operations }: RunFacts): CheckResult {
 /** As in `#12 c3 update "file0" to version 4 ["c3-2"], 1.203 s to 1.210 s: applied`. */
 export function operationText(operation: Operation): string {
   const { id, client, invokedAt, returnedAt } = operation;
-  const until = returnedAt === null ? 'never answered' : seconds(returnedAt);
-  return `#${id} ${client} ${callText(operation)}, ${seconds(invokedAt)} to ${until}: ${outcomeText(operation)}`;
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(3)} s`;
+  const until = returnedAt === null ? 'never answered' : seconds(returnedAt, 3);
+  return `#${id} ${client} ${callText(operation)}, ${seconds(invokedAt, 3)} to ${until}: ${outcomeText(operation)}`;
 }
 
 function callText(operation: Operation): string {

@@ -3,7 +3,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, FaultSpan } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** After a fault took effect, messages that were under way may still arrive. */
 const UNDER_WAY_MS = 100;

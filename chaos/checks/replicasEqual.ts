@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { CheckResult } from '../../lab/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import type { Replica, RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** Whether all servers had applied the same, within 10 s of everything being healed. */
 export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResult {

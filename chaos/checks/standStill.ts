@@ -2,7 +2,7 @@ import { counted } from '../../src/util/format.js';
 import type { FrozenState, Standstill } from '../faults/standstill.js';
 import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** Whether nothing of a server moved from right after `crash` to right before `restore`. */
 export function standStill({ standstills }: RunFacts): CheckResult {

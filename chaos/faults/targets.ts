@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../../lab/sim/prng.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import type { Target } from '../scenarios/scenario.js';
@@ -14,7 +15,7 @@ interface Choice {
 /** The servers that the target refers to, sorted by id; empty when there are none. */
 export function serversMeant(target: Target, choice: Choice, prng: Prng): ServerId[] {
   const { servers, up, leader, oldLeader } = choice;
-  const majority = Math.floor(servers.length / 2) + 1;
+  const majority = majorityOf(servers.length);
   const followers = up.filter((server) => server !== leader);
   const draw = (from: readonly ServerId[], count: number): ServerId[] =>
     prng

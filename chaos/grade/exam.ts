@@ -1,3 +1,4 @@
+import { seconds } from '../format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { ExamRun, type ExamListener, type ExamOptions } from './examRun.js';
@@ -44,7 +45,7 @@ export async function examine(options: ExamOptions, listener: ExamListener): Pro
       // The budget may have grown since the timer was set.
       const { timeLeftMs, extraMs } = run;
       if (timeLeftMs > 0) timer = setTimeout(watchBudget, timeLeftMs);
-      else resolve(`The budget of ${Math.round((budgetMs + extraMs) / 1_000)} s was used up.`);
+      else resolve(`The budget of ${seconds(budgetMs + extraMs, 0)} was used up.`);
     };
     watchBudget();
     const onAbort = (): void => resolve('The run was interrupted.');

@@ -7,7 +7,7 @@ import {
   type Consistency,
 } from './assertions/assertion.js';
 import { shown } from '../../src/config/savedText.js';
-import { UsageError } from '../flags.js';
+import { UsageError, whole } from '../flags.js';
 import type { Wire } from './keyValue/messagesServer.js';
 
 export interface GradeFlags {
@@ -134,14 +134,6 @@ function wire(text: string): Wire {
   if (text === 'lines') return { kind: 'lines' };
   if (text.startsWith('/')) return { kind: 'http', path: text };
   throw new InvalidArgumentError('Give lines, or a path such as /messages.');
-}
-
-function whole(least: number, most: number): (text: string) => number {
-  return (text) => {
-    const number = /^\d{1,12}$/.test(text) ? Number(text) : NaN;
-    if (number >= least && number <= most) return number;
-    throw new InvalidArgumentError(`Give a whole number from ${least} to ${most}.`);
-  };
 }
 
 const BUDGET_MS_MIN = 5_000;

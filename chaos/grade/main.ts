@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander';
 import { randomInt } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { dateText } from '../format.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord } from '../../src/config/ownCommand.js';
 import { UsageError } from '../flags.js';
@@ -170,11 +171,6 @@ function interruption(): AbortSignal {
 
 function isFolder(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true;
-}
-
-/** For example 20261121-094512. */
-function dateText(date: Date): string {
-  return date.toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
 /** Prints one line about an error on stderr, and returns its exit code. */

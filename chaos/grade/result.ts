@@ -1,3 +1,4 @@
+import { seconds } from '../format.js';
 import type { ExamResult } from './exam.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import { NO_TIME_LEFT, NOT_ASKED, STOOD_STILL, type Judgement, type Row, type Score } from './scorecard.js';
@@ -144,8 +145,8 @@ export function pointsText(points: number): string {
 
 /** For example "84 s (with one client 55 s)". */
 export function durationText({ durationMs, oneClientMs }: GradeResult): string {
-  const whole = `${Math.round(durationMs / 1_000)} s`;
-  return oneClientMs === null ? whole : `${whole} (with one client ${Math.round(oneClientMs / 1_000)} s)`;
+  const whole = seconds(durationMs, 0);
+  return oneClientMs === null ? whole : `${whole} (with one client ${seconds(oneClientMs, 0)})`;
 }
 
 /** A cap in words. */

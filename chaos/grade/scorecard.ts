@@ -1,4 +1,4 @@
-import { withSingleStops } from '../checks/words.js';
+import { withSingleStops } from '../format.js';
 import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
 import { apportion, hundredthsOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';

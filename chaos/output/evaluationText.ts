@@ -1,3 +1,6 @@
+import { majorityOf } from '../../src/raft/config.js';
+import { listed } from '../../src/util/format.js';
+import { seconds } from '../format.js';
 import type { SeenStatus } from '../calls/answers.js';
 import type { Note } from '../notes.js';
 import type { RunRecord } from '../../lab/runRecord.js';
@@ -28,7 +31,7 @@ export function evaluationText(record: RunRecord, notes: readonly Note[]): strin
 
 function callText({ call, outcome, server, at }: Extract<Note, { kind: 'call' }>): string {
   const whom = server === null ? '' : ` (server ${server} was asked last)`;
-  return wrapped(`\`${call}\` at ${(at / 1_000).toFixed(1)} s${whom}: **${outcome}**`);
+  return wrapped(`\`${call}\` at ${seconds(at, 1)}${whom}: **${outcome}**`);
 }
 
 const LINE_CHARS_MAX = 100;
@@ -67,7 +70,7 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   const termNow = Math.max(0, ...up.map(({ term }) => term));
   const lines = [
     leader === undefined
-      ? `- Nobody leads: ${up.length} of ${now.statuses.length} servers are up, a majority would be ${Math.floor(now.statuses.length / 2) + 1}.`
+      ? `- Nobody leads: ${up.length} of ${now.statuses.length} servers are up, a majority would be ${majorityOf(now.statuses.length)}.`
       : `- Server ${leader} leads term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
   ];
   if (before !== undefined) {
@@ -90,7 +93,7 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   );
   if (behind.length > 0)
     lines.push(
-      `- Crashed, and behind because a crashed server takes in nothing: server ${behind.join(', ')}.`,
+      `- Crashed, and behind because a crashed server takes in nothing: ${behind.length === 1 ? 'server' : 'servers'} ${listed(behind)}.`,
     );
   return lines;
 }

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../../lab/sim/prng.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import type { Step } from '../scenarios/scenario.js';
@@ -42,7 +43,7 @@ class Draw {
     private readonly options: PlanOptions,
   ) {
     this.all = Array.from({ length: options.servers }, (_, server) => server);
-    this.minority = Math.floor((options.servers - 1) / 2);
+    this.minority = options.servers - majorityOf(options.servers);
     this.downMax = Math.min(options.atMostDown ?? this.minority, options.servers);
   }
 

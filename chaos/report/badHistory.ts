@@ -1,3 +1,5 @@
+import { counted } from '../../src/util/format.js';
+import { scaledDuration, seconds } from '../format.js';
 import type { CheckResult, FaultSpan, RunMs, RunOperation, RunRecord } from '../../lab/runRecord.js';
 import {
   faultBands,
@@ -12,8 +14,6 @@ import {
 } from './chart.js';
 import { markup, type Markup } from './markup.js';
 import {
-  counted,
-  duration,
   watch,
   callInWords,
   faultInWords,
@@ -145,7 +145,7 @@ function interval(
 
 /** To the millisecond: which of two calls came first is the point. */
 function finely(at: RunMs): string {
-  return at < 120_000 ? `${(at / 1000).toFixed(3)} s` : watch(at, 3);
+  return at < 120_000 ? seconds(at, 3) : watch(at, 3);
 }
 
 function historyTable(operations: readonly RunOperation[], files: readonly string[]): Markup {
@@ -157,7 +157,7 @@ function historyTable(operations: readonly RunOperation[], files: readonly strin
         ? versionsInWords(outcome.files, files)
         : replyInWords(operation, valueCharactersMax);
     const latency = latencyMs(operation);
-    return markup`<tr><td class="number">#${id}</td><td class="who">${client}</td><td class="number">${finely(invokedAt)}</td><td class="number">${returnedAt === null ? 'never' : finely(returnedAt)}</td><td class="number">${latency === undefined ? '–' : duration(latency)}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${reply}</td><td class="who">${serverName(server)}${attempts > 1 ? `, sent ${attempts} times` : ''}</td></tr>
+    return markup`<tr><td class="number">#${id}</td><td class="who">${client}</td><td class="number">${finely(invokedAt)}</td><td class="number">${returnedAt === null ? 'never' : finely(returnedAt)}</td><td class="number">${latency === undefined ? '–' : scaledDuration(latency)}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${reply}</td><td class="who">${serverName(server)}${attempts > 1 ? `, sent ${attempts} times` : ''}</td></tr>
 `;
   });
   return markup`<div class="scroll" tabindex="0" role="group" aria-label="The bad history in words"><table><caption>The same in words, in the order of the calls</caption><thead><tr><th scope="col" class="number">#</th><th scope="col">who</th><th scope="col" class="number">called</th><th scope="col" class="number">answered</th><th scope="col" class="number">took</th><th scope="col">asked</th><th scope="col">reply</th><th scope="col">by</th></tr></thead><tbody>${rows}</tbody></table></div>`;

@@ -1,6 +1,7 @@
+import { scaledDuration, seconds } from '../format.js';
 import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../../lab/runRecord.js';
 import { markup, type Markup, trusted } from './markup.js';
-import { watch, duration } from './words.js';
+import { watch } from './words.js';
 import type { Stretch } from './summary.js';
 
 /** A drawing on a time axis. Its height is in pixels; its width is that of the page. */
@@ -152,7 +153,7 @@ export function ticks(axis: TimeAxis): Tick[] {
 }
 
 function tickLabel(at: RunMs, endMs: RunMs): string {
-  return endMs <= 120_000 ? `${Number((at / 1000).toFixed(3))} s` : watch(at, at % 1000 === 0 ? 0 : 1);
+  return endMs <= 120_000 ? seconds(Math.round(at)) : watch(at, at % 1000 === 0 ? 0 : 1);
 }
 
 const columns = 20_000;
@@ -183,7 +184,7 @@ function noMajorityBand(axis: TimeAxis, heightPx: number, { from, to }: Stretch)
   const label = 'no majority';
   const need = fitsFrom(fraction(axis, to) - fraction(axis, from), label);
   const x = percent(axis, from);
-  return markup`<svg x="${x}" width="${percentBetween(axis, from, to)}" height="${heightPx}" data-tip="no majority could be reached for ${duration(to - from)}">
+  return markup`<svg x="${x}" width="${percentBetween(axis, from, to)}" height="${heightPx}" data-tip="no majority could be reached for ${scaledDuration(to - from)}">
 <rect class="band-none" width="100%" height="100%"/>${
     need === undefined
       ? undefined

@@ -1,3 +1,4 @@
+import { counted } from '../../src/util/format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
 import { badHistories } from './badHistory.js';
 import { callTables, electionTable, faultTable } from './tables.js';
@@ -6,7 +7,7 @@ import { checkList, figures, runDetails, verdictHead, verdictWord } from './verd
 import { lanes, lanesLegend } from './lanes.js';
 import { withoutMajority, summarize } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { clock, counted } from './words.js';
+import { clock } from './words.js';
 import { operationsPlot } from './operationsPlot.js';
 import { pageScript } from './pageScript.js';
 import { throughput } from './throughput.js';

@@ -1,3 +1,5 @@
+import { counted } from '../../src/util/format.js';
+import { scaledDuration } from '../format.js';
 import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/runRecord.js';
 import {
   axisPx,
@@ -16,7 +18,7 @@ import {
 } from './chart.js';
 import { type Stretch, electionMs } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { clock, counted, duration, faultInWords, faultWords, shortened } from './words.js';
+import { clock, faultInWords, faultWords, shortened } from './words.js';
 import { colourClass, termClasses, termColours, type TermClass } from './styles.js';
 
 const lanePx = 42;
@@ -47,7 +49,7 @@ export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly St
     axis,
     heightPx,
     title: 'Servers over time',
-    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${duration(axis.endMs)}. The numbers above are the steps of the story.`,
+    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${scaledDuration(axis.endMs)}. The numbers above are the steps of the story.`,
     gutter: markup`<text class="tick" x="0" y="15">story</text><text class="lane-name" x="0" y="${stripY + 15}">leader</text>${names}`,
     plot: markup`${timeLabels(axis, stepsPx + 15)}${timeGrid(axis, top, heightPx)}${leaderStrip(record, axis, stripY, noMajority, classOf)}${plot}${stepMarkers(axis, record.steps, heightPx)}`,
   });
@@ -85,7 +87,7 @@ function faultBand(axis: TimeAxis, y: number, fault: FaultSpan, labelled: boolea
       ? undefined
       : text(faultWords[kind], `need-${brief}${long === undefined ? '' : ` upto-${long}`}`),
   ];
-  const tip = `server ${server} ${words}\n${clock(startedAt, axis.endMs)} to ${endedAt === null ? 'the end' : clock(to, axis.endMs)}, ${duration(to - startedAt)}`;
+  const tip = `server ${server} ${words}\n${clock(startedAt, axis.endMs)} to ${endedAt === null ? 'the end' : clock(to, axis.endMs)}, ${scaledDuration(to - startedAt)}`;
   return markup`<svg class="fault" x="${percent(axis, startedAt)}" y="${y}" width="${percentBetween(axis, startedAt, to)}" height="${lanePx}" data-tip="${tip}"><rect class="fault-${kind}" width="100%" height="100%"/><rect class="edge-${kind}" width="2" height="100%"/>${labelled ? labels : undefined}</svg>`;
 }
 
@@ -112,7 +114,7 @@ function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment,
   const brief = fitsFrom(part, short, 4);
   const text = (label: string, when: string): Markup =>
     markup`<text class="leader-label ${when}" x="50%" y="14" text-anchor="middle">${label}</text>`;
-  const tip = `${term === 0 ? 'leader' : `leader of term ${term}`}\n${clock(from, axis.endMs)} to ${clock(to, axis.endMs)}, ${duration(to - from)}`;
+  const tip = `${term === 0 ? 'leader' : `leader of term ${term}`}\n${clock(from, axis.endMs)} to ${clock(to, axis.endMs)}, ${scaledDuration(to - from)}`;
   return markup`<svg class="${look}" x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${rolePx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${long === undefined ? undefined : text(name, `need-${long}`)}${brief === undefined || brief === long ? undefined : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`)}</svg>`;
 }
 
@@ -203,13 +205,13 @@ function leaderStrip(
     return markup`<svg class="${classOf(term)}" x="${percent(axis, electedAt)}" y="${y}" width="${percentBetween(axis, electedAt, until)}" height="${stripPx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${texts}</svg>`;
   });
   const waits = elections.map((election) => {
-    const tip = `no leader for ${duration(electionMs(election))}`;
+    const tip = `no leader for ${scaledDuration(electionMs(election))}`;
     return markup`<rect class="wait" x="${percent(axis, election.neededAt)}" y="${y + waitInsetPx}" width="${percentBetween(axis, election.neededAt, election.electedAt)}" height="${stripPx - 2 * waitInsetPx}" data-tip="${tip}"/>`;
   });
   const lost = noMajority.map(({ from, to }) => {
     const label = 'no majority';
     const need = fitsFrom(fraction(axis, to) - fraction(axis, from), label, 4);
-    return markup`<svg x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${stripPx}" data-tip="no majority could be reached for ${duration(to - from)}"><rect class="strip-none" width="100%" height="100%"/>${need === undefined ? undefined : markup`<text class="band-label need-${need}" x="50%" y="15" text-anchor="middle">${label}</text>`}</svg>`;
+    return markup`<svg x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${stripPx}" data-tip="no majority could be reached for ${scaledDuration(to - from)}"><rect class="strip-none" width="100%" height="100%"/>${need === undefined ? undefined : markup`<text class="band-label need-${need}" x="50%" y="15" text-anchor="middle">${label}</text>`}</svg>`;
   });
   return markup`<g>${lost}${blocks}${waits}</g>`;
 }

@@ -1,6 +1,6 @@
+import { counted } from '../../src/util/format.js';
 import type { RunOperation, RunMs } from '../../lab/runRecord.js';
 import { markup, type Markup } from './markup.js';
-import { counted } from './words.js';
 import { latencyMs, outcomeClass, type OutcomeClass } from './summary.js';
 import { fraction, type TimeAxis, fitsFrom, percent } from './chart.js';
 

@@ -1,3 +1,5 @@
+import { counted } from '../../src/util/format.js';
+import { count, scaledDuration, withSeparators } from '../format.js';
 import { isFileOperation } from '../../lab/linearizability/index.js';
 import type { RunOperation, RunRecord } from '../../lab/runRecord.js';
 import {
@@ -33,7 +35,7 @@ import {
   type Summary,
 } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { clock, count, counted, duration, inShort, serverName } from './words.js';
+import { clock, inShort, serverName } from './words.js';
 
 const unansweredPx = 26;
 const topPx = 24;
@@ -82,14 +84,14 @@ export function operationsPlot(
     layers.reduce((total, { paths }) => total + paths[figure], 0);
   const heightPx = bottom + axisPx;
   const title = 'Operations by latency';
-  const description = `${operationsInWords(counts)}; ${counted(sum('blocked'), 'blocked call')}. Latency on a logarithmic scale from ${duration(10 ** scale.lowest)} to ${duration(10 ** scale.highest)}.`;
+  const description = `${operationsInWords(counts)}; ${withSeparators(counted(sum('blocked'), 'blocked call'))}. Latency on a logarithmic scale from ${scaledDuration(10 ** scale.lowest)} to ${scaledDuration(10 ** scale.highest)}.`;
   const drawing = chart({
     id: 'operations',
     axis,
     heightPx,
     title,
     description,
-    gutter: markup`<text class="lane-name" x="0" y="${logTop + 16}">latency</text>${hasUnanswered ? heightLabel(topPx + 10, 'no answer') : undefined}${decades(scale).map((ms) => heightLabel(latencyY(scale, ms), duration(ms)))}`,
+    gutter: markup`<text class="lane-name" x="0" y="${logTop + 16}">latency</text>${hasUnanswered ? heightLabel(topPx + 10, 'no answer') : undefined}${decades(scale).map((ms) => heightLabel(latencyY(scale, ms), scaledDuration(ms)))}`,
     plot: markup`${faultBands(axis, bottom, record.faults, noMajority)}${timeGrid(axis, topPx, bottom)}${latencyGrid(scale, hasUnanswered ? topPx + unansweredPx - 6 : undefined)}${drawnPaths(layers, columns, heightPx)}${groupLabels(blockedGroups(operations.filter(isBlocked), scale), axis)}${timeLabels(axis, bottom + 17)}`,
     data: markup` data-operations="${operations.length}" data-height="${heightPx}"`,
   });
@@ -105,10 +107,8 @@ export function operationsPlot(
 
 function operationsInWords(counts: Readonly<Record<OutcomeClass, number>>): string {
   const parts = outcomeClasses.map((what) => `${count(counts[what])} ${what}`);
-  return `${counted(
-    outcomeClasses.reduce((sum, what) => sum + counts[what], 0),
-    'operation',
-  )}: ${parts.join(', ')}`;
+  const total = outcomeClasses.reduce((sum, what) => sum + counts[what], 0);
+  return `${withSeparators(counted(total, 'operation'))}: ${parts.join(', ')}`;
 }
 
 function caption(
@@ -117,7 +117,7 @@ function caption(
   told: number,
 ): Markup {
   const sentences = [
-    `${counted(total, 'operation')}, each where it was called; ${counted(blocked, 'blocked call')} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
+    `${withSeparators(counted(total, 'operation'))}, each where it was called; ${withSeparators(counted(blocked, 'blocked call'))} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
   ];
   if (merged > 0) {
     sentences.push(
@@ -216,7 +216,7 @@ function toldOperation(
   const latency = latencyMs(operation);
   const part = (at: number): number => Number(fraction(axis, at).toFixed(5));
   const y = latency === undefined ? unansweredY(operation) : latencyY(scale, latency);
-  const time = `at ${clock(operation.invokedAt, axis.endMs)}, ${latency === undefined ? 'never answered' : duration(latency)}`;
+  const time = `at ${clock(operation.invokedAt, axis.endMs)}, ${latency === undefined ? 'never answered' : scaledDuration(latency)}`;
   const who = `${operation.client}, ${serverName(operation.server)}${operation.attempts > 1 ? `, sent ${operation.attempts} times` : ''}`;
   return [
     part(operation.invokedAt),

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type {
   CheckResult,
   Election,
@@ -7,7 +8,7 @@ import type {
   RunOperation,
   ServerId,
 } from '../../lab/runRecord.js';
-import { percentile } from '../checks/words.js';
+import { quantiles, type Quantiles } from '../format.js';
 
 export type OverallVerdict = 'pass' | 'fail' | 'unknown';
 
@@ -178,18 +179,6 @@ function hasMajority(ids: readonly ServerId[], faults: ReadonlySet<FaultSpan>): 
   const up = ids.filter((id) => !down.has(id));
   return up.some((one) => {
     const reached = up.filter((other) => other === one || !cut.has(`${one}-${other}`));
-    return reached.length > ids.length / 2;
+    return reached.length >= majorityOf(ids.length);
   });
-}
-
-export interface Quantiles {
-  readonly p50: number;
-  readonly p95: number;
-  readonly max: number;
-}
-
-/** The smallest values that half, 95 of 100, and all do not exceed; undefined for no values. */
-export function quantiles(values: readonly number[]): Quantiles | undefined {
-  const at = (share: number): number => percentile(values, share);
-  return values.length === 0 ? undefined : { p50: at(0.5), p95: at(0.95), max: at(1) };
 }

@@ -1,25 +1,10 @@
+import { counted } from '../../src/util/format.js';
+import { count, quantiles, type Quantiles, scaledDuration } from '../format.js';
 import type { RunOperation, RunRecord, Election } from '../../lab/runRecord.js';
 import { type TimeAxis, share } from './chart.js';
 import { markup, type Markup } from './markup.js';
-import {
-  clock,
-  count,
-  duration,
-  counted,
-  callInWords,
-  replyInWords,
-  serverName,
-  faultInWords,
-} from './words.js';
-import {
-  latencyMs,
-  outcomeClass,
-  type OutcomeClass,
-  outcomeClasses,
-  electionMs,
-  quantiles,
-  type Quantiles,
-} from './summary.js';
+import { clock, callInWords, replyInWords, serverName, faultInWords } from './words.js';
+import { latencyMs, outcomeClass, type OutcomeClass, outcomeClasses, electionMs } from './summary.js';
 
 const longestShown = 15;
 const reasonsShown = 20;
@@ -58,7 +43,7 @@ function longestTable(operations: readonly RunOperation[], axis: TimeAxis): Mark
     .slice(0, longestShown);
   const rows = longest.map((operation) => {
     const what = outcomeClass(operation);
-    return markup`<tr><td class="number">${duration(latencyMs(operation) ?? 0)}</td><td class="number">${clock(operation.invokedAt, axis.endMs)}</td><td class="who">${operation.client}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${replyInWords(operation)}</td><td class="who">${serverName(operation.server)}</td></tr>
+    return markup`<tr><td class="number">${scaledDuration(latencyMs(operation) ?? 0)}</td><td class="number">${clock(operation.invokedAt, axis.endMs)}</td><td class="who">${operation.client}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${replyInWords(operation)}</td><td class="who">${serverName(operation.server)}</td></tr>
 `;
   });
   return markup`<details><summary>The longest calls</summary><div class="scroll" tabindex="0" role="group" aria-label="The longest calls"><table><caption>The ${count(rows.length)} longest calls that returned</caption><thead><tr><th scope="col" class="number">took</th><th scope="col" class="number">called</th><th scope="col">who</th><th scope="col">asked</th><th scope="col">reply</th><th scope="col">by</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
@@ -93,7 +78,9 @@ function kindRow(words: string, operations: readonly RunOperation[]): Markup {
     operations.filter(({ attempts }) => attempts > 1).length,
   ].map((number) => count(number));
   const times =
-    latencies === undefined ? ['–', '–', '–'] : [latencies.p50, latencies.p95, latencies.max].map(duration);
+    latencies === undefined
+      ? ['–', '–', '–']
+      : [latencies.p50, latencies.p95, latencies.max].map(scaledDuration);
   return markup`<tr><td>${words}</td>${[...numbers, ...times].map((text) => markup`<td class="number">${text}</td>`)}</tr>
 `;
 }
@@ -114,7 +101,7 @@ export function electionTable(
   const late = elections.filter((election) => electionMs(election) > electionLimitMs).length;
   const first = elections.slice(0, rowsShown);
   const rest = elections.slice(rowsShown);
-  return markup`<ul class="figures"><li><b>${counted(elections.length, 'election')}</b></li><li>p50 <b>${duration(figures.p50)}</b></li><li>p95 <b>${duration(figures.p95)}</b></li><li>max <b>${duration(figures.max)}</b></li><li>${late === 0 ? markup`<b>none</b> over the limit of 5 s` : markup`<b class="bad">${late}</b> over the limit of 5 s`}</li></ul>
+  return markup`<ul class="figures"><li><b>${counted(elections.length, 'election')}</b></li><li>p50 <b>${scaledDuration(figures.p50)}</b></li><li>p95 <b>${scaledDuration(figures.p95)}</b></li><li>max <b>${scaledDuration(figures.max)}</b></li><li>${late === 0 ? markup`<b>none</b> over the limit of 5 s` : markup`<b class="bad">${late}</b> over the limit of 5 s`}</li></ul>
 ${table(first, 0, axis, scaleMs)}${
     rest.length === 0
       ? undefined
@@ -134,7 +121,7 @@ function row(election: Election, number: number, axis: TimeAxis, scaleMs: number
   const late = took > electionLimitMs;
   const limit = share(electionLimitMs / scaleMs);
   const bar = markup`<svg width="100%" height="14" aria-hidden="true"><rect class="${late ? 'took late' : 'took'}" y="3" width="${share(Math.max(0.004, took / scaleMs))}" height="8" rx="2"/><line class="limit" x1="${limit}" x2="${limit}" y1="0" y2="14"/></svg>`;
-  return markup`<tr><td class="number">${number}</td><td class="number">${clock(election.neededAt, axis.endMs)}</td><td class="number">${clock(election.electedAt, axis.endMs)}</td><td>${election.from === null ? '–' : serverName(election.from)}</td><td>${serverName(election.to)}</td><td class="number">${election.term === 0 ? '–' : election.term}</td><td class="number${late ? ' bad' : ''}">${duration(took)}${late ? ' ✗' : ''}</td><td class="wide">${bar}</td></tr>
+  return markup`<tr><td class="number">${number}</td><td class="number">${clock(election.neededAt, axis.endMs)}</td><td class="number">${clock(election.electedAt, axis.endMs)}</td><td>${election.from === null ? '–' : serverName(election.from)}</td><td>${serverName(election.to)}</td><td class="number">${election.term === 0 ? '–' : election.term}</td><td class="number${late ? ' bad' : ''}">${scaledDuration(took)}${late ? ' ✗' : ''}</td><td class="wide">${bar}</td></tr>
 `;
 }
 
@@ -148,7 +135,7 @@ export function faultTable({ faults }: RunRecord, axis: TimeAxis): Markup {
     .slice(0, faultsShown)
     .map((fault) => {
       const { server, startedAt, endedAt } = fault;
-      return markup`<tr><td class="number">${clock(startedAt, axis.endMs)}</td><td class="number">${endedAt === null ? 'the end' : clock(endedAt, axis.endMs)}</td><td class="number">${duration((endedAt ?? axis.endMs) - startedAt)}</td><td class="who">${serverName(server)}</td><td>${faultInWords(fault)}</td></tr>
+      return markup`<tr><td class="number">${clock(startedAt, axis.endMs)}</td><td class="number">${endedAt === null ? 'the end' : clock(endedAt, axis.endMs)}</td><td class="number">${scaledDuration((endedAt ?? axis.endMs) - startedAt)}</td><td class="who">${serverName(server)}</td><td>${faultInWords(fault)}</td></tr>
 `;
     });
   const more = faults.length - rows.length;

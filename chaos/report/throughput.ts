@@ -1,3 +1,4 @@
+import { count, rounded, scaledDuration } from '../format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
 import {
   faultBands,
@@ -13,7 +14,6 @@ import {
 } from './chart.js';
 import { type Stretch, isWrite, outcomeClass } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { count, duration, rounded } from './words.js';
 
 const plotPx = 130;
 const topPx = 18;
@@ -68,7 +68,7 @@ export function throughput(record: RunRecord, axis: TimeAxis, noMajority: readon
       markup`<path class="updates-area" d="${areaOf(updates)}"/><path class="reads-line" d="${lineOf(reads)}"/><path class="updates-line" d="${lineOf(updates)}"/>`,
     )}${timeLabels(axis, topPx + plotPx + 17)}`,
   })}
-<ul class="legend">${legendItem(markup`<path class="updates-area" d="M0 5H26V16H0z"/><path class="updates-line" d="M0 5H26"/>`, 'acknowledged updates')}${legendItem(markup`<path class="reads-line" d="M0 8H26"/>`, 'answered reads')}<li>in steps of ${duration(binMs)}, by the time of the answer</li></ul>`;
+<ul class="legend">${legendItem(markup`<path class="updates-area" d="M0 5H26V16H0z"/><path class="updates-line" d="M0 5H26"/>`, 'acknowledged updates')}${legendItem(markup`<path class="reads-line" d="M0 8H26"/>`, 'answered reads')}<li>in steps of ${scaledDuration(binMs)}, by the time of the answer</li></ul>`;
 }
 
 /** A round distance between lines, for about four of them. */

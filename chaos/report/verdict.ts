@@ -1,14 +1,10 @@
+import { counted } from '../../src/util/format.js';
+import { count, type Quantiles, rounded, scaledDuration, utcText } from '../format.js';
 import type { RunRecord, CheckResult } from '../../lab/runRecord.js';
 import { electionLimitMs } from './tables.js';
-import {
-  type Stretch,
-  overallVerdict,
-  type OverallVerdict,
-  type Summary,
-  type Quantiles,
-} from './summary.js';
+import { type Stretch, overallVerdict, type OverallVerdict, type Summary } from './summary.js';
 import { markup, type Markup } from './markup.js';
-import { clock, count, counted, duration, rounded } from './words.js';
+import { clock } from './words.js';
 import type { TimeAxis } from './chart.js';
 
 const verdictSigns: Readonly<Record<OverallVerdict, string>> = { pass: '✓', fail: '✗', unknown: '?' };
@@ -30,7 +26,7 @@ export function verdictHead(record: RunRecord): Markup {
 export function runDetails(record: RunRecord): Markup {
   const { servers, clients, kvClients, managed, durable } = record;
   const cluster = `${counted(servers.length, 'server')}${managed ? ' started by the run' : ''}, ${durable ? 'state on disk' : 'state in memory'}, ${clientsText(clients, kvClients)}`;
-  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Began</dt><dd>${began(record.startedAt)}</dd></div><div><dt>Lasted</dt><dd>${duration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div><div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
+  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Began</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Lasted</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div><div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
 }
 
 function clientsText(clients: number, kvClients: number): string {
@@ -69,10 +65,6 @@ function tally({ checks }: RunRecord): string {
   return `${parts.filter((part) => part !== '').join(', ')}.`;
 }
 
-function began(startedAt: string): string {
-  return startedAt.replace('T', ' ').replace(/\.\d+Z$|Z$/, ' UTC');
-}
-
 /** Numbers at a glance. */
 export function figures(
   record: RunRecord,
@@ -86,9 +78,9 @@ export function figures(
   return markup`<section aria-labelledby="figures-title"><h2 id="figures-title" class="unseen">Numbers at a glance</h2><ul class="tiles">
 ${tile('operations', count(total), markup`<span><i class="key ok"></i>${count(counts.ok)} ok</span> <span><i class="key refused"></i>${count(counts.refused)} refused</span> <span><i class="key fault"></i>${count(counts.fault)} fault</span> <span><i class="key unknown"></i>${count(counts.unknown)} unknown</span>`)}
 ${tile('updates per second', rounded(updatesPerSecond), markup`acknowledged, over the whole run`)}
-${tile('longest without service', withoutService === undefined ? '–' : duration(withoutService.to - withoutService.from), outageNote(withoutService, axis, noMajority))}
-${tile('latency, median', latencies === undefined ? '–' : duration(latencies.p50), quantileNote(latencies))}
-${tile('elections', count(record.elections.length), elections === undefined ? markup`none was seen` : markup`p50 ${duration(elections.p50)} · p95 ${duration(elections.p95)} · <span${late ? markup` class="bad"` : undefined}>max ${duration(elections.max)}</span> <span>of 5 s</span>`)}
+${tile('longest without service', withoutService === undefined ? '–' : scaledDuration(withoutService.to - withoutService.from), outageNote(withoutService, axis, noMajority))}
+${tile('latency, median', latencies === undefined ? '–' : scaledDuration(latencies.p50), quantileNote(latencies))}
+${tile('elections', count(record.elections.length), elections === undefined ? markup`none was seen` : markup`p50 ${scaledDuration(elections.p50)} · p95 ${scaledDuration(elections.p95)} · <span${late ? markup` class="bad"` : undefined}>max ${scaledDuration(elections.max)}</span> <span>of 5 s</span>`)}
 </ul></section>`;
 }
 
@@ -98,7 +90,7 @@ function tile(name: string, value: string, note: Markup): Markup {
 
 function quantileNote(latencies: Quantiles | undefined): Markup {
   if (latencies === undefined) return markup`nothing was answered`;
-  return markup`p95 ${duration(latencies.p95)} · max ${duration(latencies.max)}`;
+  return markup`p95 ${scaledDuration(latencies.p95)} · max ${scaledDuration(latencies.max)}`;
 }
 
 function outageNote(outage: Stretch | undefined, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
@@ -108,7 +100,7 @@ function outageNote(outage: Stretch | undefined, axis: TimeAxis, noMajority: rea
     0,
   );
   const when = `no update acknowledged from ${clock(outage.from, axis.endMs)} to ${clock(outage.to, axis.endMs)}`;
-  return markup`${when}${excused > 0 ? `; no majority for ${duration(excused)} of it` : ''}`;
+  return markup`${when}${excused > 0 ? `; no majority for ${scaledDuration(excused)} of it` : ''}`;
 }
 
 const verdictOrder: Readonly<Record<CheckResult['verdict'], number>> = { fail: 0, unknown: 1, pass: 2 };

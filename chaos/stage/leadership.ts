@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../src/raft/config.js';
 import type { FaultLedger } from '../faults/faultLedger.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import type { Watcher } from '../watch/watcher.js';
@@ -55,6 +56,6 @@ export class Leadership {
     const audience = this.servers.filter(
       (listener) => this.ledger.isUp(listener) && !this.ledger.unheardBy(listener).includes(server),
     );
-    return 2 * audience.length > this.servers.length;
+    return audience.length >= majorityOf(this.servers.length);
   }
 }

@@ -91,7 +91,7 @@ export class Stage {
       (id) => ledger.suffers(id, kind) && (target === 'all' || this.isMeant(target, id)),
     );
     if (suffering.length === 0) return;
-    this.say(`${verb} ${listed(suffering)}`);
+    this.say(`${verb} ${serverList(suffering)}`);
     await Promise.all(suffering.map((id) => this.attempt(`${verb} server ${id}`, () => action(id))));
   }
 
@@ -161,10 +161,10 @@ function isOfServer(error: unknown): error is Error {
 /** For example "the leader (server 2)". */
 function described(target: Target, servers: readonly ServerId[]): string {
   if (servers.length === 0) return `${words(target)}: there is none`;
-  return typeof target === 'number' ? listed(servers) : `${words(target)} (${listed(servers)})`;
+  return typeof target === 'number' ? serverList(servers) : `${words(target)} (${serverList(servers)})`;
 }
 
-function listed(servers: readonly ServerId[]): string {
+function serverList(servers: readonly ServerId[]): string {
   return `server${servers.length === 1 ? '' : 's'} ${servers.join(', ')}`;
 }
 

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
 
 /** Which servers were up and could hear each other, during a period in which the monkey changed nothing. */
@@ -14,7 +15,7 @@ export class Conditions {
   }
 
   get majority(): number {
-    return Math.floor(this.serverCount / 2) + 1;
+    return majorityOf(this.serverCount);
   }
 
   isUp(server: ServerId): boolean {

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { count, quantiles, scaledDuration } from '../../chaos/format.js';
 import { blockedGroups, latencyScale, operationPaths } from '../../chaos/report/operationPoints.js';
 import {
   withoutMajority,
@@ -6,10 +7,9 @@ import {
   outcomeClass,
   outcomeClasses,
   summarize,
-  quantiles,
 } from '../../chaos/report/summary.js';
 import { escapeText, markup } from '../../chaos/report/markup.js';
-import { clock, count, duration, callInWords, replyInWords } from '../../chaos/report/words.js';
+import { clock, callInWords, replyInWords } from '../../chaos/report/words.js';
 import { termClasses } from '../../chaos/report/styles.js';
 import { fraction, plotWidthsPx, ticks, wholeRun } from '../../chaos/report/chart.js';
 import type { FaultSpan, RunOperation, RunRecord } from '../../lab/runRecord.js';
@@ -141,7 +141,7 @@ describe('report: words', () => {
 
   it('writes numbers, durations and times', () => {
     expect([count(0), count(999), count(1234567)]).to.deep.equal(['0', '999', '1,234,567']);
-    expect([0.42, 35, 999, 1250, 60_000, 125_000, 7_260_000].map(duration)).to.deep.equal([
+    expect([0.42, 35, 999, 1250, 60_000, 125_000, 7_260_000].map(scaledDuration)).to.deep.equal([
       '0.42 ms',
       '35 ms',
       '999 ms',

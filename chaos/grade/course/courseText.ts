@@ -1,4 +1,5 @@
 import stringWidth from 'string-width';
+import { seconds } from '../../format.js';
 import { table, wrapped } from '../../../src/cli/table.js';
 import { escaped } from '../../../src/config/savedText.js';
 import { counted } from '../../../src/util/format.js';
@@ -23,7 +24,7 @@ export function scoreText(result: GradeResult): string {
   const more = failed.length > FAILED_MAX ? ` and ${failed.length - FAILED_MAX} more` : '';
   return [
     `${pointsText(points).padStart(5)} of ${pointsText(pointsMax)}`,
-    `${String(Math.round(durationMs / 1_000)).padStart(4)} s`,
+    seconds(durationMs, 0).padStart(6),
     ...(failed.length === 0 ? [] : [`${failed.slice(0, FAILED_MAX).join(', ')}${more}`]),
     ...(doubt === undefined ? [] : [`? ${doubt}`]),
   ].join('  ');

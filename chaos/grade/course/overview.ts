@@ -24,10 +24,10 @@ export function overviewPage(results: readonly GradeResult[]): string {
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
-<title>${results.length} submissions</title>
+<title>${counted(results.length, 'submission')}</title>
 <style>${trusted(colours + gradeStyles + overviewStyles)}</style></head>
 <body><main>
-<h1>${results.length} ${results.length === 1 ? 'submission' : 'submissions'}</h1>
+<h1>${counted(results.length, 'submission')}</h1>
 ${figures(results.filter(wasGraded))}${warning(results)}
 <section aria-labelledby="all-title"><h2 id="all-title">Submissions</h2>
 <div class="scroll"><table class="overview"><thead><tr><th scope="col">submission</th><th scope="col" class="number">score</th>${parts.map(({ title }) => markup`<th scope="col" class="number part">${title}</th>`)}${columns.map(({ assertion }) => markup`<th scope="col" class="turned" title="${assertion.title}"><span>${assertion.id}</span></th>`)}</tr></thead><tbody>

@@ -1,5 +1,6 @@
 import { request } from 'node:http';
 import { connect } from 'node:net';
+import { seconds } from '../../format.js';
 
 /** The outcome of one exchange with a port of this machine. */
 export type Exchange =
@@ -91,7 +92,7 @@ export function parsedJson(text: string): unknown {
 }
 
 function timedOut(ms: number): Exchange {
-  return { kind: 'silent', text: `within ${ms / 1_000} s` };
+  return { kind: 'silent', text: `within ${seconds(ms)}` };
 }
 
 function silentOf(error: Error): Exchange {

@@ -1,6 +1,6 @@
 import { checkKeyValues, type Operation } from '../../../lab/linearizability/index.js';
 import { operationText } from '../../checks/linearizable.js';
-import { sentence } from '../../checks/words.js';
+import { sentence } from '../../format.js';
 import type { Verdicts } from '../steps/step.js';
 
 /** Whether a single server that handles the calls one at a time could have given the same answers. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { seconds } from '../../format.js';
 import { StepEnded } from '../steps/lab.js';
 import type { Step, Verdicts } from '../steps/step.js';
 import { until } from '../subject/subject.js';
@@ -28,7 +29,7 @@ export const keysLeaderDown: Step<KeysLab> = {
     if (next === undefined) {
       verdicts.fail(
         'next-leader',
-        `Server ${old.id} led and was shut down; ${ELECTION_MS / 1_000} s later no other server leads.`,
+        `Server ${old.id} led and was shut down; ${seconds(ELECTION_MS)} later no other server leads.`,
       );
       throw new StepEnded('Nobody led after the leader was shut down.');
     }
@@ -139,7 +140,7 @@ export const keysMinority: Step<KeysLab> = {
     verdicts.hold(
       'minority-no-leader',
       wrong === undefined ? undefined : `Server ${wrong} is the only one of three that runs, and it leads.`,
-      `Server ${left.id} was alone for ${MINORITY_MS / 1_000} s and did not lead.`,
+      `Server ${left.id} was alone for ${seconds(MINORITY_MS)} and did not lead.`,
     );
     const put = await left.put(lab.newKey(), ['alone'], WRITE_MS);
     const append = await left.append(lab.newKey(), 'alone', lab.appendForm, WRITE_MS);

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import type { Consistency } from '../assertions/assertion.js';
 import { StepEnded } from '../steps/lab.js';
@@ -112,7 +113,7 @@ export class KeysLab {
       throw new StepEnded(
         leaders.length > 1
           ? `This needs one leader, and servers ${listed(leaders)} say at the same time that they lead.`
-          : `All servers run, and none led within ${ELECTION_MS / 1_000} s.`,
+          : `All servers run, and none led within ${seconds(ELECTION_MS)}.`,
       );
     }
     this.takeTrace();

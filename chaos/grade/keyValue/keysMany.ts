@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { seconds } from '../../format.js';
 import {
   HistoryRecorder,
   isAnswered,
@@ -39,7 +40,7 @@ export function keysMany(seed: number): Step<KeysLab> {
         ),
       );
       await sleep(BEFORE_MS);
-      lab.say(`server ${leader.id}, which leads, is shut down, and started again ${DOWN_MS / 1_000} s later`);
+      lab.say(`server ${leader.id}, which leads, is shut down, and started again ${seconds(DOWN_MS)} later`);
       await lab.cluster.kill(leader.id);
       await sleep(DOWN_MS);
       await lab.cluster.start(leader.id);

@@ -1,3 +1,4 @@
+import { seconds } from '../../format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { comparedLists } from '../output/comparedLists.js';
 import { StepEnded } from '../steps/lab.js';
@@ -30,7 +31,7 @@ export const keysStart: Step<KeysLab> = {
     await statusForm(lab, verdicts);
     if (found === undefined) {
       const roles = await Promise.all(lab.servers.map(async (server) => (await server.status())?.role));
-      const problem = `Three servers run, and ${ELECTION_MS / 1_000} s later their states are ${roles.map((role) => role ?? 'not told').join(', ')}: one must lead.`;
+      const problem = `Three servers run, and ${seconds(ELECTION_MS)} later their states are ${roles.map((role) => role ?? 'not told').join(', ')}: one must lead.`;
       verdicts.fail('one-leader', problem);
       return;
     }

@@ -1,3 +1,5 @@
+import { majorityOf } from '../../../src/raft/config.js';
+import { seconds } from '../../format.js';
 import { StepEnded } from '../steps/lab.js';
 import type { Step, Verdicts } from '../steps/step.js';
 import { CALL_MS, valueOf, type MessagesLab } from './messagesLab.js';
@@ -26,12 +28,13 @@ export const messagesFailures: Step<MessagesLab> = {
     const first = await endLeader(lab);
     lab.say(`server ${first}, where calls had succeeded, was ended`);
     const put = await lab.put(lab.newKey(), 'after the leader');
+    const waited = seconds(Math.min(put.ms, 2 * CALL_MS), 1);
     verdicts.hold(
       'new-leader',
       put.reply.kind === 'success'
         ? undefined
-        : `Server ${first} had taken the calls and was ended; ${seconds(put.ms)} s later PUT gives ${messageText(put.reply)}.`,
-      `Server ${put.server} took a PUT ${seconds(put.ms)} s after server ${first} was ended.`,
+        : `Server ${first} had taken the calls and was ended; ${waited} later PUT gives ${messageText(put.reply)}.`,
+      `Server ${put.server} took a PUT ${waited} after server ${first} was ended.`,
     );
     if (put.reply.kind !== 'success') throw new StepEnded('No server took calls after the leader was ended.');
     await kept(lab, verdicts, written, often, newest);
@@ -105,7 +108,8 @@ async function minority(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   const second = await endLeader(lab);
   lab.say(`server ${second}, where calls had succeeded, was ended`);
   const left = `with ${lab.up.length} of ${servers} servers left`;
-  if (lab.up.length > servers / 2) throw new StepEnded('Servers are left that should have been ended.');
+  if (lab.up.length >= majorityOf(servers))
+    throw new StepEnded('Servers are left that should have been ended.');
   const put = await lab.call(
     { type: 'put', payload: { key: lab.newKey(), value: 'minority' } },
     { withinMs: MINORITY_MS },
@@ -117,8 +121,4 @@ async function minority(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
       : undefined,
     `PUT gave ${messageText(put.reply)} ${left}.`,
   );
-}
-
-function seconds(ms: number): string {
-  return (Math.min(ms, 2 * CALL_MS) / 1_000).toFixed(1);
 }

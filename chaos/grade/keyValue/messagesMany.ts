@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listed } from '../../../src/util/format.js';
+import { seconds } from '../../format.js';
 import { HistoryRecorder, isAnswered, type KvPut } from '../../../lab/linearizability/index.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import type { Consistency } from '../assertions/assertion.js';
@@ -47,12 +49,12 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       await sleep(AFTER_MS);
       work.end();
       await Promise.all(clients);
-      const waitText = waits.map((ms) => `${(ms / 1_000).toFixed(1)} s`).join(' and ');
+      const waitText = listed(waits.map((ms) => seconds(ms, 1)));
       verdicts.hold(
         'succeeds-again',
         waits.length === 2
           ? undefined
-          : `Server ${ended.at(-1) ?? '?'} was ended, ${lab.up.length} of ${lab.servers.length} were left, and no PUT succeeded within ${CALL_MS / 1_000} s.`,
+          : `Server ${ended.at(-1) ?? '?'} was ended, ${lab.up.length} of ${lab.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
         `Calls succeeded again ${waitText} after a leader was ended.`,
       );
       work.judgeEnds(verdicts);

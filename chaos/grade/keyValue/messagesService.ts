@@ -1,3 +1,4 @@
+import { seconds } from '../../format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { StepEnded } from '../steps/lab.js';
 import type { Step, Verdicts } from '../steps/step.js';
@@ -243,6 +244,6 @@ async function allSucceed(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   verdicts.hold(
     'all-succeed',
     problem === undefined ? undefined : `${problem}.`,
-    `${CALLS} calls of ${CLIENTS} clients succeeded in ${((performance.now() - since) / 1_000).toFixed(1)} s.`,
+    `${CALLS} calls of ${CLIENTS} clients succeeded in ${seconds(performance.now() - since, 1)}.`,
   );
 }

@@ -1,3 +1,4 @@
+import { utcText } from '../../format.js';
 import { counted } from '../../../src/util/format.js';
 import { colours } from '../../report/styles.js';
 import { markup, trusted, type Markup } from '../../report/markup.js';
@@ -57,7 +58,7 @@ function head(result: GradeResult): Markup {
 <p class="tally">${count('pass')} assertions hold, ${count('fail')} do not, ${count('notReached')} were not reached${count('notMeasured') > 0 ? `, ${count('notMeasured')} not measured` : ''}.</p>
 ${[...notesOf(result), triedText(result)].map((note) => (note === undefined ? undefined : markup`<p class="note">${note}</p>`))}</div>
 </header>
-<dl class="run"><div><dt>Started with</dt><dd><code>${start}</code></dd></div><div><dt>Began</dt><dd>${startedAt.replace('T', ' ').replace(/\.\d+Z$/, ' UTC')}</dd></div><div><dt>Lasted</dt><dd>${durationText(result)}</dd></div><div><dt>Machine</dt><dd>${machine}</dd></div></dl>`;
+<dl class="run"><div><dt>Started with</dt><dd><code>${start}</code></dd></div><div><dt>Began</dt><dd>${utcText(startedAt)}</dd></div><div><dt>Lasted</dt><dd>${durationText(result)}</dd></div><div><dt>Machine</dt><dd>${machine}</dd></div></dl>`;
 }
 
 function bar({ title, points, pointsMax }: ScoredPart): Markup {
@@ -72,7 +73,7 @@ function failureCard(row: Row, { manyClients, preamble }: GradeResult): Markup {
     details.length === 0
       ? undefined
       : markup`<details open><summary>What was called, and answered</summary><pre class="calls">${details.join('\n')}</pre></details>`;
-  return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>${pointsText(pointsMax)} ${pointsMax === 1 ? 'point' : 'points'}</small></h3>
+  return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>${counted(pointsMax, 'point')}</small></h3>
 <p class="seen">${summary}</p>${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
 ${calls}${
     manyClients !== null && isOfMany(row)

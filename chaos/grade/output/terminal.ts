@@ -1,3 +1,4 @@
+import { seconds } from '../../format.js';
 import { coloured, wrapped } from '../../../src/cli/table.js';
 import type { Assertion } from '../assertions/assertion.js';
 import type { ExamListener } from '../examRun.js';
@@ -45,8 +46,9 @@ export class Terminal implements ExamListener {
   }
 
   onRepeat(stallMs: number): void {
-    const seconds = (stallMs / 1_000).toFixed(1);
-    this.indented(`The machine let nobody run for ${seconds} s. What failed meanwhile is tried again.`);
+    this.indented(
+      `The machine let nobody run for ${seconds(stallMs, 1)}. What failed meanwhile is tried again.`,
+    );
   }
 
   onJudged({ id, title }: Assertion, judgement: Judgement): void {

@@ -12,7 +12,7 @@ import {
 import { type Subject, until } from '../subject/subject.js';
 import { judgeLosses } from './idle.js';
 import { type Lab, StepEnded } from './lab.js';
-import { otherLeader, seconds } from './starts.js';
+import { otherLeader, limitText } from './starts.js';
 import { type Step, type Verdicts, notAFault } from './step.js';
 
 const REPLICATED_MS = 2_000;
@@ -152,7 +152,7 @@ async function replicated(lab: Lab, verdicts: Verdicts, leader: Subject, file: s
     'replicated',
     all === true
       ? undefined
-      : `Version ${version} of "${file}" was answered ${replyText(reply)}; ${seconds(lab, REPLICATED_MS)} later the servers have versions ${seen}.`,
+      : `Version ${version} of "${file}" was answered ${replyText(reply)}; ${limitText(lab, REPLICATED_MS)} later the servers have versions ${seen}.`,
     `All servers had version ${version} after ${Math.round(performance.now() - since)} ms.`,
   );
 }

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { asTruth, replyText, updateSays } from '../subject/reply.js';
 import { OWN_CALL_MS, until, type Subject } from '../subject/subject.js';
 import { StepEnded, type Lab } from './lab.js';
-import { otherLeader, seconds } from './starts.js';
+import { otherLeader, limitText } from './starts.js';
 import { notAFault, unacknowledgedText, type Step, type Verdicts } from './step.js';
 
 const CATCH_UP_MS = 2_000;
@@ -135,7 +135,7 @@ async function catchesUp(lab: Lab, verdicts: Verdicts, follower: Subject, file: 
     'catches-up',
     caught === true
       ? undefined
-      : `Server ${follower.id} was restored ${seconds(lab, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
+      : `Server ${follower.id} was restored ${limitText(lab, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
     `The restored server had the latest version after ${ms} ms.`,
   );
 }
@@ -177,7 +177,7 @@ export const leaderCrash: Step = {
     if (next === undefined) {
       verdicts.fail(
         'next-leader',
-        `Server ${old.id} led and was crashed; no other server led within ${seconds(lab)}.`,
+        `Server ${old.id} led and was crashed; no other server led within ${limitText(lab)}.`,
       );
       await old.call('restore');
       throw new StepEnded('Nobody led after the leader was crashed.');

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../../src/raft/config.js';
 import { listed } from '../../../src/util/format.js';
 import { asTruth, replyText } from '../subject/reply.js';
 import { Subject, until } from '../subject/subject.js';
@@ -45,7 +46,7 @@ export class Lab {
   }
 
   get majority(): number {
-    return Math.floor(this.subjects.length / 2) + 1;
+    return majorityOf(this.subjects.length);
   }
 
   subject(id: number): Subject {

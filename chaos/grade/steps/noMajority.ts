@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { seconds } from '../../format.js';
 import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
 import { ELECTION_MS, StepEnded, type Lab } from './lab.js';
-import { seconds } from './starts.js';
+import { limitText } from './starts.js';
 import type { Step, Verdicts } from './step.js';
 
 /** Some servers give up waiting after a few seconds and report success. */
@@ -53,7 +54,7 @@ export const noMajority: Step = {
       verdicts.hold(
         id,
         early,
-        `${name} still waited after ${WAIT_MS / 1_000} s with ${lab.subjects.length - down.length} of ${lab.subjects.length} servers up.`,
+        `${name} still waited after ${seconds(WAIT_MS)} with ${lab.subjects.length - down.length} of ${lab.subjects.length} servers up.`,
       );
     }
     await ending(lab, verdicts, { leader, back: down[0], calls, file, stored });
@@ -68,7 +69,7 @@ function wait(id: string, name: string, promise: Promise<Reply>): BlockedCall {
 
 function earlyText(lab: Lab, leader: Subject, down: readonly Subject[], name: string, reply: Reply): string {
   const up = lab.subjects.length - down.length;
-  return `${name} at the leader, server ${leader.id}, gave ${replyText(reply)} after ${(reply.ms / 1_000).toFixed(1)} s, with ${up} of ${lab.subjects.length} servers up: it has to wait for a majority.`;
+  return `${name} at the leader, server ${leader.id}, gave ${replyText(reply)} after ${seconds(reply.ms, 1)}, with ${up} of ${lab.subjects.length} servers up: it has to wait for a majority.`;
 }
 
 async function othersServed(
@@ -148,7 +149,7 @@ function endProblem(
   { id, name, reply }: BlockedCall,
   { file, stored, hasSameLeader }: { file: string; stored: string; hasSameLeader: boolean },
 ): string | undefined {
-  if (reply === undefined) return `${name} has no answer ${seconds(lab)} after a majority was back.`;
+  if (reply === undefined) return `${name} has no answer ${limitText(lab)} after a majority was back.`;
   if (reply.kind !== 'value') return hasSameLeader ? `${name} ended in ${replyText(reply)}.` : undefined;
   // An answer that is neither True nor False, or is not a map, is left to the assertions on the form of answers.
   if (id === 'update-waits' && updateSays(reply) === 'refused')

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import type { Subject } from '../subject/subject.js';
 import { StepEnded, type Lab } from './lab.js';
-import { seconds } from './starts.js';
+import { limitText } from './starts.js';
 import type { Step } from './step.js';
 
 /** The time for an uncommittable entry to reach the servers that it can: two heartbeats of half a second. */
@@ -86,7 +86,7 @@ export const oldTerms: Step = {
 function noneLed(lab: Lab, restored: readonly Subject[]): StepEnded {
   const ids = restored.map(({ id }) => id).sort();
   return new StepEnded(
-    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them led within ${seconds(lab)}.`,
+    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them led within ${limitText(lab)}.`,
   );
 }
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
 import { NO_LEADER_MS } from './lab.js';
-import { seconds } from './starts.js';
+import { limitText } from './starts.js';
 import type { Step } from './step.js';
 
 const WAIT_MS = 1_500;
@@ -24,7 +24,7 @@ export const fourServers: Step = {
     await lab.cluster.start(2);
     const first = await lab.leader();
     if (first === undefined) {
-      verdicts.fail('even-number', `Servers 0, 1 and 2 of four run, and none led within ${seconds(lab)}.`);
+      verdicts.fail('even-number', `Servers 0, 1 and 2 of four run, and none led within ${limitText(lab)}.`);
       return;
     }
     await lab.cluster.start(3);
@@ -50,7 +50,7 @@ export const oneServer: Step = {
     await lab.cluster.start(0);
     const first = await lab.leader();
     if (first === undefined) {
-      verdicts.fail('one-of-one', `A single server did not lead within ${seconds(lab)}.`);
+      verdicts.fail('one-of-one', `A single server did not lead within ${limitText(lab)}.`);
       return;
     }
     const file = lab.newFile();
@@ -63,7 +63,7 @@ export const oneServer: Step = {
       reply.kind !== 'value' || updateSays(reply) === 'refused'
         ? `An update at a single server gave ${replyText(reply)}.`
         : again === undefined
-          ? `A single server was crashed and restored, and did not lead within ${seconds(lab)}.`
+          ? `A single server was crashed and restored, and did not lead within ${limitText(lab)}.`
           : version !== 1
             ? `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`
             : undefined;

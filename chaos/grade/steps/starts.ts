@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { asTruth, replyText } from '../subject/reply.js';
@@ -29,7 +30,7 @@ export const starts: Step = {
     await lab.cluster.start(2);
     const first = await lab.leader();
     if (first === undefined)
-      verdicts.fail('third-elects', `Servers 0, 1 and 2 run, and none of them led within ${seconds(lab)}.`);
+      verdicts.fail('third-elects', `Servers 0, 1 and 2 run, and none of them led within ${limitText(lab)}.`);
     else await isAlone(lab, verdicts, first.leader.id, first.ms);
     await lab.cluster.start(3);
     await lab.cluster.start(4);
@@ -47,7 +48,7 @@ async function staysWithout(lab: Lab, verdicts: Verdicts, id: string, running: n
   const says = await lab.subject(0).call('isLeader');
   if (problem === undefined && asTruth(says) === undefined)
     verdicts.fail(id, `Server 0 does not say whether it leads: isLeader gave ${replyText(says)}.`);
-  else verdicts.hold(id, problem, `${who}; nobody led for ${NO_LEADER_MS / 1_000} s.`);
+  else verdicts.hold(id, problem, `${who}; nobody led for ${seconds(NO_LEADER_MS)}.`);
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */
@@ -106,9 +107,8 @@ export async function otherLeader(
   }
 }
 
-export function seconds(lab: Lab, ms: number = ELECTION_MS): string {
-  const limit = `${ms / 1_000} s`;
-  return lab.allowance === 1
-    ? limit
-    : `${((ms * lab.allowance) / 1_000).toFixed(1)} s (${limit}, and more for a slow machine)`;
+/** A time limit as text, extended by the allowance for this machine. */
+export function limitText(lab: Lab, ms: number = ELECTION_MS): string {
+  if (lab.allowance === 1) return seconds(ms);
+  return `${seconds(ms * lab.allowance, 1)} (${seconds(ms)}, extended for a slow machine)`;
 }

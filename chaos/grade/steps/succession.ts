@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listed } from '../../../src/util/format.js';
+import { seconds } from '../../format.js';
 import { replyText, updateSays } from '../subject/reply.js';
 import { until, type Subject } from '../subject/subject.js';
 import { NO_LEADER_MS, StepEnded, type Lab } from './lab.js';
-import { seconds } from './starts.js';
+import { limitText } from './starts.js';
 import { unacknowledgedText, type Step } from './step.js';
 
 const LATE_MS = 2_000;
@@ -29,7 +31,7 @@ export const succession: Step = {
     } else {
       verdicts.pass(
         'next-leader',
-        `Each of ${crashed.length - 1} leaders that were crashed had a successor within ${seconds(lab)}.`,
+        `Each of ${crashed.length - 1} leaders that were crashed had a successor within ${limitText(lab)}.`,
       );
       const left = lab.subjects.filter(({ id }) => !crashed.includes(id));
       const leader = await lab.anyLeaderWithin(left, NO_LEADER_MS);
@@ -37,14 +39,14 @@ export const succession: Step = {
       verdicts.hold(
         'no-majority-no-leader',
         leader === undefined ? undefined : `${up}, and server ${leader} leads.`,
-        `${up}; nobody led for ${NO_LEADER_MS / 1_000} s.`,
+        `${up}; nobody led for ${seconds(NO_LEADER_MS)}.`,
       );
     }
     for (const subject of lab.subjects) await subject.call('crash');
     for (const subject of lab.subjects) await subject.call('restore');
     const next = await lab.leader();
     if (next === undefined)
-      throw new StepEnded(`All servers were crashed and restored, and nobody led within ${seconds(lab)}.`);
+      throw new StepEnded(`All servers were crashed and restored, and nobody led within ${limitText(lab)}.`);
     if (updateSays(written) !== 'applied') throw new StepEnded(unacknowledgedText(file, first, written));
     await sleep(300);
     const again = await next.leader.update(lab.newFile(), 1, ['after all']);
@@ -78,7 +80,7 @@ async function crashLeaders(
     const next = await lab.leader((id) => !crashed.includes(id));
     if (next === undefined) {
       onMissing(
-        `Server ${leader.id} led and was crashed, ${lab.subjects.length - crashed.length} of ${lab.subjects.length} servers were up, and none of them led within ${seconds(lab)}.`,
+        `Server ${leader.id} led and was crashed, ${lab.subjects.length - crashed.length} of ${lab.subjects.length} servers were up, and none of them led within ${limitText(lab)}.`,
       );
       return undefined;
     }
@@ -101,7 +103,7 @@ export const killedLeaders: Step = {
       if (next === undefined) {
         verdicts.fail(
           'killed-leaders',
-          `The process of server ${leader.id}, which led, was killed; nobody else led within ${seconds(lab)}.`,
+          `The process of server ${leader.id}, which led, was killed; nobody else led within ${limitText(lab)}.`,
         );
         return;
       }
@@ -116,7 +118,7 @@ export const killedLeaders: Step = {
     verdicts.hold(
       'killed-leaders',
       wrong === undefined ? undefined : `${up}, and server ${wrong} leads.`,
-      `Successors led after ${times.join(' and ')} ms; with ${left.length} processes left nobody led.`,
+      `Successors led after ${listed(times)} ms; with ${left.length} processes left nobody led.`,
     );
   },
 };
