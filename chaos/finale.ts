@@ -13,7 +13,7 @@ import type { Cluster } from './cluster/cluster.js';
 import type { ServerId } from '../lab/runRecord.js';
 
 const EQUAL_MS = 10_000;
-/** The time that replicas get to converge before the last read. Slower ones are judged after all reads. */
+/** The time that replicas get to converge before the last read. Slower ones are checked after all reads. */
 const SPREAD_MS = 3_000;
 const LOOK_EVERY_MS = 100;
 const IDLE_MS = 3_000;

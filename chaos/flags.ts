@@ -23,14 +23,14 @@ export interface Flags {
 /** Adds all flags of the monkey. Their combinations are checked elsewhere. */
 export function addFlags(command: Command): Command {
   return command
-    .option('--managed', 'start a cluster of its own on free ports of this machine, and end it afterwards')
+    .option('--managed', 'start a cluster on free ports of this machine, and stop it afterwards')
     .option('--servers <n>', 'with --managed: number of servers (default: 5)', whole(1, 10))
     .option('--data-dir <dir>', 'with --managed: the servers keep their state in DIR/serverN')
-    .option('--scenario <name>', 'play this story instead of random faults')
-    .option('--list', 'list the stories')
+    .option('--scenario <name>', 'run this scenario instead of random faults')
+    .option('--list', 'list the scenarios')
     .option(
       '--seed <n>',
-      'decides what is done, but not the timing in real life (default: a new one)',
+      'seed of the faults and operations; it does not fix their timing (default: random)',
       whole(0, 2 ** 32 - 1),
     )
     .option('--duration <seconds>', 'length of the run', whole(1, 86_400), 60)
@@ -43,17 +43,17 @@ export function addFlags(command: Command): Command {
     .option('--files <n>', 'number of files that the clients share', whole(1, 100), 5)
     .option(
       '--faults <list>',
-      'random mode: crash, leader, majority, partition, isolate, one-way, bridge, flaky, and with --managed kill, pause',
+      'without --scenario: faults to inject, separated by commas: crash, leader, majority, partition, isolate, one-way, bridge, flaky, and with --managed kill, pause',
     )
     .option(
       '--at-most-down <n>',
-      'random mode: most servers that are down at a time (default: a minority, now and then a majority on purpose)',
+      'without --scenario: maximum number of servers down at once (default: a minority, except during the fault "majority")',
       whole(0, 100),
     )
     .option('--out <dir>', 'where the results go (default: chaos-results/DATE-SCENARIO-SEED)')
     .option(
       '--write-evaluation <file>',
-      'scenario evaluation: write the statuses and what they mean to FILE, as Markdown',
+      'run the scenario "evaluation", and write the statuses of the servers, with explanations, to FILE as Markdown',
     )
     .option('--server-program <file>', 'with --managed: run this JavaScript file as the server');
 }
@@ -78,12 +78,12 @@ export function splitArguments(all: readonly string[]): {
     : { own: all.slice(0, place), serverFlags: all.slice(place + 1) };
 }
 
-/** The words that start the monkey from the current folder. */
+/** The command that starts the monkey from the current folder. */
 export function monkeyCommand(): string {
   return toolCommand('chaos', fileURLToPath(new URL('main.js', import.meta.url)));
 }
 
-/** The command that repeats the run: the original arguments, plus the seed that was drawn. */
+/** The command that repeats the run: the original arguments, plus the seed that was generated. */
 export function commandLine(own: readonly string[], serverFlags: readonly string[], seed: number): string {
   const hasSeed = own.some((word) => word === '--seed' || word.startsWith('--seed='));
   const words = [

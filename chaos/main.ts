@@ -22,7 +22,7 @@ import { runChaos, type RunSettings } from './run.js';
 import type { RunRecord } from '../lab/runRecord.js';
 import { storyFrom, type Story } from './story.js';
 
-/** The exit codes: verdicts without a FAIL, with one, wrong usage, or no run at all. */
+/** The exit codes: no check failed, a check failed, wrong usage, or nothing was checked. */
 const EXIT = { pass: 0, fail: 1, usage: 2, noRun: 3 } as const;
 
 const SERVERS = 5;
@@ -34,11 +34,11 @@ const { own, serverFlags } = splitArguments(process.argv.slice(2));
 function createProgram(): Command {
   const program = new Command('chaos')
     .description(
-      'Inject faults into a SurfStore cluster while clients use it, and judge whether the cluster kept its promises. ' +
-        'Flags after a -- at the end go to the servers of --managed.',
+      'Inject faults into a SurfStore cluster while clients use it, and check whether the cluster kept its guarantees. ' +
+        'With --managed, flags after -- are passed to the servers.',
     )
     .configureHelp({ commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
-    .argument('[config]', 'cluster file of a running cluster, whose files and keys the monkey does not touch')
+    .argument('[config]', 'cluster file of a running cluster; its existing files and keys are not touched')
     .configureOutput({
       outputError: (text, write) => write(`chaos: ${text.trim().replace(/^error: /, '')} (see --help)\n`),
     })
@@ -88,11 +88,11 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   }
 }
 
-/** A run that judged nothing has not shown that anything works. */
+/** A run in which no check was decided has not shown that anything works. */
 function exitCodeOf({ checks }: RunRecord): number {
   if (checks.some(({ verdict }) => verdict === 'fail')) return EXIT.fail;
   if (checks.some(({ verdict }) => verdict === 'pass')) return EXIT.pass;
-  process.stderr.write('chaos: nothing could be judged\n');
+  process.stderr.write('chaos: no check could be decided\n');
   return EXIT.noRun;
 }
 
@@ -105,7 +105,7 @@ function checkUsage(config: string | undefined, flags: Flags): void {
     (name) => flags[name] !== undefined,
   );
   if (foreign || serverFlags.length > 0)
-    throw new UsageError('--servers, --data-dir and flags for servers go with --managed');
+    throw new UsageError('--servers, --data-dir, --server-program and flags after -- require --managed');
 }
 
 function startCluster(flags: Flags, { needsDisk }: Story, out: string): Promise<Cluster> {
@@ -131,7 +131,7 @@ function settingsOf(
   const nameFor = (name: string): string => `${name}${suffix}`;
   if (flags.faults?.split(',').includes('kill') === true && !cluster.durable) {
     process.stderr.write(
-      'chaos: without --data-dir a killed server has forgotten its log and its vote: acknowledged updates may be lost\n',
+      'chaos: without --data-dir a killed server loses its log and its vote, so acknowledged updates may be lost\n',
     );
   }
   return {
@@ -149,8 +149,8 @@ function settingsOf(
 }
 
 /**
- * Ctrl-C ends the story; a second one ends everything immediately. `timeout` may deliver its one signal twice: a signal
- * within a second counts as the same one.
+ * Ctrl-C ends the scenario; a second one ends everything immediately. `timeout` may deliver its one signal twice: a
+ * signal within a second counts as the same one.
  *
  * @param config the cluster file, if the servers outlive the monkey
  */
@@ -164,7 +164,7 @@ function interruption(config: string | undefined): AbortSignal {
         if (config !== undefined) process.stderr.write(leftBehind(config));
         process.exit(EXIT.noRun);
       }
-      process.stderr.write('\nchaos: healing everything; press Ctrl-C again to end at once\n');
+      process.stderr.write('\nchaos: healing all faults; press Ctrl-C again to exit immediately\n');
       firstAt = performance.now();
       controller.abort();
     });
@@ -174,8 +174,8 @@ function interruption(config: string | undefined): AbortSignal {
 
 function leftBehind(config: string): string {
   return (
-    '\nchaos: servers may stay crashed, or cut off from others: restore them with ' +
-    `surfstore restore ${config} all; to heal their links too, run the monkey again, which heals everything first\n`
+    '\nchaos: servers may still be crashed or cut off from each other. Restore them with ' +
+    `surfstore restore ${config} all; to heal their links too, run the monkey again, which heals all faults first\n`
   );
 }
 

@@ -1,7 +1,7 @@
 import type { SeenStatus } from './calls/answers.js';
 import type { RunMs, ServerId } from '../lab/runRecord.js';
 
-/** An observation that the story recorded for the evaluation. */
+/** An observation that the scenario recorded for the evaluation. */
 export type Note =
   | {
       readonly kind: 'statuses';
@@ -21,7 +21,7 @@ export type Note =
       readonly server: ServerId | null;
     };
 
-/** Whether an expectation of the story was met. */
+/** Whether an expectation of the scenario was met. */
 export interface ExpectationResult {
   readonly at: RunMs;
   readonly isMet: boolean;

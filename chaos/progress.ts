@@ -37,7 +37,7 @@ export class Progress {
 }
 
 function glanceText({ at, leader, down, operations, doing }: Glance): string {
-  const leads = leader === undefined ? 'no leader' : `server ${leader} leads`;
+  const leads = leader === undefined ? 'no leader' : `leader: server ${leader}`;
   const ill = down.length === 0 ? 'all up' : `down: ${down.join(', ')}`;
   return `${seconds(at, 0)}, ${counted(operations, 'operation')}, ${leads}, ${ill}; ${doing}`;
 }

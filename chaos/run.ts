@@ -22,8 +22,8 @@ import { electionsOf, leaderGaps } from './watch/leaderGaps.js';
 import { Watcher } from './watch/watcher.js';
 
 /**
- * How long the story waits for the first leader, and the last read for a leader. Whether it came in time is judged as
- * for any other election.
+ * How long the scenario waits for the first leader, and the last read for a leader. Whether it came in time is checked
+ * as for any other election.
  */
 const LEADER_MS = 6_000;
 /** How long pending calls get after healing. */
@@ -35,9 +35,9 @@ export interface RunSettings {
   readonly scenario: string;
   readonly shows: string;
   readonly steps: readonly Step[];
-  /** Whether the story is repeated until the time is up. */
+  /** Whether the scenario is repeated until the time is up. */
   readonly repeats: boolean;
-  /** Whether the story is cut short when the time is up; otherwise it runs to its end once. */
+  /** Whether the scenario is cut short when the time is up; otherwise it runs to its end once. */
   readonly breaksOff: boolean;
   readonly seed: number;
   readonly durationMs: number;
@@ -57,7 +57,7 @@ export interface RunSettings {
   /** Whether the run is part of a larger one. If so, it shows no progress, and counts no messages at the end. */
   readonly isPart?: boolean;
   readonly command: string;
-  /** Aborted by Ctrl-C: the story ends, everything is healed and judged. */
+  /** Aborted by Ctrl-C: the scenario ends, all faults are healed, and the checks run. */
   readonly interrupted: AbortSignal;
 }
 
@@ -67,9 +67,9 @@ interface RunResult {
 }
 
 /**
- * Lets the monkey loose on a cluster, heals it, and judges what was observed.
+ * Injects faults into a cluster, heals them, and checks what was observed.
  *
- * @throws ClusterError when the servers do not have what the story needs; all faults are still undone
+ * @throws ClusterError when the servers do not have what the scenario needs; all faults are still undone
  */
 export async function runChaos(cluster: Cluster, settings: RunSettings): Promise<RunResult> {
   const run = new Run(cluster, settings);

@@ -25,22 +25,24 @@ export interface Story extends Pick<
 const RANDOM = 'random';
 
 /**
- * The scenario that was named, or a random story.
+ * The scenario that was named, or random faults.
  *
  * @throws UsageError
  */
 export function storyFrom(flags: Flags, servers: number, seed: number, dialect: Dialect): Story {
   const name = flags.scenario ?? (flags.writeEvaluation === undefined ? RANDOM : 'evaluation');
   if (flags.writeEvaluation !== undefined && name !== 'evaluation')
-    throw new UsageError('--write-evaluation goes with --scenario evaluation');
+    throw new UsageError('--write-evaluation requires --scenario evaluation');
   if (name === RANDOM) return randomStory(flags, servers, seed, dialect);
   if (flags.faults !== undefined || flags.atMostDown !== undefined)
-    throw new UsageError('--faults and --at-most-down go with random mode, not with --scenario');
+    throw new UsageError('--faults and --at-most-down cannot be combined with --scenario');
   const scenario = scenarios.find((known) => known.name === name);
   if (scenario === undefined) throw new UsageError(`there is no scenario ${name}: see --list`);
   const story = storyOf(scenario, flags, servers);
   if (dialect !== 'own' && story.steps.some(cutsLinks))
-    throw new UsageError(`scenario ${name} cuts links: the servers have no surfstore.makeUnreachableFrom`);
+    throw new UsageError(
+      `scenario ${name} cuts links, but the servers have no surfstore.makeUnreachableFrom`,
+    );
   return story;
 }
 
@@ -58,7 +60,7 @@ function storyOf(scenario: Scenario, flags: Flags, servers: number): Story {
   if (needs.length > 0 && flags.managed !== true)
     throw new UsageError(`scenario ${name} stops processes: it needs --managed`);
   if (servers < serversMin || servers > serversMax)
-    throw new UsageError(`scenario ${name} needs ${serversText(scenario)}, there are ${servers}`);
+    throw new UsageError(`scenario ${name} needs ${serversText(scenario)}, but the cluster has ${servers}`);
   return {
     scenario: name,
     shows,
@@ -87,7 +89,7 @@ function randomStory(flags: Flags, servers: number, seed: number, dialect: Diale
   });
   return {
     scenario: RANDOM,
-    shows: `One misfortune after the other, drawn from seed ${seed}: ${faults.join(', ')}.`,
+    shows: `One random fault after another, generated from seed ${seed}: ${faults.join(', ')}.`,
     steps: [...steps, { wait: flags.duration }],
     repeats: false,
     breaksOff: true,
@@ -96,7 +98,10 @@ function randomStory(flags: Flags, servers: number, seed: number, dialect: Diale
   };
 }
 
-/** A killed in-memory server forgets its promises, so without disks `kill` is used only when it is named explicitly. */
+/**
+ * A killed in-memory server loses its log and its vote, so without disks `kill` is used only when it is named
+ * explicitly.
+ */
 function faultsFrom(flags: Flags): RandomFault[] {
   if (flags.faults === undefined) {
     return randomFaults.filter((fault) => {
@@ -109,7 +114,7 @@ function faultsFrom(flags: Flags): RandomFault[] {
   const unknown = names.find((name) => !isRandomFault(name));
   if (names.length === 0 || unknown !== undefined) {
     throw new UsageError(
-      `--faults: give some of ${randomFaults.join(', ')}; got ${JSON.stringify(flags.faults)}`,
+      `--faults: give one or more of ${randomFaults.join(', ')}; got ${JSON.stringify(flags.faults)}`,
     );
   }
   const faults = names.filter(isRandomFault);

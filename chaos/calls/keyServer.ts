@@ -59,7 +59,7 @@ export class KeyServer {
       patienceMs,
     });
     const id = /^\{"clientId":"([^"]+)"\}\s*$/.exec(text)?.[1];
-    if (id === undefined) throw new NoAnswerError(`the answer is no session: ${text.slice(0, 200)}`);
+    if (id === undefined) throw new NoAnswerError(`the answer contains no session id: ${text.slice(0, 200)}`);
     return id;
   }
 

@@ -3,7 +3,7 @@ import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
-/** Whether everything that the story expects came true; of no use to a story that expects nothing. */
+/** Whether all expectations of the scenario were met. Not run for a scenario without expectations. */
 export function asExpected({ expectations }: RunFacts): CheckResult {
   const name = 'the story goes as expected';
   const details = expectations.map(
@@ -11,13 +11,13 @@ export function asExpected({ expectations }: RunFacts): CheckResult {
   );
   const wrong = expectations.filter(({ isMet }) => !isMet);
   if (wrong.length > 0) {
-    const summary = `${wrong.length} of ${counted(expectations.length, 'expectation')} did not come true: ${wrong[0]?.text ?? ''}.`;
+    const summary = `${wrong.length} of ${counted(expectations.length, 'expectation')} failed: ${wrong[0]?.text ?? ''}.`;
     return { name, verdict: 'fail', summary, details };
   }
   return {
     name,
     verdict: 'pass',
-    summary: `${counted(expectations.length, 'expectation')} came true.`,
+    summary: `${expectations.length} of ${counted(expectations.length, 'expectation')} met.`,
     details,
   };
 }

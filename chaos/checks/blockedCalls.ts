@@ -18,16 +18,17 @@ interface CallWait {
   readonly attempt: Attempt;
   /** How long it waited while its server had no majority. */
   readonly blockedMs: number;
-  /** The longest time at a stretch that it waited while its server was one of a majority that hear one another. */
+  /** The longest uninterrupted wait while its server was part of a connected majority. */
   readonly servedMs: number;
-  /** The last such stretch: how long after the majority was back the wait ended. */
+  /** The last such wait: how long after the majority was back the wait ended. */
   readonly afterMs: number;
 }
 
 /**
- * Whether every call that waited was answered within 5 s of a majority being back, in so far as the server that it was sent to
- * stayed up and was one of that majority. Any answer will do, a fault too: what must not be is a call that is forgotten. One with a
- * deadline of its own is answered by then, majority or not, unless the process stands still or is gone.
+ * Whether every call that waited was answered within 5 s of a majority being back, provided that its server stayed up
+ * and was part of that majority. Any answer counts, including a fault: only a call that is never answered fails the
+ * check. A call with a deadline must be answered by then, with or without a majority, unless the process is paused or
+ * killed.
  */
 export function blockedCalls(facts: RunFacts): CheckResult {
   const name = 'blocked calls finish';
@@ -44,7 +45,7 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   const blocked = waited.filter(({ blockedMs }) => blockedMs > BLOCKED_MS);
   const details = [...forgotten, ...late];
   if (details.length > 0) {
-    const summary = `${counted(details.length, 'call')} had no answer in time: ${details[0] ?? ''}.`;
+    const summary = `${counted(details.length, 'call')} got no answer in time: ${details[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details };
   }
   if (blocked.length === 0)
@@ -54,7 +55,7 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   const longestWaitMs = Math.max(...blocked.map(({ blockedMs }) => blockedMs));
   const summary =
     `${counted(blocked.length, 'call')} waited for a majority, up to ${duration(longestWaitMs)}; ` +
-    `${answered.length} were answered, at most ${duration(longestMs)} after it was back; of the others the client gave up or the connection broke.`;
+    `${answered.length} of them got an answer, at most ${duration(longestMs)} after the majority was back. In any other case the client gave up or the connection broke.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
@@ -84,7 +85,7 @@ function waitedBy(
   return { attempt, blockedMs, servedMs, afterMs };
 }
 
-/** That cannot be asked of a server that was stopped or killed in the meantime. */
+/** Whether a call missed its deadline. A server that was paused or killed in the meantime is exempt. */
 function isLate(attempt: Attempt, { faults, endedAt }: RunFacts): boolean {
   const { server, sentAt, deadlineMs } = attempt;
   const until = attempt.endedAt ?? endedAt;

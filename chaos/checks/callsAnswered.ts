@@ -7,18 +7,18 @@ import { duration } from '../format.js';
 
 /** A server that leads again so soon after it stopped may have refused the call in between. */
 const SETTLED_MS = 1_000;
-/** The number of calls of a leader that may go wrong for reasons that cannot be seen from outside. */
+/** The number of calls to a leader that may fail for reasons that cannot be seen from outside. */
 const SPARED = 2;
 const SPARED_SHARE = 0.02;
-/** Every second client gives a call up after this long, whatever the machine. */
+/** Every second client times out after this long, even on a slow machine. */
 const GIVEN_UP_MS = 1_500;
 /** A majority that was up for this long could have answered something. */
 const ELECTED_MS = 6_000;
 
 /**
- * Whether calls come to a result while there is a leader and a majority. A fault is an answer that helps no client: a
- * server that refuses everything has broken no other promise. Only calls count that were made at a leader that led
- * before and after, and heard a majority all the while.
+ * Whether calls return results while there is a leader and a majority. Without this check, a server that answers
+ * everything with a fault would pass. A call counts only if its server was the leader before and after it, and was
+ * connected to a majority throughout.
  */
 export function callsAnswered(facts: RunFacts): CheckResult {
   const name = 'calls are answered';
@@ -28,7 +28,7 @@ export function callsAnswered(facts: RunFacts): CheckResult {
     .filter((attempt) => isAtSettledLeader(attempt, facts.samples, stretches))
     .filter((attempt) => !wasGivenUpEarly(attempt, facts.allowance));
   const unanswered = judged.filter(({ gaveResult }) => !gaveResult);
-  const figures = `${counted(judged.length, 'call')} of a leader with a majority`;
+  const figures = `${counted(judged.length, 'call')} to a leader with a majority`;
   const details = unanswered.map(attemptText);
   if (judged.length === 0) {
     const couldServe = stretches.some(
@@ -36,23 +36,23 @@ export function callsAnswered(facts: RunFacts): CheckResult {
     );
     if (ended.length === 0 || ended.some(({ gaveResult }) => gaveResult) || !couldServe)
       return { name, verdict: 'unknown', summary: unjudgedText(ended), details };
-    const summary = `None of ${counted(ended.length, 'call')} came to a result: ${ended[0]?.reason ?? 'no answer'}.`;
+    const summary = `None of ${counted(ended.length, 'call')} returned a result: ${ended[0]?.reason ?? 'no answer'}.`;
     return { name, verdict: 'fail', summary, details: ended.map(attemptText) };
   }
   if (unanswered.length > Math.max(SPARED, SPARED_SHARE * judged.length)) {
-    const summary = `${unanswered.length} of ${figures} came to no result: ${details[0] ?? ''}.`;
+    const summary = `${unanswered.length} of ${figures} returned no result: ${details[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details };
   }
-  const summary = `${judged.length - unanswered.length} of ${figures} came to a result.`;
+  const summary = `${judged.length - unanswered.length} of ${figures} returned a result.`;
   return { name, verdict: 'pass', summary, details };
 }
 
 function unjudgedText(ended: readonly Attempt[]): string {
-  if (ended.length === 0) return 'No call came to an end.';
+  if (ended.length === 0) return 'No call completed.';
   const results = ended.filter(({ gaveResult }) => gaveResult).length;
   return (
-    `${results} of ${counted(ended.length, 'call')} came to a result, but none can be judged: no server led, with a majority up, ` +
-    `from ${duration(SETTLED_MS)} before a call until ${duration(SETTLED_MS)} after it. A leader has to last longer.`
+    `${results} of ${counted(ended.length, 'call')} returned a result, but none can be checked: a call counts only if its server is the leader, with a majority up, ` +
+    `from ${duration(SETTLED_MS)} before a call until ${duration(SETTLED_MS)} after it.`
   );
 }
 

@@ -11,7 +11,7 @@ interface Sighting {
   readonly elements: readonly string[];
   /** As in `server 2, at the end`. */
   readonly where: string;
-  /** The read that saw it; undefined: a look at one server's own state. */
+  /** The read that saw it; undefined: a read of one server's local state. */
   readonly operation: number | undefined;
   /** After everything was healed and all clients had ended: nothing may be missing. */
   readonly isLast: boolean;
@@ -23,9 +23,9 @@ interface Problem {
 }
 
 /**
- * Whether every element that was written is where it belongs, once. No list that was ever seen holds an element twice,
- * one that was never written there, or one whose write certainly was not done; and in the end every acknowledged
- * element is in its list on every server, unless a put may have replaced it.
+ * Whether every written element is in its list exactly once. No observed list holds an element twice, one that was
+ * never written there, or one whose write certainly was not done; and in the end every acknowledged element is in its
+ * list on every server, unless a put may have replaced it.
  */
 export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
   const name = 'no lost and no doubled element';
@@ -35,12 +35,12 @@ export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
   const elements = acknowledged.reduce((sum, write) => sum + elementsOf(write).length, 0);
   const keys = new Set(acknowledged.map(({ key }) => key));
   const repeated = writes.filter(({ attempts }) => attempts > 1).length;
-  const figures = `${counted(elements, 'acknowledged element')} under ${counted(keys.size, 'key')}, ${counted(repeated, 'write')} of ${writes.length} sent more than once, ${counted(sightings.length, 'list')} seen`;
+  const figures = `${counted(elements, 'acknowledged element')} under ${counted(keys.size, 'key')}, ${counted(repeated, 'write')} of ${writes.length} sent more than once, ${counted(sightings.length, 'list')} read`;
 
   const problems = [...wrongElements(writes, sightings), ...lostElements(writes, acknowledged, sightings)];
   const [first] = problems;
   if (first !== undefined) {
-    const summary = `${counted(problems.length, 'element')} wrong: ${first.text}.`;
+    const summary = `${counted(problems.length, 'wrong or missing element')}: ${first.text}.`;
     const details = [figures, ...problems.map(({ text }) => text)];
     return { name, verdict: 'fail', summary, details, operations: first.operations };
   }
@@ -48,16 +48,16 @@ export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
     return {
       name,
       verdict: 'unknown',
-      summary: 'Nothing that was written to a key was acknowledged.',
+      summary: 'No write to a key was acknowledged.',
       details: [],
     };
   const seenLast = new Set(sightings.filter(({ isLast }) => isLast).map(({ key }) => key));
   const unseen = [...keys].filter((key) => !seenLast.has(key));
   if (unseen.length > 0) {
-    const summary = `Nobody gave ${counted(unseen.length, 'list')} of ${keys.size} at the end: ${figures}.`;
+    const summary = `${unseen.length} of ${counted(keys.size, 'list')} could not be read at the end: ${figures}.`;
     return { name, verdict: 'unknown', summary, details: [] };
   }
-  return { name, verdict: 'pass', summary: `Each element is there once: ${figures}.`, details: [] };
+  return { name, verdict: 'pass', summary: `No element was lost or duplicated: ${figures}.`, details: [] };
 }
 
 function isWrite(operation: RunOperation): operation is Write {
@@ -80,7 +80,7 @@ function seenBy(operation: RunOperation): Sighting[] {
   return [{ key, elements: asElements(outcome.value ?? []), where, operation: id, isLast }];
 }
 
-/** One that is behind has lost nothing: it is not equal to the others, which is another check. */
+/** A replica that lags behind has lost nothing; the check "replicas are equal" reports the difference. */
 function seenOn(replicas: readonly (Replica | undefined)[]): Sighting[] {
   const there = replicas.filter((replica) => replica !== undefined);
   const latest = Math.max(0, ...there.map(({ lastApplied }) => lastApplied));
@@ -92,7 +92,7 @@ function seenOn(replicas: readonly (Replica | undefined)[]): Sighting[] {
   );
 }
 
-/** Elements that are in some list twice, or should not be there at all; each is told of once. */
+/** Elements that are in some list twice, or should not be there at all; each is reported once. */
 function wrongElements(writes: readonly Write[], sightings: readonly Sighting[]): Problem[] {
   const writers = new Map<string, Write>();
   for (const write of writes) for (const element of elementsOf(write)) writers.set(element, write);
@@ -105,7 +105,7 @@ function wrongElements(writes: readonly Write[], sightings: readonly Sighting[])
       const writer = writers.get(element);
       const wrong = whatIsWrong(writer?.key === key ? writer : undefined, times);
       if (wrong === undefined) continue;
-      const text = `${where} saw "${element}" ${wrong} in "${key}"${writer === undefined ? '' : `, written by ${told(writer)}`}`;
+      const text = `${where} saw "${element}"${wrong} in "${key}"${writer === undefined ? '' : `, written by ${told(writer)}`}`;
       problems.set(element, { text, operations: ids(writer?.id, operation) });
     }
   }
@@ -113,13 +113,13 @@ function wrongElements(writes: readonly Write[], sightings: readonly Sighting[])
 }
 
 function whatIsWrong(writer: Write | undefined, times: number): string | undefined {
-  if (times > 1) return times === 2 ? 'twice' : `${times} times`;
-  if (writer === undefined) return ', which nobody wrote there,';
-  if (writer.outcome.status === 'failed') return ', which certainly was not written,';
+  if (times > 1) return times === 2 ? ' twice' : ` ${times} times`;
+  if (writer === undefined) return ', which no client wrote to that key,';
+  if (writer.outcome.status === 'failed') return ', whose write is known to have failed,';
   return undefined;
 }
 
-/** Acknowledged elements that a last look did not find; each is told of once. */
+/** Acknowledged elements that a final read did not find; each is reported once. */
 function lostElements(
   writes: readonly Write[],
   acknowledged: readonly Write[],
@@ -142,7 +142,7 @@ function lostElements(
   });
 }
 
-/** One of unknown outcome may take effect at any later time. */
+/** A put with an unknown outcome may take effect at any later time. */
 function mayComeAfter(put: Write, write: Write): boolean {
   return put.outcome.status === 'unknown' || put.returnedAt === null || put.returnedAt >= write.invokedAt;
 }

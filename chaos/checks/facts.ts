@@ -26,7 +26,7 @@ export interface Replica {
   readonly lists: Readonly<Record<string, readonly string[] | null>>;
 }
 
-/** All replicas, looked at until they were equal or the time was up; undefined: a server that gave no answer. */
+/** All replicas, polled until they were equal or the time was up; undefined: a server that gave no answer. */
 export interface Replicas {
   readonly afterMs: number;
   readonly replicas: readonly (Replica | undefined)[];
@@ -39,10 +39,10 @@ export interface IdleTraffic {
   readonly received: readonly number[];
 }
 
-/** Everything that the checks judge. */
+/** The input of the checks. */
 export interface RunFacts {
   readonly serverCount: number;
-  /** The calls that the servers offer: those of the assignment tell no terms, and have no keys. */
+  /** The calls that the servers offer: servers of the assignment report no terms, and have no keys. */
   readonly dialect: Dialect;
   readonly faults: readonly FaultSpan[];
   readonly samples: readonly StatusSample[];
@@ -57,7 +57,7 @@ export interface RunFacts {
   readonly idle: IdleTraffic | undefined;
   /** Faults that could not be healed at the end, and servers that died on their own, one line each. */
   readonly unhealed: readonly string[];
-  /** A change may have been seen this much too late. */
+  /** The longest time between two polls of a server: a change may have been seen this much too late. */
   readonly blindMs: number;
   /** By how much longer an election or an answer may take on this machine; at least 1. */
   readonly allowance: number;

@@ -5,12 +5,12 @@ import { duration } from '../format.js';
 /** "A node receives on the order of 10 RPCs per second or fewer." */
 const PER_SECOND_MAX = 10;
 
-/** Whether the servers leave each other alone while no client calls. */
+/** Whether the servers send each other few messages while no client is active. */
 export function idleTraffic({ idle }: RunFacts): CheckResult {
   const name = 'few messages when idle';
   if (idle === undefined) {
     const summary =
-      'Not measured: servers do not count their messages; with --managed they are counted on the way.';
+      'Not measured: messages are counted only with --managed, by a proxy in front of each server.';
     return { name, verdict: 'unknown', summary, details: [] };
   }
   const rates = idle.received.map((count) => (1_000 * count) / idle.durationMs);

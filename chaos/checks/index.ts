@@ -14,8 +14,8 @@ import { standStill } from './standStill.js';
 import { withSingleStops } from '../format.js';
 
 /**
- * Every verdict of a run, in the order in which they are shown. A story that expects nothing is not judged by itself, and what
- * servers of the assignment do not have is not judged of them.
+ * The results of all applicable checks, in display order. A check is skipped if the scenario has no expectations for
+ * it, or if the servers lack the feature that it needs.
  */
 export function judge(facts: RunFacts): CheckResult[] {
   const isOwn = facts.dialect === 'own';

@@ -14,7 +14,7 @@ export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {
   }
   const terms = [...leaders]
     .sort(([a], [b]) => a - b)
-    // In order, whichever of them was looked at first.
+    // Sorted, so that the order of the polls does not matter.
     .map(([term, servers]) => ({ term, servers: [...servers].sort((a, b) => a - b) }));
   const details = terms.map(({ term, servers }) => `term ${term}: server ${servers.join(' and server ')}`);
   const doubled = terms.find(({ servers }) => servers.length > 1);
@@ -23,11 +23,11 @@ export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {
     const summary = `Term ${term} had ${servers.length} leaders: servers ${listed(servers)}.`;
     return { name, verdict: 'fail', summary, details };
   }
-  if (terms.length === 0) return { name, verdict: 'unknown', summary: 'Nobody was seen to lead.', details };
+  if (terms.length === 0) return { name, verdict: 'unknown', summary: 'No leader was observed.', details };
   return { name, verdict: 'pass', summary: `${counted(terms.length, 'term')} had one leader each.`, details };
 }
 
-/** How long an old leader may need to hear of its successor: a heartbeat or two, and the looks at both. */
+/** How long an old leader may need to hear of its successor: a heartbeat or two, plus the time to poll both. */
 const TOGETHER_MS = 2_000;
 
 interface Reign {
@@ -37,14 +37,14 @@ interface Reign {
 }
 
 /**
- * Whether never two servers led at the same time for longer than a leader needs to hear of another one, in the sight of a
- * majority each. This is as much as can be seen of servers that do not tell their terms.
+ * Whether no two servers were leaders, each heard by a majority, for longer than a leader needs to learn of another
+ * one. Nothing stricter can be checked for servers that do not report their terms.
  */
 export function oneLeaderAtATime(facts: RunFacts): CheckResult {
   const name = 'one leader at a time';
   const reigns = reignsOf(facts);
   const details = reigns.map(reignText);
-  if (reigns.length === 0) return { name, verdict: 'unknown', summary: 'Nobody was seen to lead.', details };
+  if (reigns.length === 0) return { name, verdict: 'unknown', summary: 'No leader was observed.', details };
   const stretches = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
   const limitMs = TOGETHER_MS + facts.blindMs;
   for (const [place, one] of reigns.entries()) {
@@ -52,14 +52,14 @@ export function oneLeaderAtATime(facts: RunFacts): CheckResult {
       if (one.leader === other.leader) continue;
       const together = longestTogether(one, other, stretches);
       if (together <= limitMs) continue;
-      const summary = `Servers ${one.leader} and ${other.leader} both led for ${duration(together)}: ${reignText(one)}; ${reignText(other)}.`;
+      const summary = `Servers ${one.leader} and ${other.leader} were both leaders for ${duration(together)}: ${reignText(one)}; ${reignText(other)}.`;
       return { name, verdict: 'fail', summary, details };
     }
   }
   return {
     name,
     verdict: 'pass',
-    summary: `${counted(reigns.length, 'leadership')} came one after the other.`,
+    summary: `${counted(reigns.length, 'period')} of leadership, and no lasting overlap while a majority could hear both leaders.`,
     details,
   };
 }
@@ -80,7 +80,7 @@ function reignsOf({ samples, endedAt }: RunFacts): Reign[] {
   return reigns.sort((a, b) => a.from - b.from);
 }
 
-/** The longest time at a stretch during which a majority could hear the one and the other. */
+/** The longest uninterrupted time during which each of the two leaders was heard by a majority. */
 function longestTogether(one: Reign, other: Reign, stretches: readonly Conditions[]): number {
   let longestMs = 0;
   let ms = 0;
@@ -98,7 +98,7 @@ function longestTogether(one: Reign, other: Reign, stretches: readonly Condition
 }
 
 function reignText({ leader, from, to }: Reign): string {
-  return `server ${leader} led from ${duration(from)} to ${duration(to)}`;
+  return `server ${leader} was the leader from ${duration(from)} to ${duration(to)}`;
 }
 
 /** The assignment's limit. */
@@ -110,7 +110,7 @@ export function leaderInTime({ gaps, blindMs, allowance }: RunFacts): CheckResul
   const late = gaps.filter((gap) => lengthOf(gap) > ELECTION_MS * allowance + blindMs);
   const details = gaps.map(gapText);
   if (late.length > 0) {
-    const summary = `${counted(late.length, 'time')} there was no leader in time: ${late.map(gapText).join('; ')}.`;
+    const summary = `${counted(late.length, 'election')} took too long: ${late.map(gapText).join('; ')}.`;
     return { name, verdict: 'fail', summary, details };
   }
   const elections = gaps.filter(({ elected }) => elected !== null);
@@ -119,7 +119,7 @@ export function leaderInTime({ gaps, blindMs, allowance }: RunFacts): CheckResul
   const { p50, p95, max } = lengths;
   const summary =
     `${counted(elections.length, 'election')}: p50 ${duration(p50)}, p95 ${duration(p95)}, longest ${duration(max)}` +
-    ` (seen with up to ${duration(blindMs)} between two looks).`;
+    ` (measured by polls up to ${duration(blindMs)} apart).`;
   return { name, verdict: 'pass', summary, details };
 }
 
@@ -128,10 +128,11 @@ function lengthOf({ neededAt, endedAt }: LeaderGap): number {
 }
 
 function gapText(gap: LeaderGap): string {
-  const after = `needed at ${duration(gap.neededAt)}`;
+  const after = `leader needed at ${duration(gap.neededAt)}`;
   const took = duration(lengthOf(gap));
-  if (gap.elected === null) return `${after}: none for ${took}, then no longer possible or the end`;
+  if (gap.elected === null)
+    return `${after}: none for ${took}, until an election was no longer possible or the run ended`;
   const { leader, term } = gap.elected;
-  // Servers of the assignment tell no terms.
-  return `${after}: server ${leader}${term === 0 ? '' : ` in term ${term}`} after ${took}`;
+  // Servers of the assignment report no terms.
+  return `${after}: server ${leader}${term === 0 ? '' : ` in term ${term}`} elected after ${took}`;
 }

@@ -11,7 +11,7 @@ export function linearizable({ operations }: RunFacts): CheckResult {
   const answered = operations.filter(({ outcome }) => outcome.status === 'ok').length;
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown').length;
   const onKeys = operations.filter((operation) => !isFileOperation(operation)).length;
-  const figures = `${counted(operations.length, 'operation')} (${onKeys} of them on keys), ${answered} answered, ${unknown} of unknown outcome`;
+  const figures = `${counted(operations.length, 'operation')} (${onKeys} of them on keys), ${answered} answered, ${unknown} with an unknown outcome`;
   if (verdict.ok === false) {
     return {
       name,
@@ -28,7 +28,7 @@ export function linearizable({ operations }: RunFacts): CheckResult {
   return {
     name,
     verdict: 'pass',
-    summary: `There is an order that explains all answers: ${figures}.`,
+    summary: `One sequential order of the operations explains all answers: ${figures}.`,
     details: [],
   };
 }

@@ -5,12 +5,13 @@ import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
-/** After a fault took effect, messages that were under way may still arrive. */
+/** After a fault took effect, messages that were in flight may still arrive. */
 const UNDER_WAY_MS = 100;
 
 /**
- * Whether nothing was answered by a server that could not talk to a majority: neither updates nor reads, and no refusal of a
- * version either, since that it is wrong is only known to a majority. Calls of keys have a deadline, and may end in an error.
+ * Whether no server returned a result while it could not reach a majority. That covers updates, reads and refused
+ * versions, since only a majority knows that a version is wrong. Key/value calls have a deadline, and may end in an
+ * error.
  */
 export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
   const name = 'nothing is answered without a majority';
@@ -32,10 +33,10 @@ export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
     return {
       name,
       verdict: 'unknown',
-      summary: 'No server without a majority was asked anything.',
+      summary: 'No call was sent to a server without a majority.',
       details: [],
     };
-  const summary = `${counted(asked.length, 'call')} of servers without a majority got no result before there was one.`;
+  const summary = `${counted(asked.length, 'call')} went to a server without a majority, and none got a result while the majority was missing.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
@@ -48,7 +49,7 @@ function certain(span: FaultSpan): FaultSpan[] {
   );
 }
 
-/** Whether fewer than a majority can exchange anything with it. */
+/** Whether fewer than a majority can exchange messages with this running server. */
 function isAlone(stretch: Conditions, server: number): boolean {
   if (!stretch.isUp(server)) return false;
   const partners = stretch.servers.filter(
@@ -66,6 +67,6 @@ function hasEndedIn({ endedAt }: Attempt, stretch: Conditions): boolean {
 }
 
 function answerText({ operation, server, sentAt, endedAt }: Attempt): string {
-  const after = endedAt === null ? '' : ` ${duration(endedAt - sentAt)} after it was asked`;
-  return `server ${server} answered operation #${operation} at ${duration(endedAt ?? sentAt)},${after}`;
+  const after = endedAt === null ? '' : `, ${duration(endedAt - sentAt)} after the call`;
+  return `server ${server} answered operation #${operation} at ${duration(endedAt ?? sentAt)}${after}`;
 }

@@ -4,9 +4,9 @@ import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
 
 /**
- * Whether every acknowledged update is in the file's order of versions, as far as it was ever seen: the last map has no version
- * below it, and every read of its version saw its content. A version that every server tells is not lost, whatever the map says:
- * a stale map is a matter of linearizability.
+ * Whether no acknowledged update was lost: the final map has at least its version, and every read of that version
+ * returned its content. A version that every server reports is not lost, whatever the map says: a stale map is left to
+ * the linearizability check.
  */
 export function nothingLost({ operations, finalMap, replicas }: RunFacts): CheckResult {
   const name = 'nothing acknowledged is lost';
@@ -14,7 +14,12 @@ export function nothingLost({ operations, finalMap, replicas }: RunFacts): Check
   const count = counted(acknowledged.length, 'acknowledged update');
   const lastVersions = finalMap === undefined ? versionsOf(replicas) : versionsIn(finalMap);
   if (lastVersions === undefined)
-    return { name, verdict: 'unknown', summary: `Nobody gave the map at the end: ${count}.`, details: [] };
+    return {
+      name,
+      verdict: 'unknown',
+      summary: `No server returned the file map at the end: ${count}.`,
+      details: [],
+    };
   if (acknowledged.length === 0)
     return { name, verdict: 'unknown', summary: 'No update was acknowledged.', details: [] };
 
@@ -34,7 +39,7 @@ export function nothingLost({ operations, finalMap, replicas }: RunFacts): Check
     const summary = `${counted(losses.length, 'loss', 'losses')} among ${count}: ${losses[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details: losses };
   }
-  const summary = `All of ${count} of ${counted(files, 'file')} are there.`;
+  const summary = `Nothing was lost: ${count} of ${counted(files, 'file')}.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
@@ -42,7 +47,7 @@ function versionsIn(map: Readonly<Record<string, FileState>>): Readonly<Record<s
   return Object.fromEntries(Object.entries(map).map(([file, { version }]) => [file, version]));
 }
 
-/** Of servers whose map cannot be read: the highest version of each file that any of them has. */
+/** For servers whose map cannot be read: the highest version of each file that any of them has. */
 function versionsOf(replicas: RunFacts['replicas']): Readonly<Record<string, number>> | undefined {
   const there = replicas?.replicas.filter((replica) => replica !== undefined) ?? [];
   if (there.length === 0) return undefined;
@@ -86,5 +91,5 @@ function keyOf(file: string, version: number): string {
 }
 
 function told({ id, client, file, version, content }: Update): string {
-  return `#${id}: ${client} was told that version ${version} of "${file}" is ${content}`;
+  return `#${id}: ${client} wrote ${content} as version ${version} of "${file}", which was acknowledged`;
 }

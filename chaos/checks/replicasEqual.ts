@@ -4,14 +4,14 @@ import { counted } from '../../src/util/format.js';
 import type { Replica, RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
-/** Whether all servers had applied the same, within 10 s of everything being healed. */
+/** Whether all servers had the same applied state within 10 s of everything being healed. */
 export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResult {
   const name = 'replicas are equal';
   if (seen === undefined)
-    return { name, verdict: 'unknown', summary: 'Nobody looked at them.', details: unhealed };
+    return { name, verdict: 'unknown', summary: 'The replicas were not compared.', details: unhealed };
   // A server that ends on its own, or does not come back when it is started or restored, has failed, whatever the cause.
   if (unhealed.length > 0) {
-    const summary = `Not all servers lasted, or came back: ${unhealed.join('; ')}.`;
+    const summary = `Not all servers stayed up or recovered: ${unhealed.join('; ')}.`;
     return { name, verdict: 'fail', summary, details: unhealed };
   }
   const details = seen.replicas.map((replica, server) =>
@@ -19,7 +19,7 @@ export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResu
   );
   if (!areEqual(seen.replicas)) {
     const differing = differingLists(seen.replicas);
-    const summary = `Not equal ${duration(seen.afterMs)} after all was healed: ${[...details, ...differing.slice(0, 2)].join('; ')}.`;
+    const summary = `The replicas still differ ${duration(seen.afterMs)} after all faults were healed: ${[...details, ...differing.slice(0, 2)].join('; ')}.`;
     return { name, verdict: 'fail', summary, details: [...details, ...differing] };
   }
   const [first] = seen.replicas;
@@ -30,16 +30,16 @@ export function replicasEqual({ replicas: seen, unhealed }: RunFacts): CheckResu
     return {
       name,
       verdict: 'unknown',
-      summary: 'Nothing was written: there is nothing to be equal.',
+      summary: 'Nothing was written, so there is nothing to compare.',
       details,
     };
   const summary =
-    `${counted(seen.replicas.length, 'server')} equal ${duration(seen.afterMs)} after all was healed: ` +
+    `${counted(seen.replicas.length, 'server')} had the same state ${duration(seen.afterMs)} after all faults were healed: ` +
     `commit index ${first?.commitIndex ?? 0}, ${counted(Object.keys(first?.versions ?? {}).length, 'file')}, ${counted(Object.keys(first?.lists ?? {}).length, 'key')}.`;
   return { name, verdict: 'pass', summary, details };
 }
 
-/** Whether all of them answered, and have the same. */
+/** Whether all of them answered, and have the same state. */
 export function areEqual(replicas: readonly (Replica | undefined)[]): boolean {
   const [first] = replicas;
   return replicas.every(
@@ -53,7 +53,7 @@ export function areEqual(replicas: readonly (Replica | undefined)[]): boolean {
   );
 }
 
-/** For each key of which not all have the same, what each has. */
+/** For each key on which the replicas differ, the list of each replica. */
 function differingLists(replicas: readonly (Replica | undefined)[]): string[] {
   const there = replicas.filter((replica) => replica !== undefined);
   const keys = new Set(there.flatMap(({ lists }) => Object.keys(lists)));

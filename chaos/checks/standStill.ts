@@ -4,14 +4,14 @@ import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
-/** Whether nothing of a server moved from right after `crash` to right before `restore`. */
+/** Whether a server's state stayed the same from right after `crash` to right before `restore`. */
 export function standStill({ standstills }: RunFacts): CheckResult {
   const name = 'crashed servers stand still';
   if (standstills.length === 0)
     return {
       name,
       verdict: 'unknown',
-      summary: 'No server was crashed and restored by its hook.',
+      summary: 'No server was crashed and restored through its hooks.',
       details: [],
     };
   const moves = standstills.flatMap((standstill) =>
@@ -19,11 +19,11 @@ export function standStill({ standstills }: RunFacts): CheckResult {
   );
   const count = counted(standstills.length, 'crash', 'crashes');
   if (moves.length > 0) {
-    const summary = `Of ${count}, ${counted(moves.length, 'thing')} moved: ${moves[0] ?? ''}.`;
+    const summary = `${counted(moves.length, 'value')} changed during ${count}: ${moves[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details: moves };
   }
   const longest = Math.max(...standstills.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
-  const summary = `In ${count}, the longest of ${duration(longest)}, no version, term, vote or index moved.`;
+  const summary = `No version, term, vote or index changed during ${count} of up to ${duration(longest)}.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 

@@ -55,7 +55,7 @@ export class FaultControl {
     } catch (error) {
       if (!isMethodMissing(error)) throw new ClusterError(`the cluster cannot be prepared: ${String(error)}`);
       throw new ClusterError(
-        'the servers have no chaos hooks, they were started with --no-chaos-hooks: nothing can be done to them by calls',
+        'the servers were started with --no-chaos-hooks, so they cannot be crashed or cut off from each other',
       );
     }
   }
@@ -181,7 +181,8 @@ export class FaultControl {
   }
 
   private get processes(): Processes {
-    if (this.cluster.processes === undefined) throw new Error('these processes are not ours to stop');
+    if (this.cluster.processes === undefined)
+      throw new Error('the monkey did not start these servers, so it cannot stop them');
     return this.cluster.processes;
   }
 

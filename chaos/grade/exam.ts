@@ -18,7 +18,7 @@ export interface ExamResult {
   readonly extraMs: number;
   /** The files into which servers printed something. */
   readonly logs: readonly string[];
-  /** Why it ended before everything was judged; undefined: it did not. */
+  /** Why it ended before everything was checked; undefined: it did not. */
   readonly endedEarly: string | undefined;
   /** The concurrent part, if it took place. */
   readonly concurrent: RunRecord | undefined;
@@ -30,7 +30,7 @@ const programs: Readonly<Record<AssignmentName, (run: ExamRun) => Promise<void>>
   messages: messagesProgram,
 };
 
-/** Judges a submission. There is a result within the budget, whatever the servers do. */
+/** Grades a submission once. There is a result within the budget, whatever the servers do. */
 export async function examine(options: ExamOptions, listener: ExamListener): Promise<ExamResult> {
   const since = performance.now();
   const { budgetMs, interrupted, rubric } = options;
@@ -58,7 +58,7 @@ export async function examine(options: ExamOptions, listener: ExamListener): Pro
   } finally {
     clearTimeout(timer);
     ended.abort();
-    run.end(endedEarly ?? 'This was not tried, because something that it needs has failed.');
+    run.end(endedEarly ?? 'This was not tested, because a prerequisite failed.');
   }
   return {
     score: run.card.score(),

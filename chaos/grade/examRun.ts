@@ -25,16 +25,16 @@ export interface ExamOptions {
   readonly consistency: Consistency;
   /** The wire format of servers of JSON messages; undefined: it is detected. */
   readonly wire: Wire | undefined;
-  /** Only these assertions are judged; undefined: all. */
+  /** Only these assertions are checked; undefined: all. */
   readonly only: readonly string[] | undefined;
   /** Where logs and the report of the concurrent part go. */
   readonly out: string;
   readonly command: string;
-  /** Ends everything; the judgements so far are kept. */
+  /** Ends everything; the results so far are kept. */
   readonly interrupted: AbortSignal;
 }
 
-/** Receives the progress of an examination. */
+/** Receives the progress of a grading run. */
 export interface ExamListener {
   onMachine(allowance: number): void;
   onRun(number: number, of: number): void;
@@ -123,7 +123,7 @@ export class ExamRun {
     return { submission, size, logDir: `${out}/logs/${name}`, startMs: START_MS * this.allowance };
   }
 
-  /** Closes a room after its use, however that ends, and immediately when the time is up. */
+  /** Closes a harness after its use, however that ends, and immediately when the time is up. */
   async within<R extends Room>(entering: Promise<R>, use: (room: R) => Promise<void>): Promise<void> {
     const room = await entering;
     if (this.isOver) return room.close();
@@ -150,7 +150,7 @@ export class ExamRun {
     });
   }
 
-  /** Neither judgements nor errors count after this, and no process is left. */
+  /** Neither results nor errors count after this, and no process is left. */
   end(reason: string): void {
     this.isOver = true;
     this.stalls.close();

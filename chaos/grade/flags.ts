@@ -39,37 +39,37 @@ const BUDGET_MS = 240_000;
 
 export function addGradeFlags(command: Command): Command {
   return command
-    .option('--start <line>', "how one server is started, as in 'python3 server.py {config} {id}'")
+    .option('--start <line>', "the command that starts one server, as in 'python3 server.py {config} {id}'")
     .option(
       '--start-lines <file>',
-      'with --submissions: other start lines for some of them, as NAME: LINE or as CSV',
+      'with --submissions: start lines that override --start for individual submissions, as NAME: LINE or as CSV',
     )
-    .option('--cwd <dir>', 'folder in which it is started (default: here)')
+    .option('--cwd <dir>', 'folder in which the start line runs (default: the current folder)')
     .option(
       '--submissions <dir>',
-      'grade each folder of DIR, one after the other, with --start run in it; continues where it was interrupted',
+      'grade each subfolder of DIR in turn, running the start line in it; resumes an interrupted run',
     )
     .addOption(
-      new Option('--assignment <name>', 'what the servers were written for')
+      new Option('--assignment <name>', 'the assignment to grade')
         .choices([...assignmentNames])
         .default('surfstore'),
     )
     .option('--rubric <file>', 'YAML: points, weights and caps (see --print-rubric)')
-    .option('--print-rubric', 'print the rubric in use, as a beginning for --rubric')
+    .option('--print-rubric', 'print the rubric in use, as a template for --rubric')
     .addOption(
-      new Option('--budget <time>', 'a submission is graded within this time, as in 4m or 90s')
+      new Option('--budget <time>', 'time limit for grading one submission, as in 4m or 90s')
         .argParser(time)
-        .default(BUDGET_MS, '4m, and up to 8m more for time that a busy machine loses'),
+        .default(BUDGET_MS, '4m, plus up to 8m if the machine stalls'),
     )
-    .option('--gradescope <file>', "write Gradescope's results.json to FILE, too")
+    .option('--gradescope <file>', "also write Gradescope's results.json to FILE")
     .option('--out <dir>', 'where the results go (default: grade-results/DATE)')
-    .option('--only <ids>', 'judge only these assertions, as in update-waits,map-waits', (text: string) =>
+    .option('--only <ids>', 'check only these assertions, as in update-waits,map-waits', (text: string) =>
       text.split(',').map((id) => id.trim()),
     )
-    .option('--seed <n>', 'decides what the clients do (default: a new one)', whole(0, 2 ** 32 - 1))
+    .option('--seed <n>', "seed of the clients' operations (default: random)", whole(0, 2 ** 32 - 1))
     .option(
       '--idle-rpcs-max <n>',
-      'calls per second that a server may receive from the others when no client calls',
+      'calls per second that a server may receive from the others while no client is active',
       whole(1, 10_000),
       IDLE_RPCS_MAX,
     )
@@ -83,23 +83,23 @@ export function addGradeFlags(command: Command): Command {
     )
     .option(
       '--best-of <n>',
-      'grade up to N times, with other seeds, until the score is full; the best run counts (within one budget)',
+      'grade up to N times, with different seeds, until the score is full; the best run counts (within one budget)',
       whole(1, 20),
       1,
     )
     .option(
       '--ports <list>',
-      'keys, messages: the ports of servers whose addresses are in their code, as in 8080,8081,8082',
+      'with --assignment keys or messages: the ports of servers with hard-coded addresses, as in 8080,8081,8082',
       ports,
     )
     .option(
       '--wire <wire>',
-      'messages: lines (JSON over TCP) or the path of a POST, as in /messages (default: tried in turn)',
+      'with --assignment messages: the transport, either "lines" (JSON over TCP) or the path of a POST, as in /messages (default: detected)',
       wire,
     )
     .option(
       '--confine',
-      'run servers as a user of their own, in a copy, without a network, within limits, as far as the system allows ' +
+      'run servers as a separate user, in a copy of their folder, without a network and with resource limits, as far as the system allows ' +
         '(default with --submissions, unless --no-confine)',
     )
     .option(
@@ -108,10 +108,10 @@ export function addGradeFlags(command: Command): Command {
     )
     .option(
       '--memory-mb <n>',
-      'a server that uses more memory than this is ended (default: no limit, or 2048 if confined)',
+      'kill a server that uses more memory than this (default: no limit, or 2048 if confined)',
       whole(16, 1_000_000),
     )
-    .option('--again', 'with --submissions: grade anew what has a result already');
+    .option('--again', 'with --submissions: regrade submissions that already have a result');
 }
 
 /** @throws UsageError when one of them is not an assertion of the assignment */
@@ -120,7 +120,7 @@ export function checkIds(ids: readonly string[] | undefined, { assertions, name 
   if (unknown === undefined) return;
   const known = assertions.map(({ id }) => id).join(', ');
   throw new UsageError(
-    `--only: There is no assertion ${/^[\w-]+$/.test(unknown) ? unknown : shown(unknown)} for --assignment ${name}: there are ${known}`,
+    `--only: There is no assertion ${/^[\w-]+$/.test(unknown) ? unknown : shown(unknown)} for --assignment ${name}; the assertions are ${known}`,
   );
 }
 

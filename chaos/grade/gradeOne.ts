@@ -102,7 +102,7 @@ function removeCopy(copy: string): void {
   try {
     rmSync(copy, { recursive: true, force: true, maxRetries: 5 });
   } catch (error) {
-    process.stderr.write(`grade: the copy ${copy} is left behind: ${String(error)}\n`);
+    process.stderr.write(`grade: the copy ${copy} could not be removed: ${String(error)}\n`);
   }
 }
 
@@ -139,7 +139,7 @@ interface BestRun {
   readonly seeds: GradeResult['seeds'];
 }
 
-/** Runs until the score is full, the number of runs is reached, or the budget has no room for another one. */
+/** Runs until the score is full, the number of runs is reached, or the budget is too short for another one. */
 async function bestRun(options: ExamOptions, bestOf: number, listener: ExamListener): Promise<BestRun> {
   const since = performance.now();
   const seeds: { seed: number; points: number }[] = [];

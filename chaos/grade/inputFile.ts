@@ -17,6 +17,6 @@ export function readInputFile(file: string, what: string): string {
     throw new UsageError(`${what} cannot be read: ${error instanceof Error ? error.message : String(error)}`);
   }
   if (text.includes('\0'))
-    throw new UsageError(`${what} cannot be read: ${file} is no text file; save it as plain text or CSV`);
+    throw new UsageError(`${what} cannot be read: ${file} is not a text file; save it as plain text or CSV`);
   return text.replace(/\r\n?/g, '\n').replace(/[\u00a0\u202f]/g, ' ');
 }

@@ -23,7 +23,7 @@ import { confinementHere, confinementText, unconfined } from './subject/confinem
 import { unreachableText } from './subject/confinementCheck.js';
 import { checkTemplate } from './subject/template.js';
 
-/** Full score; less than that; wrong usage; nothing could be judged. */
+/** Full score; less than that; wrong usage; nothing could be checked. */
 const EXIT = { full: 0, less: 1, usage: 2, nothing: 3 } as const;
 
 const SEED_MAX = 1_000_000;
@@ -38,8 +38,8 @@ const calledAs = process.env['SURFSTORE_CALLED_AS'] ?? 'surfstore grade';
 function createProgram(): Command {
   const program = new Command('grade')
     .description(
-      'Grade a server of the assignment, whoever wrote it and in whatever language: start it, crash it, ' +
-        'have many clients call it at once, and say what is right, what is not, and why.',
+      'Grade a server for the assignment, written in any language: start a cluster, crash its servers, ' +
+        'call it from many clients at once, and report which assertions pass, which fail, and why.',
     )
     .configureHelp({ commandUsage: () => `${calledAs} --start LINE [options]` })
     .configureOutput({
@@ -62,22 +62,24 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   if (start !== undefined) checkTemplate(start, assignment.name, ports);
   checkIds(flags.only, assignment);
   if (flags.startLines !== undefined && flags.submissions === undefined)
-    throw new UsageError('--start-lines goes with --submissions');
+    throw new UsageError('--start-lines requires --submissions');
   if (flags.printRubric === true) return void process.stdout.write(rubricText(rubric));
   if (start === undefined)
-    throw new UsageError(`say how a server is started: --start 'python3 server.py {config} {id}'`);
+    throw new UsageError(
+      `--start is required: give the command that starts one server, as in --start 'python3 server.py {config} {id}'`,
+    );
   if (assignment.name === 'surfstore' && ports !== undefined)
     throw new UsageError(
-      '--ports goes with --assignment keys or messages: here the config file names the ports',
+      '--ports requires --assignment keys or messages: for surfstore, the config file names the ports',
     );
   if (assignment.name !== 'messages' && flags.wire !== undefined)
-    throw new UsageError('--wire goes with --assignment messages');
+    throw new UsageError('--wire requires --assignment messages');
   const cwd = resolve(flags.cwd ?? '.');
   if (!isFolder(cwd)) throw new UsageError(`--cwd: there is no folder ${cwd}`);
   const folder = flags.submissions === undefined ? undefined : resolve(flags.submissions);
   if (folder !== undefined) {
     if (flags.cwd !== undefined || gradescope !== undefined)
-      throw new UsageError('--cwd and --gradescope go with one submission, not with --submissions');
+      throw new UsageError('--cwd and --gradescope cannot be combined with --submissions');
     if (!isFolder(folder)) throw new UsageError(`--submissions: there is no folder ${folder}`);
   }
   const isConfined = flags.confine ?? folder !== undefined;
@@ -161,7 +163,7 @@ function interruption(): AbortSignal {
     process.on(signal, () => {
       if (!controller.signal.aborted) {
         firstAt = performance.now();
-        process.stderr.write('\ngrade: ending; the result is what was judged so far\n');
+        process.stderr.write('\ngrade: stopping; the result covers what has been checked so far\n');
         controller.abort();
       } else if (performance.now() - firstAt >= SAME_SIGNAL_MS) process.exit(EXIT.nothing);
     });

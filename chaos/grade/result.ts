@@ -1,7 +1,15 @@
 import { seconds } from '../format.js';
 import type { ExamResult } from './exam.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import { NO_TIME_LEFT, NOT_ASKED, STOOD_STILL, type Judgement, type Row, type Score } from './scorecard.js';
+import {
+  NO_TIME_LEFT,
+  NOT_ASKED,
+  STOOD_STILL,
+  isStallRemark,
+  type Judgement,
+  type Row,
+  type Score,
+} from './scorecard.js';
 import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
 /** Everything that is kept of a graded submission: every output is made from this alone. */
@@ -86,7 +94,7 @@ export function doubtOf({ endedEarly, rows }: GradeResult): string | undefined {
   const reasons = [
     endedEarly ?? undefined,
     rows.some(({ summary }) => summary === NO_TIME_LEFT) ? NO_TIME_LEFT : undefined,
-    rows.some(({ remarks }) => remarks.includes(STOOD_STILL)) ? STOOD_STILL : undefined,
+    rows.some(({ remarks }) => remarks.some(isStallRemark)) ? STOOD_STILL : undefined,
   ].filter((reason) => reason !== undefined);
   return reasons.length === 0 ? undefined : reasons.join(' ');
 }
@@ -110,11 +118,11 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
   );
 }
 
-/** The remarks on a judgement, and a note if a failure may be the effect of an earlier one. */
+/** The remarks on an assertion, and a note if a failure may be the effect of an earlier one. */
 export function remarksOf({ remarks, mayFollowFrom }: Judgement): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
-  return [...lines, `This may follow from the first failure, ${mayFollowFrom}: mend that first.`];
+  return [...lines, `This may follow from the first failure, ${mayFollowFrom}: fix that first.`];
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */
@@ -122,7 +130,7 @@ export function triedText({ rows }: GradeResult): string | undefined {
   const tried = rows.filter(({ summary }) => summary !== NOT_ASKED);
   if (tried.length === rows.length) return undefined;
   const held = tried.filter(({ status }) => status === 'pass').length;
-  return `${tried.length} of ${rows.length} assertions tried: ${held} ${held === 1 ? 'holds' : 'hold'}. For a score run it without --only.`;
+  return `${tried.length} of ${rows.length} assertions checked: ${held} passed. For a score, run the grader without --only.`;
 }
 
 /** For example "The best of 3 runs: 14.2, 15, 13.8 points."; undefined: there was only one. */

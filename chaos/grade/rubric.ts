@@ -76,8 +76,8 @@ export function omittedCapsText({ assignment, caps }: Rubric): string {
 /** The rubric as a file that an instructor can start from. */
 export function rubricText({ points, weights, caps }: Rubric): string {
   const head =
-    '# What each assertion is worth: its share of the points of its part, beside the others.\n' +
-    '# A weight of 0 makes it a remark. Leave out whatever is to stay as it is. docs/grading.md says what each means.\n' +
+    '# What each assertion is worth: its weight, relative to the other weights of its part.\n' +
+    '# A weight of 0 makes it a remark. Omitted values keep their defaults. docs/grading.md describes each assertion.\n' +
     '# A list of caps replaces all default caps.\n';
   return head + stringify({ points, weights, caps });
 }
@@ -102,7 +102,7 @@ function numbersOf(
       // In braces a comma is a separator: {election: 7,5} has a member named 5.
       if (/^\d+$/.test(name))
         fail(`${what} has a comma before ${name}: write numbers with a point, as in 7.5`);
-      if (!names.includes(name)) fail(`${what} has no ${shown(name)}; there are ${names.join(', ')}`);
+      if (!names.includes(name)) fail(`${what} has no ${shown(name)}; valid names are ${names.join(', ')}`);
       return [name, numberOf(number, `${what}.${name}`, fail)];
     }),
   );

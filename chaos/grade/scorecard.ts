@@ -3,19 +3,27 @@ import type { Assertion, Cap, RubricPart } from './assertions/assertion.js';
 import { apportion, hundredthsOf } from './hundredths.js';
 import type { Rubric } from './rubric.js';
 
+// A resumed course recognizes the following texts in stored results, also in those of earlier releases.
+
 /** The summary of an assertion that `--only` leaves out. */
 export const NOT_ASKED = 'Not asked for.';
-/** The remark on a failure that may be the machine's doing. */
-export const STOOD_STILL = 'The machine let nobody run for a while: grade again when it has less to do.';
+/** The remark on a failure that a stall of the machine may have caused. */
+export const STOOD_STILL = 'The machine stalled for a while: grade again when it is less busy.';
+/** The same remark as earlier releases wrote it. */
+const OLD_STALL_REMARK = 'The machine let nobody run for a while: grade again when it has less to do.';
 /** The summary of assertions whose step was not started. */
 export const NO_TIME_LEFT = 'Too little of the budget was left for the part with many clients.';
+
+export function isStallRemark(remark: string): boolean {
+  return remark === STOOD_STILL || remark === OLD_STALL_REMARK;
+}
 
 /** A failure of these assertions causes no other failures. */
 const HARMLESS: readonly string[] = ['little-log', 'version-of-missing', 'unknown-method', 'status-form'];
 
 /**
  * The outcome of an assertion. `notReached`: a precondition, such as a leader, was not met, so it earns nothing.
- * `notMeasured`: it cannot be judged here, whatever the servers do, and does not count.
+ * `notMeasured`: it cannot be checked here, whatever the servers do, and does not count.
  */
 export type Status = 'pass' | 'fail' | 'notReached' | 'notMeasured';
 
@@ -56,7 +64,7 @@ export interface Score {
 
 const NOT_YET: Judgement = {
   status: 'notReached',
-  summary: 'The run ended before this was judged.',
+  summary: 'The run ended before this was checked.',
   details: [],
   remarks: [],
 };
@@ -82,7 +90,7 @@ export class Scorecard {
     return this.judgements.get(id)?.status;
   }
 
-  /** Accepts no more judgements; the remaining assertions earn nothing, for this reason. */
+  /** Accepts no more results; the remaining assertions earn nothing, for this reason. */
   close(reason: string): void {
     for (const { id } of this.rubric.assignment.assertions)
       if (!this.isJudged(id))
@@ -111,7 +119,7 @@ export class Scorecard {
 
   /**
    * The points as they stand, all in whole hundredths: the rows add up to their part, and the parts to the total. An
-   * assertion that was not judged earns nothing.
+   * assertion that was not checked earns nothing.
    */
   score(): Score {
     const { assertions, parts } = this.rubric.assignment;

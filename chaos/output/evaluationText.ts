@@ -70,18 +70,19 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   const termNow = Math.max(0, ...up.map(({ term }) => term));
   const lines = [
     leader === undefined
-      ? `- Nobody leads: ${up.length} of ${now.statuses.length} servers are up, a majority would be ${majorityOf(now.statuses.length)}.`
-      : `- Server ${leader} leads term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
+      ? `- There is no leader: ${up.length} of ${now.statuses.length} servers are up, and a majority is ${majorityOf(now.statuses.length)}.`
+      : `- Server ${leader} is the leader of term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
   ];
   if (before !== undefined) {
     const earlier = leaderIn(before);
     const termBefore = Math.max(0, ...upIn(before).map(({ term }) => term));
     if (termNow !== termBefore)
       lines.push(`- The term went from ${termBefore} to ${termNow}: there was an election.`);
-    else if (earlier === leader) lines.push(`- Term and leader are as before: there was no election.`);
+    else if (earlier === leader)
+      lines.push(`- The term and the leader are unchanged: there was no election.`);
     else
       lines.push(
-        `- The term is as before: candidates do not raise it before a majority would vote for them.`,
+        `- The term is unchanged: a candidate raises it only once a majority would vote for it (pre-vote).`,
       );
   }
   const commits = new Set(up.map(({ commitIndex }) => commitIndex));
@@ -93,7 +94,7 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   );
   if (behind.length > 0)
     lines.push(
-      `- Crashed, and behind because a crashed server takes in nothing: ${behind.length === 1 ? 'server' : 'servers'} ${listed(behind)}.`,
+      `- Lagging behind, because a crashed server accepts no entries: ${behind.length === 1 ? 'server' : 'servers'} ${listed(behind)}.`,
     );
   return lines;
 }

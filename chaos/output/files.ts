@@ -22,7 +22,7 @@ export function createFolder(folder: string): void {
   }
 }
 
-/** The page that runs Raft, where the build has put it. */
+/** The built Raft page, which can replay a run. */
 const page = new URL('../../web/raft.html', import.meta.url);
 
 /** Writes everything that is kept of a run into one folder, which exists; returns the paths. */

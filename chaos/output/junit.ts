@@ -1,6 +1,6 @@
 import type { RunRecord } from '../../lab/runRecord.js';
 
-/** One test case. `skipped`: there was nothing to judge. */
+/** One test case. `skipped`: there was nothing to check. */
 interface JunitCase {
   readonly classname: string;
   readonly name: string;
@@ -20,7 +20,7 @@ interface JunitSuite {
   readonly cases: readonly JunitCase[];
 }
 
-/** The verdicts as a JUnit test suite, one test case each; `unknown` counts as skipped. */
+/** The check results as a JUnit test suite, one test case each; `unknown` counts as skipped. */
 export function junitXml({ scenario, seed, startedAt, durationMs, checks, command }: RunRecord): string {
   const outcomes = { pass: 'passed', fail: 'failed', unknown: 'skipped' } as const;
   return suiteXml({

@@ -5,7 +5,7 @@ const DETAILS_MAX = 12;
 const STYLES = { pass: 'green', fail: 'red', unknown: 'yellow' } as const;
 const FIGURES_WIDTH = 76;
 
-/** The verdicts in a table, and the evidence for each failure. */
+/** The check results in a table, and the evidence for each failure. */
 export function summaryTable({ checks }: RunRecord): string {
   const rows = checks.map(({ name, verdict, summary }) => [
     coloured(STYLES[verdict], verdict.toUpperCase()),
@@ -13,7 +13,7 @@ export function summaryTable({ checks }: RunRecord): string {
     wrapped(summary, FIGURES_WIDTH).join('\n'),
   ]);
   const failures = checks.filter(({ verdict }) => verdict === 'fail').map(failureText);
-  return [table(['VERDICT', 'CHECK', 'FIGURES'], rows), ...failures].join('\n');
+  return [table(['RESULT', 'CHECK', 'SUMMARY'], rows), ...failures].join('\n');
 }
 
 function failureText({ name, details }: CheckResult): string {

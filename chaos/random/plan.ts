@@ -6,7 +6,7 @@ import type { Step } from '../scenarios/scenario.js';
 interface PlanOptions {
   readonly servers: number;
   readonly seconds: number;
-  /** The faults to draw from. Each of them is undone. */
+  /** The faults to choose from. Each of them is undone. */
   readonly faults: readonly RandomFault[];
   /**
    * The largest number of servers that are down, or cut off from a majority, at a time; undefined: a minority, and now and
@@ -16,8 +16,8 @@ interface PlanOptions {
 }
 
 /**
- * Draws a story: one fault after another, with time to recover in between. The same seed gives the same story; when a
- * step says `leader`, which server that is depends on the run.
+ * Generates the steps of a random run: one fault after another, with time to recover in between. The same seed gives
+ * the same steps; when a step says `leader`, which server that is depends on the run.
  */
 export function drawPlan(prng: Prng, options: PlanOptions): Step[] {
   const draw = new Draw(prng, options);

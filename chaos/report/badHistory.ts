@@ -27,7 +27,7 @@ import { latencyMs, outcomeClass } from './summary.js';
 
 const rowPx = 38;
 const topPx = 6;
-/** In the table a list is shown as a whole, if at all possible: what is wrong may be anywhere in it. */
+/** The table shows a list in full if possible, since the wrong element may be anywhere in it. */
 const valueCharactersMax = 1_000;
 
 /** The operations that show what went wrong, in words and drawn; nothing if no check names any. */
@@ -38,7 +38,7 @@ export function badHistories(record: RunRecord, axis: TimeAxis): Markup | undefi
   if (found.length === 0) return undefined;
   const byId = new Map(record.operations.map((operation) => [operation.id, operation]));
   const parts = found.map((check, index) => badHistory(record, check, byId, axis, index));
-  return markup`<section id="bad-history" class="${found.some(({ verdict }) => verdict === 'fail') ? 'fail' : 'unknown'}" aria-labelledby="bad-history-title"><h2 id="bad-history-title">The shortest bad history</h2>${parts}</section>`;
+  return markup`<section id="bad-history" class="${found.some(({ verdict }) => verdict === 'fail') ? 'fail' : 'unknown'}" aria-labelledby="bad-history-title"><h2 id="bad-history-title">Operations that show the failure</h2>${parts}</section>`;
 }
 
 function badHistory(
@@ -58,7 +58,7 @@ ${operations.length === 0 ? undefined : markup`${drawnHistory(operations, files,
 ${missing.length === 0 ? undefined : markup`<p class="empty">Not in the record: ${missing.map((id) => `#${id}`).join(', ')}.</p>`}</div>`;
 }
 
-/** The files that a verdict speaks of: of a whole map, only their versions matter. */
+/** The files that a check's summary names. Of a whole map, only their versions are shown. */
 function filesNamed(summary: string, operations: readonly RunOperation[]): string[] {
   const files = new Set(operations.flatMap((operation) => ('file' in operation ? operation.file : [])));
   return [...files].filter((file) => summary.includes(JSON.stringify(file)));
@@ -100,16 +100,16 @@ function drawnHistory(
     id: `history-${index}`,
     axis,
     heightPx: bottom + axisPx,
-    title: 'The bad history, drawn',
-    description: `${counted(rows.length, 'operation')} of ${counted(clients.length, 'client')}, each a bar from call to reply. The table below says the same in words.`,
+    title: 'Timeline of these operations',
+    description: `${counted(rows.length, 'operation')} of ${counted(clients.length, 'client')}, each a bar from call to reply. The table below has the same data.`,
     gutter: markup`${names}`,
     plot: markup`${faultBands(axis, bottom, meanwhile, [])}${timeGrid(axis, topPx, bottom)}${borders}${drawn}${timeLabels(axis, bottom + 17)}`,
   });
   const told = meanwhile.map((fault) => `${serverName(fault.server)} ${faultInWords(fault)}`);
-  return markup`${drawing}<p class="caption">${told.length === 0 ? 'No server was faulty meanwhile.' : `Meanwhile: ${told.join('; ')}.`}</p>`;
+  return markup`${drawing}<p class="caption">${told.length === 0 ? 'No fault was active during these operations.' : `Active faults: ${told.join('; ')}.`}</p>`;
 }
 
-/** The stretch of the run in which the operations were called and answered, with some room. */
+/** The part of the run in which the operations were called and answered, with a margin. */
 function around(operations: readonly RunOperation[], run: TimeAxis): TimeAxis {
   const from = operations.reduce((least, { invokedAt }) => Math.min(least, invokedAt), Infinity);
   const to = operations.reduce(
@@ -143,7 +143,7 @@ function interval(
   return markup`<g data-tip="${tip}">${guide}<text class="call" x="${x}" y="${y + 14}" text-anchor="${anchor}"><tspan class="by">${shortened(operation.client, 8)}: </tspan>${label}</text><svg x="${percent(axis, invokedAt)}" y="${y + 18}" width="${percentBetween(axis, invokedAt, to)}" height="13" overflow="visible"><rect class="interval ${what}${open ? ' open' : ''}" width="100%" height="13" rx="3"/><rect class="interval-end ${what}" width="2" height="13"/>${open ? undefined : markup`<svg x="100%" overflow="visible"><rect class="interval-end ${what}" x="-2" width="2" height="13"/></svg>`}</svg></g>`;
 }
 
-/** To the millisecond: which of two calls came first is the point. */
+/** A time to the millisecond, because the order of the calls matters. */
 function finely(at: RunMs): string {
   return at < 120_000 ? seconds(at, 3) : watch(at, 3);
 }
@@ -160,5 +160,5 @@ function historyTable(operations: readonly RunOperation[], files: readonly strin
     return markup`<tr><td class="number">#${id}</td><td class="who">${client}</td><td class="number">${finely(invokedAt)}</td><td class="number">${returnedAt === null ? 'never' : finely(returnedAt)}</td><td class="number">${latency === undefined ? '–' : scaledDuration(latency)}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${reply}</td><td class="who">${serverName(server)}${attempts > 1 ? `, sent ${attempts} times` : ''}</td></tr>
 `;
   });
-  return markup`<div class="scroll" tabindex="0" role="group" aria-label="The bad history in words"><table><caption>The same in words, in the order of the calls</caption><thead><tr><th scope="col" class="number">#</th><th scope="col">who</th><th scope="col" class="number">called</th><th scope="col" class="number">answered</th><th scope="col" class="number">took</th><th scope="col">asked</th><th scope="col">reply</th><th scope="col">by</th></tr></thead><tbody>${rows}</tbody></table></div>`;
+  return markup`<div class="scroll" tabindex="0" role="group" aria-label="Table of these operations"><table><caption>The same operations, in the order in which they were called</caption><thead><tr><th scope="col" class="number">#</th><th scope="col">client</th><th scope="col" class="number">called</th><th scope="col" class="number">answered</th><th scope="col" class="number">took</th><th scope="col">request</th><th scope="col">reply</th><th scope="col">server</th></tr></thead><tbody>${rows}</tbody></table></div>`;
 }

@@ -67,7 +67,7 @@ export function legendItem(sample: Markup, name: string, note?: string): Markup 
   return markup`<li><svg width="26" height="16" aria-hidden="true">${sample}</svg> ${name}${note === undefined ? '' : markup` <b>${note}</b>`}</li>`;
 }
 
-/** The stretch of the run's clock that a chart shows. Longer than nothing, so that it can be divided by. */
+/** The time range that a chart shows. It is never empty, so its length can be a divisor. */
 export interface TimeAxis {
   readonly startMs: RunMs;
   readonly endMs: RunMs;
@@ -97,7 +97,7 @@ export function percent(axis: TimeAxis, at: RunMs): string {
   return share(fraction(axis, at));
 }
 
-/** Width of a stretch of time, as an SVG length. */
+/** Width of a time range, as an SVG length. */
 export function percentBetween(axis: TimeAxis, from: RunMs, to: RunMs): string {
   return share(Math.max(0, fraction(axis, to) - fraction(axis, from)));
 }
@@ -107,8 +107,8 @@ export function share(part: number): string {
 }
 
 /**
- * Widths of a plot, in pixels, from which on something more fits: the page is narrow, wide or printed, and charts can
- * be zoomed. Styles show a mark of class `need-N` only in a plot at least that wide, and of class `upto-N` in narrower.
+ * The plot widths, in pixels, at which more labels fit: the page may be narrow, wide or printed, and charts can be
+ * zoomed. Styles show a mark of class `need-N` only in a plot at least that wide, and of class `upto-N` in narrower.
  */
 export const plotWidthsPx = [540, 640, 760, 900, 1100, 1300, 1800, 2600, 3600, 5200, 7200, 10_400] as const;
 type PlotWidth = (typeof plotWidthsPx)[number];
@@ -125,7 +125,7 @@ export function fitsFrom(part: number, text: string, marginPx = 8): PlotWidth | 
   return plotWidthsPx.find((width) => part * width >= textPx(text) + marginPx);
 }
 
-/** Of each, the one before is a multiple: the ticks of a narrow chart stay where they are in a wide one. */
+/** Each step divides the one before it, so the ticks of a narrow chart stay where they are in a wide one. */
 const tickStepsMs = [
   86_400_000, 43_200_000, 21_600_000, 7_200_000, 3_600_000, 1_800_000, 600_000, 300_000, 60_000, 30_000,
   10_000, 5000, 1000, 500, 100, 50, 10, 5, 1,
@@ -158,7 +158,7 @@ function tickLabel(at: RunMs, endMs: RunMs): string {
 
 const columns = 20_000;
 
-/** The faults of all servers, behind a plot; and over them where no majority was left. */
+/** Background bands for the faults of all servers, overlaid with the periods without a majority. */
 export function faultBands(
   axis: TimeAxis,
   heightPx: number,

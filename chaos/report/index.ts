@@ -24,7 +24,7 @@ export function renderReport(record: RunRecord, replay?: string): string {
   const noMajority = withoutMajority(record, axis.endMs);
   const summary = summarize(record, axis.endMs);
   const timeline = markup`<section id="timeline" aria-labelledby="timeline-title"><h2 id="timeline-title">What happened</h2>
-${replay === undefined ? undefined : markup`<p><a href="${replay}">Watch the run</a> in the page that runs Raft. The times of the story lead there, too.</p>`}
+${replay === undefined ? undefined : markup`<p><a href="${replay}">Watch the run</a> on the Raft page. The time of each step below links to that moment.</p>`}
 ${zoomTools}
 ${titled('Servers', markup`${lanesLegend(record)}${lanes(record, axis, noMajority)}`)}
 ${titled('Operations', operationsPlot(record, axis, noMajority, summary))}
@@ -42,10 +42,10 @@ ${runDetails(record)}
 ${figures(record, axis, summary, noMajority)}
 ${section('checks', 'Checks', checkList(record))}
 ${timeline}
-${section('story', 'Story', story(record, axis, replay))}
+${section('steps', 'Steps', story(record, axis, replay))}
 ${section('elections', 'Elections', electionTable(record, axis, summary.elections))}
-${section('words', 'In words', markup`${faultTable(record, axis)}${callTables(record, axis)}`)}
-<footer>Written by ${record.program} from the record of the run. All times are since the run began.</footer>
+${section('words', 'Faults and operations in detail', markup`${faultTable(record, axis)}${callTables(record, axis)}`)}
+<footer>Written by ${record.program} from the record of the run. All times are relative to the start of the run.</footer>
 </main><script>${trusted(pageScript)}</script></body></html>
 `;
   return page.markup;
@@ -54,7 +54,7 @@ ${section('words', 'In words', markup`${faultTable(record, axis)}${callTables(re
 const zoomTools = markup`<div class="tools scripted">Zoom ${[1, 2, 4, 8].map(
   (zoom) =>
     markup`<button type="button" data-zoom="${zoom}" aria-pressed="${String(zoom === 1)}">${zoom}×</button>`,
-)} <span>Zoomed, the three charts scroll sideways together.</span></div>`;
+)} <span>When zoomed in, the three charts scroll together.</span></div>`;
 
 function titled(title: string, content: Markup): Markup {
   return markup`<div class="chart"><h3>${title}</h3>${content}</div>`;
@@ -67,22 +67,22 @@ function section(id: string, title: string, content: Markup): Markup {
 /** More than these are folded away below them. */
 const stepsShown = 60;
 
-/** The monkey's steps, in time order, with the numbers that stand over the lanes. */
+/** The monkey's steps, in time order, with the numbers that are shown above the lanes. */
 function story({ steps }: RunRecord, axis: TimeAxis, replay: string | undefined): Markup {
-  if (steps.length === 0) return markup`<p class="empty">The monkey did nothing.</p>`;
+  if (steps.length === 0) return markup`<p class="empty">No steps were performed.</p>`;
   const when = (at: number): string | Markup => {
     const time = clock(at, axis.endMs);
     return replay === undefined ? time : markup`<a href="${replay}#at=${(at / 1000).toFixed(2)}">${time}</a>`;
   };
   const lines = steps.map(
     ({ at, text }, index) =>
-      markup`<li id="step-${index + 1}"><a class="step-number" href="#lanes" aria-label="Step ${index + 1}, to the lanes">${index + 1}</a><span class="when">${when(at)}</span><span>${text}</span></li>
+      markup`<li id="step-${index + 1}"><a class="step-number" href="#lanes" aria-label="Step ${index + 1}: show it in the chart">${index + 1}</a><span class="when">${when(at)}</span><span>${text}</span></li>
 `,
   );
   const rest = lines.slice(stepsShown);
-  return markup`<ol class="story">${lines.slice(0, stepsShown)}</ol>${
+  return markup`<ol class="step-list">${lines.slice(0, stepsShown)}</ol>${
     rest.length === 0
       ? undefined
-      : markup`<details><summary>${counted(rest.length, 'more step')}</summary><ol class="story" start="${stepsShown + 1}">${rest}</ol></details>`
+      : markup`<details><summary>${counted(rest.length, 'more step')}</summary><ol class="step-list" start="${stepsShown + 1}">${rest}</ol></details>`
   }`;
 }

@@ -27,7 +27,7 @@ const roleY = 17;
 const rolePx = 20;
 const columns = 20_000;
 
-/** The role and the faults of every server over time, under the numbered steps of the story. */
+/** The role and the faults of every server over time, under the numbered steps of the scenario. */
 export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
   const segments = roleSegments(record, axis.endMs);
   const classOf = termClasses(record);
@@ -49,8 +49,8 @@ export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly St
     axis,
     heightPx,
     title: 'Servers over time',
-    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${scaledDuration(axis.endMs)}. The numbers above are the steps of the story.`,
-    gutter: markup`<text class="tick" x="0" y="15">story</text><text class="lane-name" x="0" y="${stripY + 15}">leader</text>${names}`,
+    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${scaledDuration(axis.endMs)}. The numbers above are the steps of the scenario.`,
+    gutter: markup`<text class="tick" x="0" y="15">steps</text><text class="lane-name" x="0" y="${stripY + 15}">leader</text>${names}`,
     plot: markup`${timeLabels(axis, stepsPx + 15)}${timeGrid(axis, top, heightPx)}${leaderStrip(record, axis, stripY, noMajority, classOf)}${plot}${stepMarkers(axis, record.steps, heightPx)}`,
   });
 }
@@ -91,7 +91,7 @@ function faultBand(axis: TimeAxis, y: number, fault: FaultSpan, labelled: boolea
   return markup`<svg class="fault" x="${percent(axis, startedAt)}" y="${y}" width="${percentBetween(axis, startedAt, to)}" height="${lanePx}" data-tip="${tip}"><rect class="fault-${kind}" width="100%" height="100%"/><rect class="edge-${kind}" width="2" height="100%"/>${labelled ? labels : undefined}</svg>`;
 }
 
-/** Followers as a thin line in the colour of the term, candidates as a zigzag of dashes: one path for each look. */
+/** Followers as a thin line in the colour of the term, candidates as a zigzag of dashes: one path for each style. */
 function roleLines(axis: TimeAxis, segments: readonly RoleSegment[], classOf: TermClass): Markup {
   const paths = new Map<string, string>();
   for (const { role, crashed, term, from, to } of segments) {
@@ -108,8 +108,8 @@ function roleLines(axis: TimeAxis, segments: readonly RoleSegment[], classOf: Te
 
 function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment, look: string): Markup {
   const part = fraction(axis, to) - fraction(axis, from);
-  // Servers of the assignment tell no terms.
-  const [name, short] = term === 0 ? ['leads', 'L'] : [`term ${term}`, String(term)];
+  // Servers of the assignment report no terms.
+  const [name, short] = term === 0 ? ['leader', 'L'] : [`term ${term}`, String(term)];
   const long = fitsFrom(part, name);
   const brief = fitsFrom(part, short, 4);
   const text = (label: string, when: string): Markup =>
@@ -129,10 +129,10 @@ export function lanesLegend(record: RunRecord): Markup {
     (_, index) =>
       markup`<rect class="leader ${colourClass(index)}" x="${(index * 26) / termColours}" width="${26 / termColours}" height="16"/>`,
   );
-  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader, colour and number: its term')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'asks whether to be one')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, faultWords[kind]))}${legendItem(box('lane'), 'gave no answer: empty')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
+  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader (colour and number show its term)')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'pre-candidate')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, faultWords[kind]))}${legendItem(box('lane'), 'no answer')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
 }
 
-/** A stretch in which a server said the same of itself. */
+/** A period in which a server reported the same role and term. */
 interface RoleSegment {
   readonly from: RunMs;
   readonly to: RunMs;
@@ -155,7 +155,7 @@ function roleSegments({ samples }: RunRecord, endMs: RunMs): Map<ServerId, RoleS
   return found;
 }
 
-/** The faults of a server, with crashes that it told of but that were not our doing. */
+/** The faults of a server, including crashes that it reported but that the monkey did not cause. */
 function faultsOf(
   server: ServerId,
   faults: readonly FaultSpan[],
@@ -174,10 +174,13 @@ function faultsOf(
 }
 
 const stripPx = 22;
-/** A wait is thinner than a reign: it must not look like one in a colour of its own. */
+/** The bar of a wait is thinner than that of a leader, so that it is not mistaken for another term. */
 const waitInsetPx = 7;
 
-/** The leaders, as seen from outside: a block from each election to the next need of one, and the wait before it. */
+/**
+ * The leaders, as seen from outside: a block from each election until the next one was needed, and the wait before
+ * each.
+ */
 function leaderStrip(
   { elections, faults }: RunRecord,
   axis: TimeAxis,
@@ -201,7 +204,7 @@ function leaderStrip(
       if (need === undefined || need === longer) return undefined;
       return markup`<text class="leader-label need-${need}${longer === undefined ? '' : ` upto-${longer}`}" x="50%" y="15" text-anchor="middle">${label}</text>`;
     });
-    const tip = `server ${to} leads${term === 0 ? '' : ` in term ${term}`}\n${clock(electedAt, axis.endMs)} to ${clock(until, axis.endMs)}`;
+    const tip = `server ${to} is the leader${term === 0 ? '' : ` in term ${term}`}\n${clock(electedAt, axis.endMs)} to ${clock(until, axis.endMs)}`;
     return markup`<svg class="${classOf(term)}" x="${percent(axis, electedAt)}" y="${y}" width="${percentBetween(axis, electedAt, until)}" height="${stripPx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${texts}</svg>`;
   });
   const waits = elections.map((election) => {
@@ -216,7 +219,10 @@ function leaderStrip(
   return markup`<g>${lost}${blocks}${waits}</g>`;
 }
 
-/** A leader reigns until another is needed, or until it is itself no more: without a majority no other can be needed. */
+/**
+ * A leader's block ends when an election is needed, or when the leader goes down: without a majority, no election
+ * counts as needed.
+ */
 function endOfReign(
   electedAt: RunMs,
   leader: ServerId,
@@ -234,7 +240,7 @@ function endOfReign(
 const rowPx = 20;
 const rowsMax = 2;
 const markersApartPx = 3;
-/** In the details of a marker for several. */
+/** The most steps that the tooltip of a merged marker lists. */
 const stepsTold = 6;
 
 /** A number, or several, over the time axis: of the steps `first` to `last`, at the time of the first. */
@@ -257,10 +263,10 @@ const layouts = [
 
 const stepsPx = rowPx * rowsMax + 4;
 
-/** Lines closer than this would be a screen. */
+/** Lines closer than this would hide the chart. */
 const linesApartPx = 12;
 
-/** The numbers of the story over the time axis, each a link to its line, and a thin line down through the lanes. */
+/** The numbers of the steps over the time axis, each a link to its line, and a thin line down through the lanes. */
 function stepMarkers(axis: TimeAxis, steps: readonly Step[], bottomPx: number): Markup {
   const linesFrom = plotWidthsPx.find((width) => width / linesApartPx >= steps.length);
   const lines = steps.map(({ at }) => {

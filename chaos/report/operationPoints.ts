@@ -62,8 +62,8 @@ export function columnsFor(operations: number): number {
 }
 
 /**
- * One path for each look, rather than an element for each operation: a browser draws a hundred thousand points of a
- * path in a blink. Answered operations on one point of the grid become one; the others are all kept.
+ * One path for each style, rather than an element for each operation: a browser draws a hundred thousand points of a
+ * path quickly. Answered operations on one point of the grid become one; the others are all kept.
  */
 export function operationPaths(
   operations: readonly RunOperation[],

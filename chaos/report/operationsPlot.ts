@@ -40,7 +40,7 @@ import { clock, inShort, serverName } from './words.js';
 const unansweredPx = 26;
 const topPx = 24;
 const plotPx = 270;
-/** Of this many operations the page tells more when pointed at: those that are not ok first, then the longest. */
+/** At most this many operations get a tooltip: those that are not ok first, then the longest. */
 const toldMax = 1500;
 
 /** The objects of operations. A run may have had clients of one sort only. */
@@ -117,15 +117,15 @@ function caption(
   told: number,
 ): Markup {
   const sentences = [
-    `${withSeparators(counted(total, 'operation'))}, each where it was called; ${withSeparators(counted(blocked, 'blocked call'))} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
+    `${withSeparators(counted(total, 'operation'))}, each drawn at the time of its call; ${withSeparators(counted(blocked, 'blocked call'))} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
   ];
   if (merged > 0) {
     sentences.push(
-      `${count(merged)} of the answered ones fall on the point of another (of ${count(columns)} across) and darken it; all that were refused or failed, and all unknown ones, are drawn.`,
+      `${count(merged)} successful operations overlap another one (the plot has ${count(columns)} columns) and darken its point. Every refused, failed or unknown operation is drawn.`,
     );
   }
-  const few = told === toldMax ? ` (${count(toldMax)} have them)` : '';
-  const hint = `Point at a mark that is not ok, or at a bar, for the call and its reply${few}.`;
+  const few = told === toldMax ? ` (available for ${count(toldMax)} operations)` : '';
+  const hint = `Point at a mark that is not ok, or at a bar, to see the call and its reply${few}.`;
   return markup`${sentences.join(' ')}${told > 0 ? markup` <span class="scripted">${hint}</span>` : undefined}`;
 }
 
@@ -178,10 +178,13 @@ function legend(counts: Readonly<Record<OutcomeClass, number>>, layers: Layers):
     ok: [markup`<path class="point ok many" d="M7 8h0M19 8h0"/>`, 'ok'],
     refused: [
       markup`<rect class="swatch refused" x="9.5" y="4.5" width="7" height="7"/>`,
-      'refused: answered with no',
+      'refused: wrong version',
     ],
     fault: [markup`<path class="stroke fault" d="M13 4v8"/>`, 'fault: had no effect'],
-    unknown: [markup`<circle class="swatch unknown" cx="13" cy="8" r="3.5"/>`, 'unknown: may have happened'],
+    unknown: [
+      markup`<circle class="swatch unknown" cx="13" cy="8" r="3.5"/>`,
+      'unknown: may have taken effect',
+    ],
   };
   const items = outcomeClasses.map((what) => {
     const [sample, words] = samples[what];
@@ -206,7 +209,7 @@ function tellingOperations(
   return [...notOk, ...blocked].slice(0, toldMax);
 }
 
-/** Where the operation is drawn, from and to as parts of the width, and what to tell of it. */
+/** Where the operation is drawn, from and to as parts of the width, and the text of its tooltip. */
 function toldOperation(
   operation: RunOperation,
   axis: TimeAxis,

@@ -6,15 +6,15 @@ import { replyInWords, shortened } from './words.js';
 /** The most of a value that is shown of a call. */
 const VALUE_CHARS = 24;
 
-/** It lies beside the report, which has links to moments of it. */
+/** Written beside the report, which links to moments of the replay. */
 export const REPLAY_FILE = 'replay.html';
 
-/** The page begins to draw here; what it is to show stands after it. */
+/** The element into which the Raft page renders. The run is embedded after it. */
 const PLACE = '<div id="page"></div>';
 
-/** The page that runs Raft, with a run in it: one file that works offline. */
+/** The Raft page with an embedded run: one file that works offline. */
 export function replayPage(page: string, record: RunRecord): string {
-  if (!page.includes(PLACE)) throw new Error('the page that runs Raft has no place for a run');
+  if (!page.includes(PLACE)) throw new Error('the Raft page has no place to embed a run');
   const packed = deflateRawSync(JSON.stringify(replayOf(record))).toString('base64url');
   return page.replace(PLACE, `${PLACE}\n<script type="text/plain" id="replay">${packed}</script>`);
 }

@@ -86,13 +86,13 @@ details summary { cursor: pointer; color: var(--muted); font-size: 13px; width: 
 main details { margin-top: 8px; }
 .checks details { margin-top: 2px; }
 
-.story { columns: 2; column-gap: 40px; }
-@media (width < 900px) { .story { columns: 1; } }
-.story li { display: grid; grid-template-columns: 40px 76px 1fr; align-items: baseline; gap: 4px; padding: 4px 6px; border-radius: 6px;
+.step-list { columns: 2; column-gap: 40px; }
+@media (width < 900px) { .step-list { columns: 1; } }
+.step-list li { display: grid; grid-template-columns: 40px 76px 1fr; align-items: baseline; gap: 4px; padding: 4px 6px; border-radius: 6px;
   break-inside: avoid; overflow-wrap: anywhere; }
-.story li:target, .story li:hover { background: var(--sunken); }
-.story li:target { box-shadow: inset 3px 0 var(--link); }
-.story .when { color: var(--muted); font-variant-numeric: tabular-nums; }
+.step-list li:target, .step-list li:hover { background: var(--sunken); }
+.step-list li:target { box-shadow: inset 3px 0 var(--link); }
+.step-list .when { color: var(--muted); font-variant-numeric: tabular-nums; }
 .step-number { justify-self: start; min-width: 24px; text-align: center; font-size: 12px; font-weight: 600; padding: 0 7px;
   color: var(--surface); background: var(--ink); border-radius: 10px; text-decoration: none; }
 
@@ -132,7 +132,7 @@ const printStyles = `
   .legend, .caption, caption, details summary { font-size: 11px; }
   section { margin-top: 24px; }
   h2, h3 { break-after: avoid; }
-  .verdict, .tiles, .checks > li, .frame, .chart, .legend, tr, .story li, .history .frame { break-inside: avoid; }
+  .verdict, .tiles, .checks > li, .frame, .chart, .legend, tr, .step-list li, .history .frame { break-inside: avoid; }
   thead { display: table-header-group; }
   .view, .scroll { overflow: visible; }
   .stretch { width: 100% !important; }
@@ -234,7 +234,7 @@ svg .call { font-size: 12px; font-weight: 600; paint-order: stroke; stroke: var(
 .js .tools.scripted { display: flex; }
 `;
 
-/** Patterns of the faults: what tells them apart without colours. Once in the page. */
+/** Fill patterns that distinguish the faults without colours. They are defined once per page. */
 export const patterns: Markup = markup`<svg width="0" height="0" style="position:absolute" aria-hidden="true"><defs>
 <pattern id="pattern-crash" width="7" height="7" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="7" height="7" style="fill:var(--crash);fill-opacity:.16"/><rect width="2" height="7" style="fill:var(--crash);fill-opacity:.45"/></pattern>
 <pattern id="pattern-unreachable" width="8" height="8" patternUnits="userSpaceOnUse"><rect width="8" height="8" style="fill:var(--unreachable);fill-opacity:.16"/><circle cx="2" cy="2" r="1.3" style="fill:var(--unreachable);fill-opacity:.8"/><circle cx="6" cy="6" r="1.3" style="fill:var(--unreachable);fill-opacity:.8"/></pattern>
@@ -263,7 +263,7 @@ const dark = `
 
 /**
  * Blue, orange and purple stay apart for every common colour blindness; green and red only say pass and fail, always
- * next to the word. Paper is light.
+ * next to the word. Printed pages use the light colours.
  */
 export const colours = `
 :root {${light}

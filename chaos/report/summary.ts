@@ -22,7 +22,7 @@ export function overallVerdict(checks: readonly CheckResult[]): OverallVerdict {
 export interface Summary {
   readonly counts: Readonly<Record<OutcomeClass, number>>;
   readonly updatesPerSecond: number;
-  /** The longest stretch in which no update was acknowledged although some were asked for. */
+  /** The longest period in which no update was acknowledged although some were asked for. */
   readonly withoutService: Stretch | undefined;
   /** Of operations that were answered with a result. */
   readonly latencies: Quantiles | undefined;
@@ -118,7 +118,7 @@ const blockedFromMs = 1000;
 /** A call during which a fault began may still be a quick one that was not held up by it. */
 const heldUpFromMs = 100;
 
-/** Tells blocked calls: longer than a second, or held up while a fault began. */
+/** Returns a test for blocked calls: those that took longer than a second, or were delayed while a fault began. */
 export function blockedTest(faults: readonly FaultSpan[]): (operation: RunOperation) => boolean {
   const beginnings = Float64Array.from(faults, ({ startedAt }) => startedAt).sort();
   const beginsWithin = (from: RunMs, to: RunMs): boolean => {
@@ -138,7 +138,7 @@ export function blockedTest(faults: readonly FaultSpan[]): (operation: RunOperat
   };
 }
 
-/** A stretch of time. */
+/** A period of the run. */
 export interface Stretch {
   readonly from: RunMs;
   readonly to: RunMs;

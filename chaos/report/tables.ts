@@ -9,7 +9,7 @@ import { latencyMs, outcomeClass, type OutcomeClass, outcomeClasses, electionMs 
 const longestShown = 15;
 const reasonsShown = 20;
 
-/** The plot of the operations in words: kinds, reasons and the longest calls. */
+/** The operations as tables: kinds, reasons and the longest calls. */
 export function callTables({ operations }: RunRecord, axis: TimeAxis): Markup {
   if (operations.length === 0) return markup`<p class="empty">The clients made no calls.</p>`;
   return markup`${kindTable(operations)}${reasonTable(operations)}${longestTable(operations, axis)}`;
@@ -33,7 +33,7 @@ function reasonTable(operations: readonly RunOperation[]): Markup {
 `,
   );
   const more = sorted.length - rows.length;
-  return markup`<details><summary>Replies other than ok</summary><div class="scroll" tabindex="0" role="group" aria-label="Replies other than ok"><table><caption>How often each was seen${more > 0 ? `; ${count(more)} rarer ones are left out` : ''}</caption><thead><tr><th scope="col" class="number">times</th><th scope="col">outcome</th><th scope="col">reply</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
+  return markup`<details><summary>Replies other than ok</summary><div class="scroll" tabindex="0" role="group" aria-label="Replies other than ok"><table><caption>How often each was seen${more > 0 ? `; ${count(more)} rarer ones are left out` : ''}</caption><thead><tr><th scope="col" class="number">count</th><th scope="col">outcome</th><th scope="col">reply</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
 }
 
 function longestTable(operations: readonly RunOperation[], axis: TimeAxis): Markup {
@@ -46,7 +46,7 @@ function longestTable(operations: readonly RunOperation[], axis: TimeAxis): Mark
     return markup`<tr><td class="number">${scaledDuration(latencyMs(operation) ?? 0)}</td><td class="number">${clock(operation.invokedAt, axis.endMs)}</td><td class="who">${operation.client}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${replyInWords(operation)}</td><td class="who">${serverName(operation.server)}</td></tr>
 `;
   });
-  return markup`<details><summary>The longest calls</summary><div class="scroll" tabindex="0" role="group" aria-label="The longest calls"><table><caption>The ${count(rows.length)} longest calls that returned</caption><thead><tr><th scope="col" class="number">took</th><th scope="col" class="number">called</th><th scope="col">who</th><th scope="col">asked</th><th scope="col">reply</th><th scope="col">by</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
+  return markup`<details><summary>The longest calls</summary><div class="scroll" tabindex="0" role="group" aria-label="The longest calls"><table><caption>The ${count(rows.length)} longest calls that returned</caption><thead><tr><th scope="col" class="number">took</th><th scope="col" class="number">called</th><th scope="col">client</th><th scope="col">request</th><th scope="col">reply</th><th scope="col">server</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
 }
 
 const kinds: readonly (readonly [RunOperation['kind'], string])[] = [
@@ -65,7 +65,7 @@ function kindTable(operations: readonly RunOperation[]): Markup {
     const ofKind = operations.filter((operation) => operation.kind === kind);
     return ofKind.length === 0 ? [] : [kindRow(words, ofKind)];
   });
-  return markup`<div class="scroll" tabindex="0" role="group" aria-label="Operations by kind"><table><caption>Operations by kind</caption><thead><tr><th scope="col">what</th><th scope="col" class="number">times</th>${outcomeClasses.map((what) => markup`<th scope="col" class="number"><i class="key ${what}"></i>${what}</th>`)}<th scope="col" class="number">sent more than once</th><th scope="col" class="number">p50</th><th scope="col" class="number">p95</th><th scope="col" class="number">max</th></tr></thead><tbody>${rows}</tbody></table></div>`;
+  return markup`<div class="scroll" tabindex="0" role="group" aria-label="Operations by kind"><table><caption>Operations by kind</caption><thead><tr><th scope="col">operation</th><th scope="col" class="number">count</th>${outcomeClasses.map((what) => markup`<th scope="col" class="number"><i class="key ${what}"></i>${what}</th>`)}<th scope="col" class="number">sent more than once</th><th scope="col" class="number">p50</th><th scope="col" class="number">p95</th><th scope="col" class="number">max</th></tr></thead><tbody>${rows}</tbody></table></div>`;
 }
 
 function kindRow(words: string, operations: readonly RunOperation[]): Markup {
@@ -95,8 +95,7 @@ export function electionTable(
   axis: TimeAxis,
   figures: Quantiles | undefined,
 ): Markup {
-  if (figures === undefined)
-    return markup`<p class="empty">No leader was elected while the monkey looked.</p>`;
+  if (figures === undefined) return markup`<p class="empty">No leader was elected during the run.</p>`;
   const scaleMs = Math.max(electionLimitMs * 1.25, figures.max * 1.05);
   const late = elections.filter((election) => electionMs(election) > electionLimitMs).length;
   const first = elections.slice(0, rowsShown);
@@ -111,8 +110,8 @@ ${table(first, 0, axis, scaleMs)}${
 
 function table(elections: readonly Election[], before: number, axis: TimeAxis, scaleMs: number): Markup {
   const rows = elections.map((election, index) => row(election, before + index + 1, axis, scaleMs));
-  return markup`<div class="scroll" tabindex="0" role="group" aria-label="Elections"><table class="elections"><caption>Elections: needed from when a majority was up and had no leader. The dashed line marks 5 s.</caption>
-<thead><tr><th scope="col" class="number">#</th><th scope="col" class="number">needed</th><th scope="col" class="number">elected</th><th scope="col">from</th><th scope="col">to</th><th scope="col" class="number">term</th><th scope="col" class="number">how long</th><th scope="col" class="wide"><span class="unseen">against 5 s</span><svg width="100%" height="14" aria-hidden="true"><text class="tick" x="0" y="11">0</text><text class="tick" x="${share(electionLimitMs / scaleMs)}" y="11" text-anchor="middle">5 s</text></svg></th></tr></thead>
+  return markup`<div class="scroll" tabindex="0" role="group" aria-label="Elections"><table class="elections"><caption>An election is needed from the moment at which a majority is up and has no leader. The dashed line marks 5 s.</caption>
+<thead><tr><th scope="col" class="number">#</th><th scope="col" class="number">needed</th><th scope="col" class="number">elected</th><th scope="col">from</th><th scope="col">to</th><th scope="col" class="number">term</th><th scope="col" class="number">duration</th><th scope="col" class="wide"><span class="unseen">compared with 5 s</span><svg width="100%" height="14" aria-hidden="true"><text class="tick" x="0" y="11">0</text><text class="tick" x="${share(electionLimitMs / scaleMs)}" y="11" text-anchor="middle">5 s</text></svg></th></tr></thead>
 <tbody>${rows}</tbody></table></div>`;
 }
 
@@ -127,9 +126,9 @@ function row(election: Election, number: number, axis: TimeAxis, scaleMs: number
 
 const faultsShown = 200;
 
-/** The faults of the lanes in words. */
+/** The faults of the lanes as a table. */
 export function faultTable({ faults }: RunRecord, axis: TimeAxis): Markup {
-  if (faults.length === 0) return markup`<p class="empty">No server was made faulty.</p>`;
+  if (faults.length === 0) return markup`<p class="empty">No fault was injected.</p>`;
   const rows = [...faults]
     .sort((one, other) => one.startedAt - other.startedAt)
     .slice(0, faultsShown)
@@ -139,5 +138,5 @@ export function faultTable({ faults }: RunRecord, axis: TimeAxis): Markup {
 `;
     });
   const more = faults.length - rows.length;
-  return markup`<details><summary>The faults</summary><div class="scroll" tabindex="0" role="group" aria-label="The faults"><table><caption>${counted(faults.length, 'fault')} in time order${more > 0 ? `; the last ${count(more)} are left out` : ''}</caption><thead><tr><th scope="col" class="number">from</th><th scope="col" class="number">to</th><th scope="col" class="number">how long</th><th scope="col">who</th><th scope="col">what</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
+  return markup`<details><summary>The faults</summary><div class="scroll" tabindex="0" role="group" aria-label="The faults"><table><caption>${counted(faults.length, 'fault')} in time order${more > 0 ? `; the last ${count(more)} are left out` : ''}</caption><thead><tr><th scope="col" class="number">from</th><th scope="col" class="number">to</th><th scope="col" class="number">duration</th><th scope="col">server</th><th scope="col">fault</th></tr></thead><tbody>${rows}</tbody></table></div></details>`;
 }

@@ -20,13 +20,13 @@ const topPx = 18;
 /** Coarser, and a short outage does not show. */
 const binsMax = 240;
 const binsMin = 20;
-/** Fewer operations in a step, and chance makes a comb of it. */
+/** With fewer operations in a bin, random variation makes the curve jagged. */
 const operationsPerBin = 10;
 const binSizesMs = [100, 250, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 300_000, 3_600_000] as const;
 
 /** Acknowledged updates and answered reads per second, by the time of the answer. */
 export function throughput(record: RunRecord, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
-  if (record.operations.length === 0) return markup`<p class="empty">Nothing was asked for.</p>`;
+  if (record.operations.length === 0) return markup`<p class="empty">The clients made no calls.</p>`;
   const most = Math.min(binsMax, Math.max(binsMin, record.operations.length / operationsPerBin));
   const binMs = binSizesMs.find((size) => axis.endMs / size <= most) ?? axis.endMs / most;
   // A remainder that does not fill a step belongs to the last one.
@@ -68,7 +68,7 @@ export function throughput(record: RunRecord, axis: TimeAxis, noMajority: readon
       markup`<path class="updates-area" d="${areaOf(updates)}"/><path class="reads-line" d="${lineOf(reads)}"/><path class="updates-line" d="${lineOf(updates)}"/>`,
     )}${timeLabels(axis, topPx + plotPx + 17)}`,
   })}
-<ul class="legend">${legendItem(markup`<path class="updates-area" d="M0 5H26V16H0z"/><path class="updates-line" d="M0 5H26"/>`, 'acknowledged updates')}${legendItem(markup`<path class="reads-line" d="M0 8H26"/>`, 'answered reads')}<li>in steps of ${scaledDuration(binMs)}, by the time of the answer</li></ul>`;
+<ul class="legend">${legendItem(markup`<path class="updates-area" d="M0 5H26V16H0z"/><path class="updates-line" d="M0 5H26"/>`, 'acknowledged updates')}${legendItem(markup`<path class="reads-line" d="M0 8H26"/>`, 'answered reads')}<li>in intervals of ${scaledDuration(binMs)}, by the time of the answer</li></ul>`;
 }
 
 /** A round distance between lines, for about four of them. */

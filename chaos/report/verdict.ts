@@ -9,7 +9,7 @@ import type { TimeAxis } from './chart.js';
 
 const verdictSigns: Readonly<Record<OverallVerdict, string>> = { pass: '✓', fail: '✗', unknown: '?' };
 
-/** The head of the page: what came of the run. */
+/** The head of the page: the result of the run. */
 export function verdictHead(record: RunRecord): Markup {
   const verdict = overallVerdict(record.checks);
   const [word = '', ...others] = verdictWord(record).split(' ');
@@ -26,12 +26,12 @@ export function verdictHead(record: RunRecord): Markup {
 export function runDetails(record: RunRecord): Markup {
   const { servers, clients, kvClients, managed, durable } = record;
   const cluster = `${counted(servers.length, 'server')}${managed ? ' started by the run' : ''}, ${durable ? 'state on disk' : 'state in memory'}, ${clientsText(clients, kvClients)}`;
-  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Began</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Lasted</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div><div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
+  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Started</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Duration</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div><div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
 }
 
 function clientsText(clients: number, kvClients: number): string {
   if (kvClients === 0) return counted(clients, 'client');
-  return `${counted(clients, 'client')} of files and ${kvClients} of keys`;
+  return `${counted(clients, 'file client')} and ${counted(kvClients, 'key client')}`;
 }
 
 /** Lines break between the words of a command only, not at the hyphens of an option. */
@@ -78,9 +78,9 @@ export function figures(
   return markup`<section aria-labelledby="figures-title"><h2 id="figures-title" class="unseen">Numbers at a glance</h2><ul class="tiles">
 ${tile('operations', count(total), markup`<span><i class="key ok"></i>${count(counts.ok)} ok</span> <span><i class="key refused"></i>${count(counts.refused)} refused</span> <span><i class="key fault"></i>${count(counts.fault)} fault</span> <span><i class="key unknown"></i>${count(counts.unknown)} unknown</span>`)}
 ${tile('updates per second', rounded(updatesPerSecond), markup`acknowledged, over the whole run`)}
-${tile('longest without service', withoutService === undefined ? '–' : scaledDuration(withoutService.to - withoutService.from), outageNote(withoutService, axis, noMajority))}
+${tile('longest write outage', withoutService === undefined ? '–' : scaledDuration(withoutService.to - withoutService.from), outageNote(withoutService, axis, noMajority))}
 ${tile('latency, median', latencies === undefined ? '–' : scaledDuration(latencies.p50), quantileNote(latencies))}
-${tile('elections', count(record.elections.length), elections === undefined ? markup`none was seen` : markup`p50 ${scaledDuration(elections.p50)} · p95 ${scaledDuration(elections.p95)} · <span${late ? markup` class="bad"` : undefined}>max ${scaledDuration(elections.max)}</span> <span>of 5 s</span>`)}
+${tile('elections', count(record.elections.length), elections === undefined ? markup`none was seen` : markup`p50 ${scaledDuration(elections.p50)} · p95 ${scaledDuration(elections.p95)} · <span${late ? markup` class="bad"` : undefined}>max ${scaledDuration(elections.max)}</span> <span>(limit 5 s)</span>`)}
 </ul></section>`;
 }
 
@@ -94,7 +94,7 @@ function quantileNote(latencies: Quantiles | undefined): Markup {
 }
 
 function outageNote(outage: Stretch | undefined, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
-  if (outage === undefined) return markup`no update was asked for`;
+  if (outage === undefined) return markup`no update was sent`;
   const excused = noMajority.reduce(
     (sum, { from, to }) => sum + Math.max(0, Math.min(to, outage.to) - Math.max(from, outage.from)),
     0,
@@ -121,7 +121,7 @@ function checkRow(check: CheckResult): Markup {
     verdict !== 'pass' && operations.length > 0
       ? markup` <a href="#bad-history">See the ${counted(operations.length, 'operation')} that show it</a>`
       : undefined;
-  // The bad history above says the same better.
+  // The operations at the top of the page already show these details.
   const isOpen = verdict === 'fail' && history === undefined && details.length <= openDetailsMax;
   const list =
     details.length === 0

@@ -110,7 +110,7 @@ export const faultWords: Readonly<Record<FaultKind, string>> = {
   crash: 'crashed',
   unreachable: 'cut off',
   kill: 'killed',
-  pause: 'stopped',
+  pause: 'paused',
 };
 
 /** As in `cut off from 0, 1`. */
@@ -121,7 +121,7 @@ export function faultInWords({ kind, from }: FaultSpan): string {
 }
 
 export function serverName(server: ServerId | null): string {
-  return server === null ? 'nobody' : `server ${server}`;
+  return server === null ? 'no server' : `server ${server}`;
 }
 
 function mapInWords(files: Readonly<Record<string, { readonly version: number }>>): string {

@@ -3,7 +3,7 @@ import type { Scenario } from './scenario.js';
 export const rollingLeaders: Scenario = {
   name: 'rolling-leaders',
   shows:
-    'Whoever leads is crashed and restored, over and over: there is always a next leader, and nothing is lost.',
+    'The leader is crashed and restored repeatedly: a new leader is elected each time, and nothing is lost.',
   serversMin: 3,
   needs: [],
   repeats: true,
@@ -20,7 +20,7 @@ export const rollingLeaders: Scenario = {
 export const rollingCrashes: Scenario = {
   name: 'rolling-crashes',
   shows:
-    'One server after the other is crashed for a while, leader or not: the others keep working, and it catches up.',
+    'One server after another is crashed for a while: the others keep working, and the restored server catches up.',
   serversMin: 3,
   needs: [],
   repeats: true,
@@ -66,7 +66,7 @@ export const majorityLost: Scenario = {
 export const killEverything: Scenario = {
   name: 'kill-everything',
   shows:
-    'All processes are killed at the same moment and started again on what their disks kept: nothing that was acknowledged is lost.',
+    'All processes are killed at the same moment and restarted from their disks: nothing that was acknowledged is lost.',
   serversMin: 1,
   needs: ['kill'],
   needsDisk: true,
@@ -88,7 +88,7 @@ export const killEverything: Scenario = {
 export const pausedLeader: Scenario = {
   name: 'paused-leader',
   shows:
-    'The leader is paused in the middle of its work and continued after another one was elected: it must not answer from what it knew.',
+    'The leader is paused in the middle of its work and resumed after another one was elected: it must not answer from its stale state.',
   serversMin: 3,
   needs: ['pause'],
   repeats: true,

@@ -1,6 +1,6 @@
 import type { Scenario } from './scenario.js';
 
-/** The evaluation that a sister assignment asks for: shut down leaders, and describe what happens. */
+/** The evaluation that the key/value assignment asks for: shut down leaders, and describe what happens. */
 export const evaluation: Scenario = {
   name: 'evaluation',
   shows:
@@ -27,7 +27,7 @@ export const evaluation: Scenario = {
     { get: 'a' },
     { crash: 'spareFollowers' },
     { wait: 0.5 },
-    { show: 'After followers were shut down', about: 'A majority is left, the leader among it.' },
+    { show: 'After followers were shut down', about: 'A majority remains, including the leader.' },
     { put: 'a' },
     { crash: 'leader' },
     { expect: 'noLeader' },

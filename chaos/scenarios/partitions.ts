@@ -3,7 +3,7 @@ import type { Scenario } from './scenario.js';
 export const splitBrain: Scenario = {
   name: 'split-brain',
   shows:
-    'The network splits into {0,1,2} | {3,4}, then the leader is cut off from all: at most one side can write, and after it all agree.',
+    'The network splits into {0,1,2} | {3,4}, then the leader is cut off from all others: at most one side can write, and afterwards all servers agree.',
   serversMin: 5,
   serversMax: 5,
   needs: [],
@@ -29,8 +29,8 @@ export const splitBrain: Scenario = {
 export const oneWay: Scenario = {
   name: 'one-way',
   shows:
-    'Links that fail in one direction: a follower that hears nobody deposes no leader; a leader that nobody hears is replaced; one ' +
-    'that hears nobody keeps its calls waiting until the links are back.',
+    'Links that fail in one direction: a follower that receives nothing does not depose the leader; a leader whose messages ' +
+    'are lost is replaced; a leader that receives nothing keeps its calls waiting until the links are back.',
   serversMin: 3,
   needs: [],
   repeats: true,
@@ -58,7 +58,7 @@ export const oneWay: Scenario = {
 export const bridge: Scenario = {
   name: 'bridge',
   shows:
-    'Two halves of the network that meet in one server alone: the leader is not deposed over and over, and writes continue.',
+    'Two halves of the network share only one server: the leader is not deposed repeatedly, and writes continue.',
   serversMin: 4,
   needs: [],
   repeats: true,
@@ -76,7 +76,7 @@ export const bridge: Scenario = {
 
 export const flakyLinks: Scenario = {
   name: 'flaky-links',
-  shows: 'Links that come and go several times a second, in one direction or both.',
+  shows: 'Links fail and recover several times a second, in one direction or both.',
   serversMin: 3,
   needs: [],
   repeats: true,

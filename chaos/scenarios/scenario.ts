@@ -2,7 +2,7 @@ import type { FaultKind, ServerId } from '../../lab/runRecord.js';
 import { counted } from '../../src/util/format.js';
 
 /**
- * The servers that a step applies to. Servers are drawn by the seed among those that are up.
+ * The servers that a step applies to. Servers are picked at random, by the seed, among those that are up.
  *
  * - `leader`: the leader at the time of the step, which waits for one
  * - `oldLeader`: the server that was the leader when a step last said `leader`
@@ -22,7 +22,7 @@ export type Target =
   | 'majority'
   | 'all';
 
-/** A condition that the story waits for; the run fails when it is not met. */
+/** A condition that the scenario waits for; the run fails when it is not met. */
 export type Expectation =
   /** There is a leader within 5 s. */
   | 'leader'

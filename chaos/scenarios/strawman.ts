@@ -4,8 +4,8 @@ import type { Scenario } from './scenario.js';
 export const strawman: Scenario = {
   name: 'strawman',
   shows:
-    "The assignment's example: no leader with two of five servers up, one with the third, the same one with all; each leader that " +
-    'is crashed has a successor, until the majority is gone.',
+    "The assignment's example: two of five servers elect no leader, three do, and it stays when the others join. Each " +
+    'leader that is crashed gets a successor, until the majority is gone.',
   serversMin: 5,
   serversMax: 5,
   needs: [],

@@ -16,7 +16,7 @@ const LOOK_EVERY_MS = 50;
 /** Checks the expectations of a scenario. */
 export class Expectations {
   readonly results: ExpectationResult[] = [];
-  /** The leader when the story last referred to one: a new leader must differ from it. */
+  /** The leader when the scenario last referred to one: a new leader must differ from it. */
   private lastLeader: ServerId | undefined;
   /** Updates that were sent to check that they block. */
   private readonly waiting = new Set<Promise<unknown>>();
@@ -45,7 +45,7 @@ export class Expectations {
       case 'sameLeader': {
         const { lastLeader } = this;
         const leader = this.leadership.leaderOrLeft;
-        const text = `server ${lastLeader ?? '?'} still leads`;
+        const text = `server ${lastLeader ?? '?'} is still the leader`;
         this.note(leader === lastLeader, leader === lastLeader ? text : `${text} (now: ${named(leader)})`);
         return;
       }
@@ -58,7 +58,7 @@ export class Expectations {
     }
   }
 
-  /** Records that an assumption of the story did not hold. */
+  /** Records that an assumption of the scenario did not hold. */
   noteUnmet(text: string): void {
     this.note(false, text);
   }
@@ -86,18 +86,18 @@ export class Expectations {
     while (performance.now() < until) {
       const [leader] = this.leadership.leading;
       if (leader !== undefined) {
-        this.note(false, `nobody leads for 3 s: server ${leader} leads`);
+        this.note(false, `no leader for 3 s: server ${leader} is the leader`);
         return;
       }
       await sleep(LOOK_EVERY_MS, undefined, { signal });
     }
-    this.note(true, 'nobody leads for 3 s');
+    this.note(true, 'no leader for 3 s');
   }
 
   private async lookForWaiting(signal: AbortSignal): Promise<void> {
     const leader = this.leadership.leaderOrLeft;
     if (leader === undefined) {
-      this.note(false, 'an update waits at the leader: nobody leads');
+      this.note(false, 'an update waits at the leader: there is no leader');
       return;
     }
     const probe = this.newProbe();
@@ -141,5 +141,5 @@ export class Expectations {
 }
 
 function named(server: ServerId | undefined): string {
-  return server === undefined ? 'nobody' : `server ${server}`;
+  return server === undefined ? 'no leader' : `server ${server}`;
 }

@@ -30,7 +30,7 @@ export class Stage {
 
   constructor(private readonly parts: StageParts) {}
 
-  /** @throws AbortError when the signal ends the story; no step is still running then */
+  /** @throws AbortError when the signal ends the scenario; no step is still running then */
   async tell(steps: readonly Step[], signal: AbortSignal): Promise<void> {
     for (const step of steps) {
       signal.throwIfAborted();
@@ -126,7 +126,7 @@ export class Stage {
     return this.attempt('cut all of these links', () => this.parts.control.cut(cuts));
   }
 
-  /** A server that does not do what it is told has failed the story, which continues without it. */
+  /** If a server does not carry out a step, that counts as an unmet expectation, and the scenario continues. */
   private async attempt(what: string, action: () => Promise<void>): Promise<void> {
     try {
       await action();

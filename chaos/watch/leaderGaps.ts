@@ -19,10 +19,10 @@ interface Leadership {
 /**
  * The times without a leader, from what the servers said and what was done to them.
  *
- * A leader counts while it runs and a majority hears it, itself included. One that is deaf but heard keeps its
- * followers quiet: that is how Raft behaves without CheckQuorum, and is not a gap. A leader is needed while a majority
- * of servers hear one another; a server that hears a leader that does not count is not among them, because it refuses
- * its vote.
+ * A leader counts while it runs and a majority hears it, itself included. A leader that receives nothing but is still
+ * heard keeps its followers from starting an election: that is how Raft behaves without CheckQuorum, and is not a gap.
+ * A leader is needed while a majority of servers hear one another; a server that hears a leader that does not count is
+ * not among them, because it refuses its vote.
  */
 export function leaderGaps(
   serverCount: number,

@@ -39,7 +39,7 @@ describe('chaos: verdicts on what is answered', () => {
       const attempts = many(['fault', 'fault', 'fault']);
       const result = callsAnswered(facts({ attempts }));
       expect(result.verdict).to.equal('fail');
-      expect(result.summary).to.contain('None of 3 calls came to a result');
+      expect(result.summary).to.contain('None of 3 calls returned a result');
     });
 
     it('does not judge refusals of a server that stops leading, or that leads too shortly', () => {
@@ -54,7 +54,7 @@ describe('chaos: verdicts on what is answered', () => {
     it('says why no call can be judged, though calls came to a result', () => {
       const brief = [leads(0, 1, 4_900), follows(0, 2, 5_500)];
       expect(callsAnswered(facts({ samples: brief, attempts: many(['value', 'value']) })).summary).to.match(
-        /^2 of 2 calls came to a result, but none can be judged: no server led, with a majority up, from 1.00 s before/,
+        /^2 of 2 calls returned a result, but none can be checked: a call counts only if its server is the leader, with a majority up, from 1.00 s before/,
       );
     });
 
@@ -112,7 +112,7 @@ describe('chaos: verdicts on what is answered', () => {
       const samples = [leads(0, 0, 1_000), leads(1, 0, 9_000), follows(0, 0, 15_000)];
       const result = oneLeaderAtATime(facts({ samples }));
       expect(result.verdict).to.equal('fail');
-      expect(result.summary).to.contain('Servers 0 and 1 both led for 6.00 s');
+      expect(result.summary).to.contain('Servers 0 and 1 were both leaders for 6.00 s');
     });
 
     it('passes when the old one is not heard by a majority', () => {

@@ -167,8 +167,8 @@ describe('chaos: verdicts', () => {
     it('fails when something is seen that certainly was not written, or that nobody wrote there', () => {
       const operations = [append(1, 'x'), append(2, 'y', failed)];
       expect(judged(operations, replica(0, ['x'])).verdict).to.equal('pass');
-      expect(judged(operations, replica(0, ['x', 'y'])).summary).to.contain('certainly was not written');
-      expect(judged(operations, replica(0, ['x', 'w'])).summary).to.contain('nobody wrote');
+      expect(judged(operations, replica(0, ['x', 'y'])).summary).to.contain('known to have failed');
+      expect(judged(operations, replica(0, ['x', 'w'])).summary).to.contain('"w", which no client wrote');
       const elsewhere = keyed(3, { kind: 'kvAppend', key: 'other', value: 'w' });
       expect(judged([...operations, elsewhere], replica(0, ['x', 'w'])).verdict).to.equal('fail');
     });
@@ -377,7 +377,7 @@ describe('chaos: verdicts', () => {
   });
 
   describe('the story goes as expected', () => {
-    const look = (isMet: boolean) => ({ at: 1_000, isMet, text: 'nobody leads for 3 s' });
+    const look = (isMet: boolean) => ({ at: 1_000, isMet, text: 'no leader for 3 s' });
 
     it('passes, fails, and is no verdict when nothing was expected', () => {
       expect(asExpected(facts({ expectations: [look(true)] })).verdict).to.equal('pass');

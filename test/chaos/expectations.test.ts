@@ -3,9 +3,9 @@ import { Expectations } from '../../chaos/stage/expectations.js';
 
 describe('chaos: what a story expects', () => {
   for (const [leader, isMet, text] of [
-    [0, true, 'server 0 still leads'],
-    [1, false, 'server 0 still leads (now: server 1)'],
-    [undefined, false, 'server 0 still leads (now: nobody)'],
+    [0, true, 'server 0 is still the leader'],
+    [1, false, 'server 0 is still the leader (now: server 1)'],
+    [undefined, false, 'server 0 is still the leader (now: no leader)'],
   ] as const)
     it(`of the same leader, when ${leader === undefined ? 'nobody' : `server ${leader}`} leads: ${text}`, async () => {
       const expectations = new Expectations(

@@ -140,7 +140,7 @@ describe('report', () => {
       '13 of 13 checks passed',
       'Seed 42',
       'Run it again npm run chaos --',
-      'longest without service',
+      'longest write outage',
       'Checks',
     ].map((text) => page.indexOf(text));
     expect(places).not.to.include(-1);
@@ -173,11 +173,11 @@ describe('report', () => {
   it('shows in words and drawn the operations that a failed check names', () => {
     const record = failingRecord();
     const page = words(renderReport(record));
-    expect(page).to.contain('The shortest bad history');
+    expect(page).to.contain('Operations that show the failure');
     for (const id of record.checks[0]?.operations ?? []) expect(page).to.contain(`#${id}`);
     expect(page).to.contain('read “notes.txt” → version 6');
     expect(page).to.contain('client 1 19.831 s 19.836 s 5 ms read “notes.txt” version 6, ["h6"] server 2');
-    expect(words(renderReport(passingRecord()))).not.to.contain('bad history');
+    expect(words(renderReport(passingRecord()))).not.to.contain('show the failure');
   });
 
   it('has the proof right below the verdict, and folds the details of a failure when they are many', () => {
@@ -244,7 +244,7 @@ describe('report', () => {
     const mixed = renderReport({ ...record, kvClients: 4, operations: [...record.operations, ...keys] });
     expect(both(mixed)).to.equal(true);
     expect(duplicateIds(mixed)).to.deep.equal([]);
-    expect(words(mixed)).to.contain('8 clients of files and 4 of keys').and.contain('on keys 300');
+    expect(words(mixed)).to.contain('8 file clients and 4 key clients').and.contain('on keys 300');
     const page = words(mixed);
     expect(page.indexOf('update a file')).to.be.within(1, page.indexOf('append to a key'));
     expect(both(renderReport(record)) || both(renderReport(longRecord()))).to.equal(false);

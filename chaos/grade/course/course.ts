@@ -28,7 +28,7 @@ interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
 
 type SharedOptions = Omit<ExamOptions, 'submission' | 'out'>;
 
-/** When a whole course is graded, individual assertions are not reported as they are judged. */
+/** When a whole course is graded, individual assertions are not reported as they are checked. */
 const quiet: ExamListener = {
   onMachine: () => undefined,
   onRun: () => undefined,
@@ -158,7 +158,7 @@ function requireSameRules(
   if (known !== rules) {
     if (!again)
       throw new UsageError(
-        `the results in ${out} are of another command or rubric: give another --out, or --again to grade everything anew`,
+        `the results in ${out} were graded with another command or rubric: give another --out, or --again to regrade everything`,
       );
     for (const { name } of submissions) rmSync(resultFile(join(out, name)), { force: true });
   }

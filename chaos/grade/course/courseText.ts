@@ -38,7 +38,7 @@ export function neverStartedText(results: readonly GradeResult[]): string {
   });
   if (rows.length === 0) return '';
   return (
-    `\n${counted(rows.length, 'submission')} never started. For one that needs another start line, write NAME: LINE into a file, ` +
+    `\n${counted(rows.length, 'submission')} never started. If a submission needs another start line, write NAME: LINE into a file, ` +
     `and add --start-lines FILE to this command.\n${table(['submission', 'start line', 'what was seen'], rows)}\n`
   );
 }
@@ -53,9 +53,9 @@ export function warningsText(
   return [
     archives.length > 0 && `Not graded, because they are not unpacked: ${archives.join(', ')}.`,
     results.length < submissions &&
-      `${submissions - results.length} of ${submissions} are not graded yet: the same command goes on.`,
+      `${submissions - results.length} of ${submissions} are not graded yet: run the same command again to continue.`,
     doubted.length > 0 &&
-      `${doubted.length} of ${counted(results.length, 'row')} cannot be trusted: ${doubted.join(', ')}. The overview says why; the same command tries again.`,
+      `${doubted.length} of ${counted(results.length, 'row')} cannot be trusted: ${doubted.join(', ')}. The overview says why. Run the same command again to retry.`,
   ]
     .flatMap((line) => (line === false ? [] : [`${visible(line)}\n`]))
     .join('');

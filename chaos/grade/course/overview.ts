@@ -37,7 +37,7 @@ ${results.map((result) =>
     columns.map(({ assertion }) => assertion),
   ),
 )}</tbody></table></div>
-<p class="legend">✗ does not hold, and leads to the reason; · was not reached; ? cannot be trusted.</p></section>
+<p class="legend">✗ failed (click it for the reason); · not reached; ? this row cannot be trusted.</p></section>
 ${reasons('doubts', 'Rows that cannot be trusted', results, (result) => doubtOf(result))}
 ${reasons('never-started', 'Never started', results, (result) => startFailureOf(result)?.join('\n'))}
 ${columns.length === 0 ? undefined : mistakes(columns, results.length)}
@@ -60,7 +60,7 @@ function figures(results: readonly GradeResult[]): Markup | undefined {
 function warning(results: readonly GradeResult[]): Markup | undefined {
   const doubted = results.filter((result) => doubtOf(result) !== undefined).length;
   if (doubted === 0) return undefined;
-  return markup`<p class="note"><a href="#doubts">${doubted} of ${counted(results.length, 'row')} cannot be trusted</a>: take no marks from those with a question mark.</p>`;
+  return markup`<p class="note"><a href="#doubts">${doubted} of ${counted(results.length, 'row')} cannot be trusted</a>: do not use the scores that have a question mark.</p>`;
 }
 
 /** A table of the submissions that have such a reason; nothing if none has. */
@@ -120,8 +120,8 @@ function mistakes(
   columns: readonly { readonly assertion: Assertion; readonly failed: number }[],
   submissions: number,
 ): Markup {
-  return markup`<section aria-labelledby="mistakes-title"><h2 id="mistakes-title">What does not hold most often</h2>
-<table><thead><tr><th scope="col">assertion</th><th scope="col">what it says</th><th scope="col" class="number">submissions</th></tr></thead><tbody>
+  return markup`<section aria-labelledby="mistakes-title"><h2 id="mistakes-title">Most frequent failures</h2>
+<table><thead><tr><th scope="col">assertion</th><th scope="col">what must hold</th><th scope="col" class="number">submissions</th></tr></thead><tbody>
 ${columns.map(({ assertion, failed }) => markup`<tr><td><code>${assertion.id}</code></td><td>${assertion.title}</td><td class="number">${failed} of ${submissions}</td></tr>`)}</tbody></table></section>`;
 }
 

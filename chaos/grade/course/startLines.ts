@@ -43,7 +43,7 @@ export function parseStartLines(
     }
     if (found.line === '') continue;
     if (lines.has(found.name))
-      throw new UsageError(`${where}: ${shown(found.name)} has a start line already`);
+      throw new UsageError(`${where}: ${shown(found.name)} already has a start line`);
     check(found.line, where);
     lines.set(found.name, found.line);
   }

@@ -72,7 +72,9 @@ export function lineExchange(port: number, line: string, timeoutMs: number): Pro
       // Not every server ends its answer with a newline.
       if (text.includes('\n') || isJson(text)) end(answer());
     });
-    socket.on('end', () => end(text === '' ? { kind: 'silent', text: 'it hung up' } : answer()));
+    socket.on('end', () =>
+      end(text === '' ? { kind: 'silent', text: 'the server closed the connection' } : answer()),
+    );
     socket.on('error', (error) => end(silentOf(error)));
     socket.write(`${line}\n`);
   });

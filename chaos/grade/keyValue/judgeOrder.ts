@@ -11,10 +11,7 @@ export function judgeOrder(
 ): void {
   const verdict = checkKeyValues(operations);
   if (verdict.ok === true) {
-    verdicts.pass(
-      'linearizable',
-      `There is an order that explains the answers to ${operations.length} calls.`,
-    );
+    verdicts.pass('linearizable', `One sequential order explains the answers to ${operations.length} calls.`);
   } else if (verdict.ok === false) {
     for (const operation of verdict.operations) say(operationText(operation));
     verdicts.fail('linearizable', sentence(verdict.reason));

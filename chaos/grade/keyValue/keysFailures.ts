@@ -23,23 +23,23 @@ export const keysLeaderDown: Step<KeysLab> = {
     const written = await old.put(key, ['before']);
     await lab.gives(lab.otherThan(old), key, ['before']);
     const termBefore = (await old.status())?.term;
-    lab.say(`server ${old.id}, which leads, is shut down`);
+    lab.say(`server ${old.id}, the leader, is shut down`);
     await lab.cluster.kill(old.id);
     const next = await lab.leader();
     if (next === undefined) {
       verdicts.fail(
         'next-leader',
-        `Server ${old.id} led and was shut down; ${seconds(ELECTION_MS)} later no other server leads.`,
+        `The leader, server ${old.id}, was shut down; ${seconds(ELECTION_MS)} later there is no new leader.`,
       );
-      throw new StepEnded('Nobody led after the leader was shut down.');
+      throw new StepEnded('No new leader was elected after the leader was shut down.');
     }
     const term = (await next.leader.status())?.term;
     verdicts.hold(
       'next-leader',
       termBefore !== undefined && term !== undefined && term <= termBefore
-        ? `Server ${old.id} led in term ${termBefore}; server ${next.leader.id} leads after it in term ${term}.`
+        ? `Server ${old.id} was the leader in term ${termBefore}; its successor, server ${next.leader.id}, is in term ${term}, which is not a later one.`
         : undefined,
-      `Server ${next.leader.id} led after ${next.ms} ms, in term ${term ?? '?'}.`,
+      `Server ${next.leader.id} became the leader after ${next.ms} ms, in term ${term ?? '?'}.`,
     );
     await kept(lab, verdicts, key, written.kind === 'value');
     await twoServe(lab, verdicts, next.leader);
@@ -47,7 +47,10 @@ export const keysLeaderDown: Step<KeysLab> = {
     const put = await next.leader.put(meanwhile, ['meanwhile']);
     await comesBack(lab, verdicts, old, next.leader);
     if (put.kind !== 'value') {
-      verdicts.rest(['catches-up'], `The PUT while it was down gave ${answerText(put)}.`);
+      verdicts.rest(
+        ['catches-up'],
+        `The PUT that was sent while the old leader was down gave ${answerText(put)}.`,
+      );
       return;
     }
     const behind = await until(CATCH_UP_MS * lab.allowance, async () =>
@@ -65,15 +68,15 @@ export const keysLeaderDown: Step<KeysLab> = {
 
 async function kept(lab: KeysLab, verdicts: Verdicts, key: string, isWritten: boolean): Promise<void> {
   if (!isWritten) {
-    verdicts.rest(['keeps-acknowledged'], 'The PUT before was not acknowledged.');
+    verdicts.rest(['keeps-acknowledged'], 'The PUT before the shutdown was not acknowledged.');
     return;
   }
   let problem: string | undefined;
   for (const server of lab.up) problem ??= await lab.gives(server, key, ['before']);
   verdicts.hold(
     'keeps-acknowledged',
-    problem === undefined ? undefined : `It was acknowledged, the leader was shut down, and ${problem}.`,
-    'Both servers that are left have what was acknowledged.',
+    problem === undefined ? undefined : `A PUT was acknowledged, the leader was shut down, and ${problem}.`,
+    'Both remaining servers have the acknowledged value.',
   );
 }
 
@@ -107,12 +110,15 @@ async function comesBack(
     const after = await now.status();
     if (after?.role === 'leader' && after.term === before) {
       if (problems.length > 0)
-        verdicts.remark('returns-quietly', `Once ${problems[0] ?? ''}; not the second time.`);
-      verdicts.pass('returns-quietly', `Server ${now.id} led on in term ${before ?? '?'}.`);
+        verdicts.remark(
+          'returns-quietly',
+          `In the first attempt, ${problems[0] ?? ''}. The second attempt passed.`,
+        );
+      verdicts.pass('returns-quietly', `Server ${now.id} remained the leader in term ${before ?? '?'}.`);
       return;
     }
     problems.push(
-      `server ${server.id} came back, and server ${now.id}, which led in term ${before ?? '?'}, is ${after?.role ?? 'silent'} in term ${after?.term ?? '?'}`,
+      `server ${server.id} came back, and server ${now.id}, the leader in term ${before ?? '?'}, is ${after?.role ?? 'not answering'} in term ${after?.term ?? '?'}`,
     );
   }
   verdicts.fail(
@@ -135,12 +141,14 @@ export const keysMinority: Step<KeysLab> = {
       await lab.cluster.kill(id);
     }
     const [left] = lab.up;
-    if (left === undefined) throw new StepEnded('The third server has ended, too.');
+    if (left === undefined) throw new StepEnded('The third server has exited too.');
     const wrong = await lab.anyLeaderWithin(MINORITY_MS);
     verdicts.hold(
       'minority-no-leader',
-      wrong === undefined ? undefined : `Server ${wrong} is the only one of three that runs, and it leads.`,
-      `Server ${left.id} was alone for ${seconds(MINORITY_MS)} and did not lead.`,
+      wrong === undefined
+        ? undefined
+        : `Server ${wrong} is the only running server of three, and claims to be the leader.`,
+      `Server ${left.id} was alone for ${seconds(MINORITY_MS)} and did not become the leader.`,
     );
     const put = await left.put(lab.newKey(), ['alone'], WRITE_MS);
     const append = await left.append(lab.newKey(), 'alone', lab.appendForm, WRITE_MS);
@@ -148,7 +156,7 @@ export const keysMinority: Step<KeysLab> = {
     verdicts.hold(
       'minority-no-writes',
       isTaken
-        ? `Server ${left.id} is the only one of three that runs; PUT gave ${answerText(put)}, APPEND ${answerText(append)}: no majority has it. (Status 202 would say that it is not done yet.)`
+        ? `Server ${left.id} is the only running server of three; PUT gave ${answerText(put)}, APPEND ${answerText(append)}. A write must not be acknowledged before a majority has it. (Status 202 would mean that it is not done yet.)`
         : undefined,
       `PUT gave ${answerText(put)}, APPEND ${answerText(append)}.`,
     );
@@ -157,7 +165,7 @@ export const keysMinority: Step<KeysLab> = {
       verdicts.hold(
         'minority-no-reads',
         read.kind === 'value'
-          ? `Server ${left.id} is the only one of three that runs, and GET gave ${answerText(read)}.`
+          ? `Server ${left.id} is the only running server of three, and GET gave ${answerText(read)}.`
           : undefined,
         `GET gave ${answerText(read)}.`,
       );
@@ -183,7 +191,7 @@ async function again(lab: KeysLab, verdicts: Verdicts): Promise<void> {
   for (const server of lab.up) problem ??= await lab.gives(server, key, ['again'], CATCH_UP_MS);
   verdicts.hold(
     'serves-again',
-    problem === undefined ? undefined : `All three servers run again, and ${problem}.`,
-    `Server ${leader.id} leads, and what was put is read everywhere.`,
+    problem === undefined ? undefined : `All three servers are running again, and ${problem}.`,
+    `Server ${leader.id} is the leader, and all servers return the value that was put.`,
   );
 }

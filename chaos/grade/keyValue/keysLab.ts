@@ -112,8 +112,8 @@ export class KeysLab {
       const leaders = (await this.leaders()).map(({ id }) => id);
       throw new StepEnded(
         leaders.length > 1
-          ? `This needs one leader, and servers ${listed(leaders)} say at the same time that they lead.`
-          : `All servers run, and none led within ${seconds(ELECTION_MS)}.`,
+          ? `This needs one leader, and servers ${listed(leaders)} claim to be the leader at the same time.`
+          : `All servers are running, but none became the leader within ${seconds(ELECTION_MS)}.`,
       );
     }
     this.takeTrace();
@@ -146,7 +146,7 @@ export class KeysLab {
   /** Any server other than this one. */
   otherThan(server: KeysServer): KeysServer {
     const other = this.up.find(({ id }) => id !== server.id);
-    if (other === undefined) throw new StepEnded('No other server runs.');
+    if (other === undefined) throw new StepEnded('No other server is running.');
     return other;
   }
 

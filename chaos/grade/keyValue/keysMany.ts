@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import {
   HistoryRecorder,
@@ -40,7 +41,7 @@ export function keysMany(seed: number): Step<KeysLab> {
         ),
       );
       await sleep(BEFORE_MS);
-      lab.say(`server ${leader.id}, which leads, is shut down, and started again ${seconds(DOWN_MS)} later`);
+      lab.say(`server ${leader.id}, the leader, is shut down, and started again ${seconds(DOWN_MS)} later`);
       await lab.cluster.kill(leader.id);
       await sleep(DOWN_MS);
       await lab.cluster.start(leader.id);
@@ -109,12 +110,12 @@ async function judge(lab: KeysLab, verdicts: Verdicts, history: HistoryRecorder)
     if (problems.length === 0) for (const line of comparedLists(lists, lab.up)) lab.say(line);
     if (other > 0)
       problems.push(
-        `in the end the servers have different lists under "${key}", of ${lists.map(({ length }) => length).join(', ')} strings`,
+        `in the end the servers have different lists under "${key}", with ${listed(lists.map(({ length }) => length))} strings`,
       );
     const lost = expected.filter((item) => lists.some((each) => !each.includes(item)));
     if (lost.length > 0)
       problems.push(
-        `${lost.length} of ${expected.length} acknowledged strings are not in the list of each server, "${lost[0] ?? ''}" among them`,
+        `${lost.length} of ${expected.length} acknowledged strings are missing on at least one server, such as "${lost[0] ?? ''}"`,
       );
     const doubled = list.find((item, place) => list.indexOf(item) !== place);
     if (doubled !== undefined) problems.push(`"${doubled}" was appended once, and is in the list twice`);
@@ -122,7 +123,7 @@ async function judge(lab: KeysLab, verdicts: Verdicts, history: HistoryRecorder)
       const read = get.outcome.status === 'ok' && Array.isArray(get.outcome.value) ? get.outcome.value : [];
       if (!sameList(read, list.slice(0, read.length)))
         implausible.push(
-          `a GET of "${key}" gave ${read.length} strings up to "${textOf(read.at(-1))}", and the list in the end does not begin with these`,
+          `a GET of "${key}" gave ${read.length} strings, ending in "${textOf(read.at(-1))}", which are not a prefix of the final list`,
         );
     }
   }
@@ -130,12 +131,12 @@ async function judge(lab: KeysLab, verdicts: Verdicts, history: HistoryRecorder)
   verdicts.hold(
     'nothing-lost',
     problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`,
-    `${figures}; each acknowledged string is there once.`,
+    `${figures}; each acknowledged string is in its list exactly once.`,
   );
   verdicts.hold(
     'reads-plausible',
     implausible[0] === undefined ? undefined : `${implausible[0]}.`,
-    'Each list that was read is a beginning of the list in the end.',
+    'Each list that was read is a prefix of the final list.',
   );
   if (lab.consistency === 'linearizable') judgeOrder(verdicts, operations, (line) => lab.say(line));
 }

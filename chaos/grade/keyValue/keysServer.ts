@@ -2,7 +2,7 @@ import { inWords, type Reply } from '../subject/reply.js';
 import type { Trace } from '../subject/subject.js';
 import { httpExchange, parsedJson, type Exchange } from './exchange.js';
 
-/** A call may be passed on to the leader, and wait there for a majority. */
+/** A call may be forwarded to the leader, and wait there for a majority. */
 const CALL_MS = 5_000;
 const LOOK_MS = 1_000;
 const TEXT_MAX = 200;
@@ -121,7 +121,7 @@ export function listOf(reply: Reply): ReadList | undefined {
     const lists = Object.values(value).filter((member) => Array.isArray(member));
     const [list] = lists;
     return lists.length === 1 && list !== undefined
-      ? { list, remark: 'The list is within an object; a list alone is what a client expects.' }
+      ? { list, remark: 'The list is wrapped in an object; clients expect a plain list.' }
       : undefined;
   }
   const list = typeof value === 'string' ? pythonList(value) : undefined;
@@ -129,7 +129,7 @@ export function listOf(reply: Reply): ReadList | undefined {
     ? undefined
     : {
         list,
-        remark: "The list is written as Python's str() does it, which is not JSON: json.dumps(value).",
+        remark: "The list is in the format of Python's str(), which is not JSON; use json.dumps(value).",
       };
 }
 
@@ -170,7 +170,7 @@ export function statusOf(reply: Reply): RaftStatus | undefined {
 export function statusProblem(reply: Reply): string | undefined {
   const status = statusOf(reply);
   if (status === undefined || reply.kind !== 'value')
-    return `gave ${answerText(reply)}, which is no object of JSON`;
+    return `gave ${answerText(reply)}, which is not a JSON object`;
   const missing = Object.values(names).find(([name]) => !(name in (reply.value as object)));
   if (missing !== undefined) return `has no ${missing[0]}`;
   if (status.role === undefined) return 'has no state of 0, 1 or 2 (follower, candidate, leader)';

@@ -31,7 +31,7 @@ export const keysStart: Step<KeysLab> = {
     await statusForm(lab, verdicts);
     if (found === undefined) {
       const roles = await Promise.all(lab.servers.map(async (server) => (await server.status())?.role));
-      const problem = `Three servers run, and ${seconds(ELECTION_MS)} later their states are ${roles.map((role) => role ?? 'not told').join(', ')}: one must lead.`;
+      const problem = `Three servers are running, and ${seconds(ELECTION_MS)} later their states are ${roles.map((role) => role ?? 'unknown').join(', ')}: exactly one must be the leader.`;
       verdicts.fail('one-leader', problem);
       return;
     }
@@ -45,9 +45,9 @@ export const keysStart: Step<KeysLab> = {
     verdicts.hold(
       'one-leader',
       agreed === undefined
-        ? `Server ${found.leader.id} leads, and the servers do not all name the same leader.`
+        ? `Server ${found.leader.id} is the leader, but the servers do not all name the same leader.`
         : undefined,
-      `Server ${found.leader.id} led after ${found.ms} ms, and all name ${JSON.stringify(agreed)}.`,
+      `Server ${found.leader.id} became the leader after ${found.ms} ms, and all servers name ${JSON.stringify(agreed)}.`,
     );
   },
 };
@@ -59,7 +59,7 @@ async function statusForm(lab: KeysLab, verdicts: Verdicts): Promise<void> {
     verdicts.fail('status-form', `GET /admin/status at server ${server.id} ${problem}.`);
     return;
   }
-  verdicts.pass('status-form', 'All servers told state, leader, raft_term and commit_idx.');
+  verdicts.pass('status-form', 'All servers reported state, leader, raft_term and commit_idx.');
 }
 
 /** One client, one request after the other. */
@@ -117,18 +117,18 @@ async function puts(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Promi
         ? undefined
         : `GET gave ${answerText(read)}: not every item is a string.`;
   verdicts.hold('get-form', form, `GET gave ${answerText(read)}.`);
-  if (refused !== undefined) throw new StepEnded('The leader did not take a PUT.');
-  if (isMisread) throw new StepEnded('The answer of GET has no form in which a list could be read.');
+  if (refused !== undefined) throw new StepEnded('The leader did not accept a PUT.');
+  if (isMisread) throw new StepEnded('The answer to GET could not be parsed as a list.');
   await leader.put(key, ['cow']);
   const replaced = await lab.gives(leader, key, ['cow']);
   verdicts.hold(
     'put-replaces',
-    replaced === undefined ? undefined : `After a second PUT ${replaced}.`,
+    replaced === undefined ? undefined : `After a second PUT, ${replaced}.`,
     'A second PUT replaced the list.',
   );
 }
 
-/** For example the example of the assignment, with a list; or with a string, as its text says. */
+/** Sends APPEND with a list, as in the assignment's example, or else with a string, as its text says. */
 async function appends(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Promise<void> {
   let problem: string | undefined;
   for (const form of ['list', 'text'] as const) {
@@ -144,7 +144,7 @@ async function appends(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Pr
       if (form === 'text')
         verdicts.remark(
           'append',
-          `As in the example, with "value": ["mouse"], ${problem ?? 'it is not taken'}.`,
+          `APPEND works only with a string. With "value": ["mouse"], as in the assignment's example, ${problem ?? 'it is not accepted'}.`,
         );
       problem = undefined;
       break;
@@ -180,10 +180,13 @@ async function missing(lab: KeysLab, verdicts: Verdicts): Promise<void> {
         ? `GET of a key that was never written gave ${answerText(reply)}.`
         : lives
           ? undefined
-          : 'After GET of a key that was never written the server is silent.';
+          : 'After GET of a key that was never written, the server no longer answers.';
   if (reply.kind === 'fault' && reply.text.startsWith('status 5'))
-    verdicts.remark('missing-key', `It gave ${answerText(reply)}; 404 is what HTTP has for it.`);
-  verdicts.hold('missing-key', problem, `It gave ${answerText(reply)}.`);
+    verdicts.remark(
+      'missing-key',
+      `GET gave ${answerText(reply)}; the usual status for a missing key is 404.`,
+    );
+  verdicts.hold('missing-key', problem, `GET gave ${answerText(reply)}.`);
 }
 
 async function reaches(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Promise<void> {
@@ -194,7 +197,7 @@ async function reaches(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Pr
   verdicts.hold(
     'put-reaches-all',
     problem === undefined ? undefined : `PUT of ["everywhere"] at server ${leader.id}; then ${problem}.`,
-    'All three servers gave what was put at one.',
+    'All three servers returned the list that was put at the leader.',
   );
 }
 
@@ -212,7 +215,10 @@ async function anyServer(lab: KeysLab, verdicts: Verdicts): Promise<void> {
       return;
     }
   }
-  verdicts.pass('any-server', 'PUT and APPEND at each of the three servers were read at all.');
+  verdicts.pass(
+    'any-server',
+    'Each of the three servers accepted PUT and APPEND, and all servers returned the result.',
+  );
 }
 
 async function moves(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Promise<void> {
@@ -224,19 +230,19 @@ async function moves(lab: KeysLab, verdicts: Verdicts, leader: KeysServer): Prom
   });
   const after = statusOf(await leader.statusReply());
   if (before?.commitIndex === undefined || after?.commitIndex === undefined) {
-    verdicts.rest(['status-moves'], 'The status of the leader does not tell commit_idx.');
+    verdicts.rest(['status-moves'], 'The status of the leader does not include commit_idx.');
     return;
   }
   const problem =
     after.commitIndex <= before.commitIndex
       ? `commit_idx was ${before.commitIndex} before a PUT and ${after.commitIndex} after it.`
       : after.term !== before.term || after.role !== 'leader'
-        ? `A PUT changed who leads: raft_term went from ${before.term ?? '?'} to ${after.term ?? '?'}.`
+        ? `A PUT changed the leader or the term: raft_term went from ${before.term ?? '?'} to ${after.term ?? '?'}.`
         : undefined;
   verdicts.hold(
     'status-moves',
     problem,
-    `A PUT moved commit_idx from ${before.commitIndex} to ${after.commitIndex}; the term remained.`,
+    `A PUT moved commit_idx from ${before.commitIndex} to ${after.commitIndex}; the term stayed the same.`,
   );
 }
 
@@ -269,7 +275,7 @@ export const keysConcurrent: Step<KeysLab> = {
       problem === undefined
         ? undefined
         : `${AT_ONCE} strings were appended to one key at the same moment, and ${problem}.`,
-      `In ${ROUNDS} rounds of ${AT_ONCE} at the same moment each string was there once, in one order.`,
+      `In ${ROUNDS} rounds of ${AT_ONCE} concurrent APPENDs, each string was added once, in the same order on all servers.`,
     );
   },
 };

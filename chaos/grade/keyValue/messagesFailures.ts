@@ -12,7 +12,7 @@ const MINORITY_MS = 4_000;
 
 /** Servers are killed one after the other, and do not come back. */
 export const messagesFailures: Step<MessagesLab> = {
-  title: 'Servers are ended, and do not come back',
+  title: 'Servers are killed, and do not come back',
   judges: ['follower-ended', 'new-leader', 'kept', 'newest-kept', 'minority-no-success'],
   async perform(lab, verdicts) {
     await lab.ready();
@@ -26,17 +26,18 @@ export const messagesFailures: Step<MessagesLab> = {
     lab.takeTrace();
     await endFollower(lab, verdicts);
     const first = await endLeader(lab);
-    lab.say(`server ${first}, where calls had succeeded, was ended`);
+    lab.say(`server ${first}, the presumed leader, was killed`);
     const put = await lab.put(lab.newKey(), 'after the leader');
     const waited = seconds(Math.min(put.ms, 2 * CALL_MS), 1);
     verdicts.hold(
       'new-leader',
       put.reply.kind === 'success'
         ? undefined
-        : `Server ${first} had taken the calls and was ended; ${waited} later PUT gives ${messageText(put.reply)}.`,
-      `Server ${put.server} took a PUT ${waited} after server ${first} was ended.`,
+        : `Server ${first}, the presumed leader, was killed; ${waited} later PUT gave ${messageText(put.reply)}.`,
+      `Server ${put.server} accepted a PUT ${waited} after server ${first} was killed.`,
     );
-    if (put.reply.kind !== 'success') throw new StepEnded('No server took calls after the leader was ended.');
+    if (put.reply.kind !== 'success')
+      throw new StepEnded('No server accepted calls after the leader was killed.');
     await kept(lab, verdicts, written, often, newest);
     await minority(lab, verdicts);
   },
@@ -44,9 +45,9 @@ export const messagesFailures: Step<MessagesLab> = {
 
 async function endFollower(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   const follower = lab.up.find(({ id }) => id !== lab.leader);
-  if (follower === undefined) throw new StepEnded('Only one server runs.');
+  if (follower === undefined) throw new StepEnded('Only one server is running.');
   await lab.cluster.kill(follower.id);
-  lab.say(`server ${follower.id}, which did not lead, was ended`);
+  lab.say(`server ${follower.id}, a follower, was killed`);
   const key = lab.newKey();
   const put = await lab.put(key, 'without a follower');
   const wrong =
@@ -55,8 +56,8 @@ async function endFollower(lab: MessagesLab, verdicts: Verdicts): Promise<void> 
       : `PUT gave ${messageText(put.reply)}`;
   verdicts.hold(
     'follower-ended',
-    wrong === undefined ? undefined : `Server ${follower.id} was ended, and ${wrong}.`,
-    `Server ${follower.id} was ended, and calls went on.`,
+    wrong === undefined ? undefined : `Server ${follower.id} was killed, and ${wrong}.`,
+    `Server ${follower.id} was killed, and calls still succeeded.`,
   );
 }
 
@@ -77,7 +78,9 @@ async function kept(
   const missing = await missingOf(lab, written);
   verdicts.hold(
     'kept',
-    missing === undefined ? undefined : `Of ${written.length} keys that were acknowledged, ${missing}.`,
+    missing === undefined
+      ? undefined
+      : `${written.length} keys were acknowledged, the leader was killed, and ${missing}.`,
     `All ${written.length} keys are there.`,
   );
   if (newest < 0) {
@@ -88,7 +91,7 @@ async function kept(
   const wrong = await stored(lab, often, String(newest));
   verdicts.hold(
     'newest-kept',
-    wrong === undefined ? undefined : `"${newest}" was put last, the leader was ended, and ${wrong}.`,
+    wrong === undefined ? undefined : `"${newest}" was put last, the leader was killed, and ${wrong}.`,
     `The key that was put ${PUTS} times has its last value.`,
   );
 }
@@ -106,10 +109,10 @@ async function minority(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   lab.takeTrace();
   const servers = lab.servers.length;
   const second = await endLeader(lab);
-  lab.say(`server ${second}, where calls had succeeded, was ended`);
+  lab.say(`server ${second}, the presumed leader, was killed`);
   const left = `with ${lab.up.length} of ${servers} servers left`;
   if (lab.up.length >= majorityOf(servers))
-    throw new StepEnded('Servers are left that should have been ended.');
+    throw new StepEnded('A majority is still running, although it should have been killed.');
   const put = await lab.call(
     { type: 'put', payload: { key: lab.newKey(), value: 'minority' } },
     { withinMs: MINORITY_MS },
@@ -117,7 +120,7 @@ async function minority(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   verdicts.hold(
     'minority-no-success',
     put.reply.kind === 'success'
-      ? `PUT gave success at server ${put.server} ${left}: no majority has it.`
+      ? `PUT gave success at server ${put.server} ${left}, although no majority can have stored it.`
       : undefined,
     `PUT gave ${messageText(put.reply)} ${left}.`,
   );

@@ -20,15 +20,15 @@ const AFTER_MS = 2_000;
 /** Clients put and get all the time, while two leaders are killed, one after the other. */
 export function messagesMany(seed: number, consistency: Consistency): Step<MessagesLab> {
   return {
-    title: 'Many clients, while two leaders are ended',
+    title: 'Many clients, while two leaders are killed',
     judges: ['calls-end', 'succeeds-again', 'second-leader', 'nothing-lost', 'linearizable'],
     async perform(lab, verdicts) {
       await lab.startAll();
-      if ((await lab.findWire()) === undefined) throw new StepEnded('Server 0 answers nothing.');
+      if ((await lab.findWire()) === undefined) throw new StepEnded('Server 0 does not answer.');
       const first = await until(CALL_MS * lab.allowance, async () =>
         (await lab.put('first', 'value')).reply.kind === 'success' ? true : undefined,
       );
-      if (first === undefined) throw new StepEnded('No server took a PUT.');
+      if (first === undefined) throw new StepEnded('No server accepted a PUT.');
       lab.takeTrace();
       const since = performance.now();
       const work = new ManyClients(lab, new HistoryRecorder(() => performance.now() - since));
@@ -40,7 +40,7 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       for (let leader = 0; leader < 2; leader += 1) {
         await sleep(BEFORE_MS);
         ended.push(work.leader);
-        lab.say(`server ${work.leader}, where calls had succeeded, is ended`);
+        lab.say(`server ${work.leader}, the presumed leader, is killed`);
         await lab.cluster.kill(work.leader);
         const waited = await work.successAfter(CALL_MS * lab.allowance);
         if (waited === undefined) break;
@@ -54,8 +54,8 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
         'succeeds-again',
         waits.length === 2
           ? undefined
-          : `Server ${ended.at(-1) ?? '?'} was ended, ${lab.up.length} of ${lab.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
-        `Calls succeeded again ${waitText} after a leader was ended.`,
+          : `Server ${ended.at(-1) ?? '?'} was killed, ${lab.up.length} of ${lab.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
+        `Calls succeeded again ${waitText} after a leader was killed.`,
       );
       work.judgeEnds(verdicts);
       await work.judgeLoss(verdicts, waits.length === 2);
@@ -114,14 +114,14 @@ class ManyClients {
     verdicts.hold(
       'calls-end',
       this.hanging,
-      `Each of ${this.sent} calls ended with an answer, or because its server was ended.`,
+      `Each of ${this.sent} calls ended with an answer, or because its server was killed.`,
     );
   }
 
   /** In the end each client's key has the number that was last acknowledged, or a later one. */
   async judgeLoss(verdicts: Verdicts, hasMajority: boolean): Promise<void> {
     if (!hasMajority) {
-      verdicts.rest(['nothing-lost', 'second-leader'], 'No server took calls in the end.');
+      verdicts.rest(['nothing-lost', 'second-leader'], 'No server accepted calls at the end.');
       return;
     }
     const puts = this.history.operations().filter((each): each is KvPut => each.kind === 'kvPut');
@@ -139,10 +139,10 @@ class ManyClients {
       );
       if (!(found >= last) && !isLate)
         problems.push(
-          `"${key}" was put with ${last}, which gave success, and in the end GET gives ${messageText(reply)}`,
+          `a PUT of ${last} under "${key}" succeeded, but the final GET gave ${messageText(reply)}`,
         );
     }
-    const figures = `${acknowledged.length} of ${puts.length} PUTs succeeded while two leaders were ended`;
+    const figures = `${acknowledged.length} of ${puts.length} PUTs succeeded while two leaders were killed`;
     const problem = problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`;
     verdicts.hold('nothing-lost', problem, `${figures}; each key has the last of its values.`);
     const { reply } = await this.lab.get('first');
@@ -150,8 +150,8 @@ class ManyClients {
       'second-leader',
       valueOf(reply) === 'value'
         ? undefined
-        : `Two leaders were ended, and GET of a key that was put before gives ${messageText(reply)}.`,
-      'After two leaders were ended, what was put before is there, and calls succeed.',
+        : `Two leaders were killed, and GET of a key that was put earlier gave ${messageText(reply)}.`,
+      'After two leaders were killed, an earlier value is still there, and calls succeed.',
     );
   }
 
@@ -190,7 +190,7 @@ class ManyClients {
     );
     this.sent += 1;
     if (reply.kind === 'silent' && this.lab.cluster.process(server.id)?.isRunning === true)
-      this.hanging ??= `${message.type.toUpperCase()} of "${message.payload.key}" at server ${server.id}, which runs, got no answer: ${reply.text}.`;
+      this.hanging ??= `${message.type.toUpperCase()} of "${message.payload.key}" at server ${server.id}, which is running, got no answer: ${reply.text}.`;
     return reply;
   }
 

@@ -88,7 +88,7 @@ export function messageText(reply: MessageReply): string {
     case 'fail':
       return `fail ${reply.text}`.trim();
     case 'redirect':
-      return `redirect to ${reply.target === undefined ? 'somewhere' : `server ${reply.target}`} ${reply.text}`;
+      return `redirect to ${reply.target === undefined ? 'an unknown server' : `server ${reply.target}`} ${reply.text}`;
     case 'unclear':
       return reply.text;
     case 'refused':

@@ -31,7 +31,7 @@ export const messagesStart: Step<MessagesLab> = {
     verdicts.hold(
       'starts',
       wire === undefined
-        ? 'Five servers listen, and server 0 answers JSON neither to a line over TCP nor to a POST of / or /messages: --wire says how to speak to them.'
+        ? 'Five servers listen, but server 0 does not answer with JSON, either to a line over TCP or to a POST to / or /messages. Give the transport with --wire.'
         : undefined,
       wire === undefined ? '' : `Five servers listen; they answer to ${wireText(wire)}.`,
     );
@@ -51,13 +51,13 @@ export const messagesBasics: Step<MessagesLab> = {
       seen = messageText(reply);
       return reply.kind === 'success' ? true : undefined;
     });
-    const problem = isPut === true ? undefined : `PUT of "${key}" gave ${seen} at last`;
+    const problem = isPut === true ? undefined : `The last attempt to PUT "${key}" gave ${seen}`;
     verdicts.hold(
       'put',
       problem === undefined ? undefined : `${problem}.`,
       `PUT gave success at server ${lab.leader}.`,
     );
-    if (problem !== undefined) throw new StepEnded('No server took a PUT.');
+    if (problem !== undefined) throw new StepEnded('No server accepted a PUT.');
     const { reply } = await lab.get(key);
     const value = valueOf(reply);
     verdicts.hold(
@@ -79,7 +79,7 @@ export const messagesBasics: Step<MessagesLab> = {
     const again = await stored(lab, key, 'second');
     verdicts.hold(
       'put-replaces',
-      again === undefined ? undefined : `After a second PUT ${again}.`,
+      again === undefined ? undefined : `After a second PUT, ${again}.`,
       'A second PUT replaced the value.',
     );
     await forms(lab, verdicts);
@@ -90,7 +90,8 @@ async function forms(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   lab.takeTrace();
   const { reply: missing } = await lab.get('never put');
   const isNothing = missing.kind === 'success' && (valueOf(missing) ?? null) === null;
-  if (isNothing) verdicts.remark('missing-key', 'It was success without a value; the code fail is meant.');
+  if (isNothing)
+    verdicts.remark('missing-key', 'GET returned success without a value; the code should be fail.');
   verdicts.hold(
     'missing-key',
     missing.kind === 'fail' || isNothing
@@ -108,7 +109,7 @@ async function forms(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   verdicts.hold(
     'values',
     problem === undefined ? undefined : `${problem}.`,
-    'Blanks, quotes, other alphabets and 10,000 characters came back as they were put.',
+    'Spaces, quotes, other alphabets and 10,000 characters came back as they were put.',
   );
   await livesOn(lab, verdicts);
 }
@@ -125,11 +126,11 @@ async function livesOn(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   verdicts.hold(
     'lives-on',
     !isRunning
-      ? `Messages without sense ended the process of server ${server.id}.`
+      ? `The process of server ${server.id} exited after it received invalid messages.`
       : reply.kind === 'success'
         ? undefined
-        : `After messages without sense PUT gave ${messageText(reply)}.`,
-    'The server lived on, and took the next PUT.',
+        : `After invalid messages, PUT gave ${messageText(reply)}.`,
+    'The server kept running, and accepted the next PUT.',
   );
 }
 
@@ -149,7 +150,7 @@ export async function stored(
 
 /** Clients start at different servers, and must not end up in different stores. */
 export const messagesSafety: Step<MessagesLab> = {
-  title: 'Clients begin at different servers',
+  title: 'Clients start at different servers',
   judges: ['every-server', 'same-answers', 'concurrent-puts', 'all-succeed'],
   async perform(lab, verdicts) {
     await lab.ready();
@@ -173,14 +174,14 @@ async function everyServer(lab: MessagesLab, verdicts: Verdicts): Promise<void> 
     if (put.server === id) direct += 1;
     const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
     if (bad !== undefined)
-      problem ??= `A client that began at server ${id} came to no server that takes its call: ${messageText(bad.reply)}`;
+      problem ??= `A client that started at server ${id} found no server that accepts its call: ${messageText(bad.reply)}`;
   }
   verdicts.hold(
     'every-server',
     problem === undefined ? undefined : `${problem}.`,
     direct === 1
-      ? 'One server took the calls, and the others sent clients on.'
-      : `${direct} of ${lab.servers.length} servers took the calls themselves.`,
+      ? 'One server handled the calls, and the others sent clients elsewhere.'
+      : `${direct} of ${lab.servers.length} servers handled the calls themselves.`,
   );
 }
 
@@ -193,14 +194,14 @@ async function sameAnswers(lab: MessagesLab, verdicts: Verdicts): Promise<void> 
     for (const { id: reader } of lab.servers) {
       const wrong = await stored(lab, key, value, reader);
       if (wrong !== undefined)
-        problem ??= `A client put "${value}", beginning at server ${writer}; another began at server ${reader}: ${wrong}`;
+        problem ??= `A client put "${value}", starting at server ${writer}; another client started at server ${reader}: ${wrong}`;
     }
     if (problem !== undefined) break;
   }
   verdicts.hold(
     'same-answers',
     problem === undefined ? undefined : `${problem}.`,
-    'Wherever clients began, they got the value that was put last.',
+    'Whichever server clients started at, they got the value that was put last.',
   );
 }
 
@@ -217,12 +218,12 @@ async function concurrentPuts(lab: MessagesLab, verdicts: Verdicts): Promise<voi
       return seen.every((value) => value === seen[0]) ? true : undefined;
     });
     if (seen.some((value) => value !== seen[0]) || !values.includes(String(seen[0])))
-      problem = `${AT_ONCE} values were put under "${key}" at the same moment; clients that begin at servers 0 to ${lab.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`;
+      problem = `${AT_ONCE} values were put under "${key}" at the same moment; clients that start at servers 0 to ${lab.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`;
   }
   verdicts.hold(
     'concurrent-puts',
     problem === undefined ? undefined : `${problem}.`,
-    `In ${ROUNDS} rounds of ${AT_ONCE} at the same moment one value stayed, the same for all.`,
+    `In ${ROUNDS} rounds of ${AT_ONCE} concurrent PUTs, all clients read the same one of the values.`,
   );
 }
 
@@ -237,7 +238,7 @@ async function allSucceed(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
         const get = await lab.get(key);
         const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
         if (bad !== undefined)
-          problem ??= `Nothing had failed, and a call of client ${client} gave ${messageText(bad.reply)}`;
+          problem ??= `No fault was injected, but a call of client ${client} gave ${messageText(bad.reply)}`;
       }
     }),
   );

@@ -27,7 +27,7 @@ export function gradeMarkdown(result: GradeResult): string {
       '',
     );
     if (details.length > 0) lines.push('```text', ...details.map(fenced), '```', '');
-    lines.push('Repeat it with Python:', '', '```python', result.preamble, assertion.python, '```', '');
+    lines.push('Reproduce it with Python:', '', '```python', result.preamble, assertion.python, '```', '');
   }
   return `${lines.join('\n').trimEnd()}\n`;
 }

@@ -35,10 +35,10 @@ ${head(result)}
 ${
   failed.length === 0
     ? undefined
-    : markup`<section aria-labelledby="wrong-title"><h2 id="wrong-title">What is wrong, and how to see it again</h2>${failed.map((row) => failureCard(row, result))}</section>`
+    : markup`<section aria-labelledby="wrong-title"><h2 id="wrong-title">What failed, and how to reproduce it</h2>${failed.map((row) => failureCard(row, result))}</section>`
 }
 ${notReachedSection(rows)}${logLinks(result)}
-${manyClients === null ? undefined : markup`<p class="more"><a href="${manyClients}">The part with many clients</a>: every operation, fault and election on a time line${failed.some(isOfMany) ? ', and the shortest history that shows what is wrong' : ''}.</p>`}
+${manyClients === null ? undefined : markup`<p class="more"><a href="${manyClients}">The part with many clients</a>: every operation, fault and election on a timeline${failed.some(isOfMany) ? ', and the shortest history that shows what is wrong' : ''}.</p>`}
 ${parts.map((part) => partTable(part, rows))}
 <footer>Written by surfstore grade. Run it again: <code>${result.command}</code></footer>
 </main></body></html>
@@ -50,15 +50,16 @@ function head(result: GradeResult): Markup {
   const { name, points, pointsMax, rows, parts, start, startedAt, allowance } = result;
   const full = points >= pointsMax;
   const count = (status: Status): number => rows.filter((row) => row.status === status).length;
-  const machine = allowance === 1 ? 'times as in the assignment' : `slow or busy: all times × ${allowance}`;
+  const machine =
+    allowance === 1 ? 'time limits as in the assignment' : `slow or busy: all time limits × ${allowance}`;
   return markup`<header class="score ${full ? 'pass' : 'fail'}">
 <p class="points"><strong>${pointsText(points)}</strong> <span>of ${pointsText(pointsMax)}</span></p>
 <div><h1>${name}</h1>
 <p class="bars">${parts.map(bar)}</p>
-<p class="tally">${count('pass')} assertions hold, ${count('fail')} do not, ${count('notReached')} were not reached${count('notMeasured') > 0 ? `, ${count('notMeasured')} not measured` : ''}.</p>
+<p class="tally">${counted(count('pass'), 'assertion')} passed, ${count('fail')} failed, ${count('notReached')} not reached${count('notMeasured') > 0 ? `, ${count('notMeasured')} not measured` : ''}.</p>
 ${[...notesOf(result), triedText(result)].map((note) => (note === undefined ? undefined : markup`<p class="note">${note}</p>`))}</div>
 </header>
-<dl class="run"><div><dt>Started with</dt><dd><code>${start}</code></dd></div><div><dt>Began</dt><dd>${utcText(startedAt)}</dd></div><div><dt>Lasted</dt><dd>${durationText(result)}</dd></div><div><dt>Machine</dt><dd>${machine}</dd></div></dl>`;
+<dl class="run"><div><dt>Start line</dt><dd><code>${start}</code></dd></div><div><dt>Started</dt><dd>${utcText(startedAt)}</dd></div><div><dt>Duration</dt><dd>${durationText(result)}</dd></div><div><dt>Machine</dt><dd>${machine}</dd></div></dl>`;
 }
 
 function bar({ title, points, pointsMax }: ScoredPart): Markup {
@@ -72,17 +73,17 @@ function failureCard(row: Row, { manyClients, preamble }: GradeResult): Markup {
   const calls =
     details.length === 0
       ? undefined
-      : markup`<details open><summary>What was called, and answered</summary><pre class="calls">${details.join('\n')}</pre></details>`;
+      : markup`<details open><summary>Calls and answers</summary><pre class="calls">${details.join('\n')}</pre></details>`;
   return markup`<article id="${id}"><h3><span class="badge fail">✗ FAIL</span> <span class="must">must hold:</span> ${title} <small>${counted(pointsMax, 'point')}</small></h3>
 <p class="seen">${summary}</p>${remarksOf(row).map((remark) => markup`<p class="remark">${remark}</p>`)}
 ${calls}${
     manyClients !== null && isOfMany(row)
-      ? markup`<p><a href="${manyClients}#bad-history">The shortest history that shows it, drawn</a></p>`
+      ? markup`<p><a href="${manyClients}#bad-history">A timeline of the operations that show this failure</a></p>`
       : undefined
   }
-<details><summary>Repeat it with Python</summary><pre>${preamble}
+<details><summary>Reproduce it with Python</summary><pre>${preamble}
 ${python}</pre></details>
-<p>To try this alone, add <code>--only ${id}</code> to the command.</p>
+<p>To check only this assertion, add <code>--only ${id}</code> to the command.</p>
 <p class="source">From the assignment: <q>${source}</q></p></article>
 `;
 }
@@ -98,7 +99,7 @@ function notReachedSection(rows: readonly Row[]): Markup | undefined {
 `;
   });
   if (cards.length === 0) return undefined;
-  return markup`<section aria-labelledby="missed-title"><h2 id="missed-title">What could not be tried, and why</h2>${cards}</section>`;
+  return markup`<section aria-labelledby="missed-title"><h2 id="missed-title">What could not be tested, and why</h2>${cards}</section>`;
 }
 
 function logLinks({ logs = [] }: GradeResult): Markup | undefined {
@@ -117,7 +118,7 @@ function partTable({ id: part, title, points, pointsMax }: ScoredPart, rows: rea
     .filter(({ assertion }) => assertion.part === part)
     .sort((one, other) => order[one.status] - order[other.status]);
   return markup`<section aria-labelledby="${part}-title"><h2 id="${part}-title">${title} <small>${pointsText(points)} of ${pointsText(pointsMax)}</small></h2>
-<table class="rows"><thead><tr><th scope="col">verdict</th><th scope="col">assertion</th><th scope="col" class="number">points</th><th scope="col">what was seen</th></tr></thead><tbody>
+<table class="rows"><thead><tr><th scope="col">result</th><th scope="col">assertion</th><th scope="col" class="number">points</th><th scope="col">what was seen</th></tr></thead><tbody>
 ${own.map(tableRow)}</tbody></table></section>`;
 }
 

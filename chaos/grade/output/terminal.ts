@@ -28,7 +28,7 @@ export class Terminal implements ExamListener {
   onMachine(allowance: number): void {
     const text =
       allowance === 1
-        ? 'This machine is quick and has little else to do: times are as in the assignment.'
+        ? 'This machine is fast and not busy: the time limits of the assignment apply.'
         : `This machine is slow or busy: everything may take ${allowance} times as long as in the assignment.`;
     this.line(text);
   }
@@ -38,7 +38,9 @@ export class Terminal implements ExamListener {
   }
 
   onEnclosed(folder: string): void {
-    this.line(`\n${coloured('bold', `All is in the folder ${cut(folder)}: once more, from there`)}`);
+    this.line(
+      `\n${coloured('bold', `The whole submission is in the folder ${cut(folder)}: trying again from there`)}`,
+    );
   }
 
   onStep(title: string): void {
@@ -47,7 +49,7 @@ export class Terminal implements ExamListener {
 
   onRepeat(stallMs: number): void {
     this.indented(
-      `The machine let nobody run for ${seconds(stallMs, 1)}. What failed meanwhile is tried again.`,
+      `The machine stalled for ${seconds(stallMs, 1)}. Retrying the assertions that failed meanwhile.`,
     );
   }
 
@@ -63,7 +65,7 @@ export class Terminal implements ExamListener {
     }
     this.reason = status === 'notReached' ? summary : undefined;
     for (const remark of remarksOf(judgement)) this.indented(remark);
-    if (status === 'fail') this.indented(`To try this alone: --only ${id}`);
+    if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }
 
   onResult(result: GradeResult, files: readonly string[]): void {
@@ -96,7 +98,7 @@ export class Terminal implements ExamListener {
   }
 }
 
-/** Text that servers wrote must not steer the terminal. */
+/** Text that servers wrote must not contain terminal control sequences. */
 function cut(text: string): string {
   const plain = text.replace(/\p{Cc}/gu, ' ');
   return plain.length > 160 ? `${plain.slice(0, 159)}…` : plain;

@@ -53,7 +53,7 @@ async function apart(run: ExamRun, size: number, name: string, step: Step): Prom
 async function concurrently(run: ExamRun): Promise<void> {
   const step = manyClients(run);
   if (run.hasFailed('first-update'))
-    run.notReached(step.judges, 'Many clients make no sense before one client can write a file.');
+    run.notReached(step.judges, 'This is not tested until a single client can write a file (first-update).');
   else if (run.timeLeftMs < CONCURRENT_MS) run.notReached(step.judges, NO_TIME_LEFT);
   else await apart(run, 3, 'many-clients', step);
 }

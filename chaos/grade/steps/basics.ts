@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { listed } from '../../../src/util/format.js';
 import {
   type Reply,
   entryOf,
@@ -54,7 +55,7 @@ export const basics: Step = {
     lab.takeTrace();
     const lost = await otherLeader(lab, leader.id, 0);
     if (lost === undefined) return;
-    lab.noteLoss(`server ${leader.id} led while one client read and wrote, and ${lost}`);
+    lab.noteLoss(`server ${leader.id} was the leader while one client read and wrote, and ${lost}`);
     judgeLosses(lab, verdicts);
   },
 };
@@ -68,7 +69,7 @@ async function missingFile(lab: Lab, verdicts: Verdicts): Promise<void> {
   );
   const reply = replies[wrong];
   if (replies.some((each) => each.kind === 'value' && each.value === null))
-    verdicts.remark('version-of-missing', 'None is understood; 0 is what testers compare with.');
+    verdicts.remark('version-of-missing', 'None is accepted here, but other test programs expect 0.');
   verdicts.hold(
     'version-of-missing',
     reply === undefined
@@ -81,7 +82,7 @@ async function missingFile(lab: Lab, verdicts: Verdicts): Promise<void> {
 async function followersRefuse(lab: Lab, verdicts: Verdicts, leader: Subject, file: string): Promise<void> {
   const problems: string[] = [];
   for (const follower of lab.followersOf(leader)) {
-    const name = `at server ${follower.id}, which does not lead,`;
+    const name = `at server ${follower.id}, a follower,`;
     problems.push(
       ...[
         notAFault(await follower.update(file, 1, ['no']), `updatefile ${name}`),
@@ -92,7 +93,7 @@ async function followersRefuse(lab: Lab, verdicts: Verdicts, leader: Subject, fi
   verdicts.hold(
     'followers-refuse',
     problems[0] === undefined ? undefined : `${problems[0]}.`,
-    'Each server that does not lead answered updatefile and getfileinfomap with a fault.',
+    'Each follower answered updatefile and getfileinfomap with a fault.',
   );
 }
 
@@ -113,7 +114,7 @@ async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): P
     `The leader, server ${leader.id}, applied version ${before + 1} in ${Math.round(reply.ms)} ms.`,
   );
   if (reply.kind === 'value' && (reply.value === 1 || reply.value === 0))
-    verdicts.remark('update-form', '1 and 0 are understood; True and False are meant.');
+    verdicts.remark('update-form', '1 and 0 are accepted, but the result should be True or False.');
   const isBoolean =
     reply.kind === 'value' && (typeof reply.value === 'boolean' || reply.value === 1 || reply.value === 0);
   verdicts.hold(
@@ -128,7 +129,7 @@ async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): P
       : undefined,
     `tester_getversion gave ${replyText(versionReply)}.`,
   );
-  if (problem !== undefined) throw new StepEnded('The leader did not take the first version of a file.');
+  if (problem !== undefined) throw new StepEnded('The leader did not accept the first version of a file.');
   verdicts.hold(
     'versions-count',
     version !== undefined && version !== before + 1
@@ -152,7 +153,7 @@ async function replicated(lab: Lab, verdicts: Verdicts, leader: Subject, file: s
     'replicated',
     all === true
       ? undefined
-      : `Version ${version} of "${file}" was answered ${replyText(reply)}; ${limitText(lab, REPLICATED_MS)} later the servers have versions ${seen}.`,
+      : `The update of "${file}" to version ${version} gave ${replyText(reply)}; ${limitText(lab, REPLICATED_MS)} later the servers have versions ${seen}.`,
     `All servers had version ${version} after ${Math.round(performance.now() - since)} ms.`,
   );
 }
@@ -168,10 +169,10 @@ async function versionsChecked(verdicts: Verdicts, leader: Subject, file: string
     if (reply.kind === 'fault')
       verdicts.remark(
         'versions-checked',
-        `A version that was refused gave ${replyText(reply)}; False is meant.`,
+        `An update with a wrong version gave ${replyText(reply)}; it should return False.`,
       );
     if (updateSays(reply) === 'applied' || reply.kind === 'silent')
-      problem ??= `"${file}" has version ${version}, and version ${each} was answered ${replyText(reply)}.`;
+      problem ??= `"${file}" has version ${version}, and an update to version ${each} gave ${replyText(reply)}.`;
     const now = await leader.version(file);
     if (now !== version)
       problem ??= `"${file}" had version ${version}; after an update to version ${each} it has ${now === undefined ? 'no version' : `version ${now}`}.`;
@@ -183,11 +184,11 @@ async function versionsChecked(verdicts: Verdicts, leader: Subject, file: string
   const right = await leader.update(file, version + 1, ['d4']);
   const now = await leader.version(file);
   if (now !== version + 1)
-    problem ??= `"${file}" has version ${version}; version ${version + 1} was answered ${replyText(right)}, and it has version ${now ?? '?'} now.`;
+    problem ??= `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`;
   verdicts.hold(
     'versions-checked',
     problem,
-    `With version ${version} stored, ${wrong.join(', ')} were refused and ${version + 1} was applied.`,
+    `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
   );
 }
 
@@ -212,13 +213,13 @@ async function mapOf(lab: Lab, verdicts: Verdicts, leader: Subject): Promise<voi
     'getfileinfomap gave name -> [version, hash list].',
   );
   if (form !== undefined && !isListProblem) {
-    verdicts.rest(['hashes-returned'], 'The map has not the form in which hash lists could be read.');
+    verdicts.rest(['hashes-returned'], 'The hash lists cannot be read, because the map has the wrong form.');
     return;
   }
   verdicts.hold(
     'hashes-returned',
     isListProblem ? `The answer of getfileinfomap ${form}.` : wrong[0],
-    'Hash lists of texts and of numbers came back as they were written.',
+    'Hash lists of strings and of numbers came back as they were written.',
   );
 }
 
@@ -241,18 +242,18 @@ async function oneOfConcurrent(lab: Lab, verdicts: Verdicts, leader: Subject): P
     const unclear = replies.filter((reply) => updateSays(reply) === 'unclear');
     const version = await leader.version(file);
     if (applied > 1)
-      problem = `${applied} of ${AT_ONCE} updates of "${file}" to version 1 at the same moment were answered True: their version is checked before they are in order, not when they are applied.`;
+      problem = `${applied} of ${AT_ONCE} updates of "${file}" to version 1 at the same moment were answered True: check the version when the log entry is applied, not when the call arrives.`;
     else if (version !== 1)
-      problem = `After ${AT_ONCE} updates of "${file}" to version 1 at the same moment the leader has version ${version ?? '?'}.`;
+      problem = `After ${AT_ONCE} updates of "${file}" to version 1 at the same moment, the leader has version ${version ?? '?'}.`;
     else if (applied === 0 && unclear.length === 0)
       problem = `None of ${AT_ONCE} updates of "${file}" to version 1 at the same moment was answered True.`;
     else if (unclear.some(({ kind }) => kind !== 'value'))
-      problem = `Of ${AT_ONCE} updates of "${file}" at the same moment one was answered ${replyText(unclear[0] ?? replies[0] ?? { kind: 'silent', text: 'no answer', ms: 0 })}.`;
+      problem = `Of ${AT_ONCE} updates of "${file}" at the same moment, one gave ${replyText(unclear[0] ?? replies[0] ?? { kind: 'silent', text: 'no answer', ms: 0 })}.`;
   }
   verdicts.hold(
     'one-of-concurrent',
     problem,
-    `In ${ROUNDS} rounds of ${AT_ONCE} updates at the same moment one was applied each time.`,
+    `In ${ROUNDS} rounds of ${AT_ONCE} updates at the same moment, exactly one was applied each time.`,
   );
 }
 
@@ -270,15 +271,15 @@ export const unknownMethod: Step = {
     const after = await subject.call('isCrashed');
     const isRunning = lab.cluster.process(0)?.isRunning === true;
     if (reply.kind === 'value')
-      verdicts.remark('unknown-method', `It was answered ${replyText(reply)}; a fault is meant.`);
+      verdicts.remark('unknown-method', `The call gave ${replyText(reply)}; it should end in a fault.`);
     verdicts.hold(
       'unknown-method',
       !isRunning
-        ? 'A call of surfstore.noSuchMethod ended the process of server 0.'
+        ? 'The process of server 0 exited after a call of surfstore.noSuchMethod.'
         : after.kind === 'value'
           ? undefined
           : `After a call of surfstore.noSuchMethod, isCrashed at server 0 gave ${replyText(after)}.`,
-      `surfstore.noSuchMethod gave ${replyText(reply)}, and the server lived on.`,
+      `surfstore.noSuchMethod gave ${replyText(reply)}, and the server kept running.`,
     );
   },
 };

@@ -67,7 +67,7 @@ async function crashed(verdicts: Verdicts, follower: Subject): Promise<void> {
     if (reply.kind !== 'value' || asTruth(reply) === undefined)
       form.push(`${method} gave ${replyText(reply)}, neither True nor False`);
     else if (typeof reply.value !== 'boolean')
-      verdicts.remark('hooks-form', `${method} gave ${replyText(reply)}; True and False are meant.`);
+      verdicts.remark('hooks-form', `${method} gave ${replyText(reply)}; it should return True or False.`);
   }
   const crash = await follower.call('crash');
   if (crash.kind !== 'value') form.push(`crash gave ${replyText(crash)}`);
@@ -129,7 +129,7 @@ async function catchesUp(lab: Lab, verdicts: Verdicts, follower: Subject, file: 
   );
   const ms = Math.round(performance.now() - since);
   if (caught === true && ms > SLOW_MS * lab.allowance)
-    verdicts.remark('catches-up', 'Some testers wait for only one second.');
+    verdicts.remark('catches-up', 'Some other test programs wait for only one second.');
   const version = caught === true ? 2 : await follower.version(file);
   verdicts.hold(
     'catches-up',
@@ -152,10 +152,13 @@ async function isQuiet(lab: Lab, verdicts: Verdicts): Promise<void> {
     await follower.call('restore');
     const change = await otherLeader(lab, leader.id, QUIET_MS, QUIET_LOOK_MS);
     if (change === undefined) {
-      verdicts.pass('restored-is-quiet', `Server ${leader.id} led on when server ${follower.id} came back.`);
+      verdicts.pass(
+        'restored-is-quiet',
+        `Server ${leader.id} remained the leader when server ${follower.id} came back.`,
+      );
       return;
     }
-    changes.push(`server ${leader.id} led, server ${follower.id} came back, and ${change}`);
+    changes.push(`server ${leader.id} was the leader, server ${follower.id} came back, and ${change}`);
   }
   verdicts.fail(
     'restored-is-quiet',
@@ -166,7 +169,7 @@ async function isQuiet(lab: Lab, verdicts: Verdicts): Promise<void> {
 /** The leader is crashed by its hook; the next one takes over what was acknowledged. */
 export const leaderCrash: Step = {
   title: 'The leader is crashed and restored',
-  // The election of a successor is judged later, when leader after leader is crashed; here only if there is none.
+  // The election of a successor is checked later, when leader after leader is crashed; here only if there is none.
   judges: ['survives-leader', 'restored-follows'],
   async perform(lab, verdicts) {
     const old = await lab.settle();
@@ -177,10 +180,10 @@ export const leaderCrash: Step = {
     if (next === undefined) {
       verdicts.fail(
         'next-leader',
-        `Server ${old.id} led and was crashed; no other server led within ${limitText(lab)}.`,
+        `The leader, server ${old.id}, was crashed; no other server became the leader within ${limitText(lab)}.`,
       );
       await old.call('restore');
-      throw new StepEnded('Nobody led after the leader was crashed.');
+      throw new StepEnded('No new leader was elected after the leader was crashed.');
     }
     if (updateSays(written) === 'applied') await survives(lab, verdicts, next.leader, file);
     else verdicts.rest(['survives-leader'], unacknowledgedText(file, old, written));
@@ -194,8 +197,8 @@ export const leaderCrash: Step = {
       'restored-follows',
       led === undefined
         ? undefined
-        : `Server ${old.id} led and was crashed, and server ${next.leader.id} led after it. Restored while all others are crashed, server ${old.id} leads: isLeader gave ${replyText(says)}.`,
-      `Server ${old.id} led, was crashed, and did not lead when it came back.`,
+        : `The leader, server ${old.id}, was crashed, and server ${next.leader.id} took over. Server ${old.id} was then restored while all others were crashed, and claimed to be the leader: isLeader gave ${replyText(says)}.`,
+      `The leader, server ${old.id}, was crashed, and was no longer the leader when it came back.`,
     );
     for (const other of others) await other.call('restore');
   },
@@ -217,6 +220,6 @@ async function survives(lab: Lab, verdicts: Verdicts, next: Subject, file: strin
   verdicts.hold(
     'survives-leader',
     problem,
-    `The next leader, server ${next.id}, had version 1 and took version 2.`,
+    `The next leader, server ${next.id}, had version 1 and accepted version 2.`,
   );
 }

@@ -18,7 +18,7 @@ export interface IdleLimits {
 /** No client calls, and nothing may happen. */
 export function idle(limits: IdleLimits): Step {
   return {
-    title: 'Nobody calls',
+    title: 'The cluster is idle',
     judges: ['stable', 'few-rpcs', 'little-cpu', 'little-log'],
     async perform(lab, verdicts) {
       const leader = await lab.settle();
@@ -29,11 +29,12 @@ export function idle(limits: IdleLimits): Step {
       const after = measure(lab);
       const use = processorUse(processors, sampleProcessors(lab));
       if (first !== undefined) {
-        lab.noteLoss(`server ${leader.id} led while nobody called, and ${first}`);
+        lab.noteLoss(`server ${leader.id} was the leader of the idle cluster, and ${first}`);
         // A stall of the machine happens once; a bug recurs if it is watched for long enough.
         const again = await lab.settle();
         const changed = await otherLeader(lab, again.id, SECOND_LOOK_MS);
-        if (changed !== undefined) lab.noteLoss(`server ${again.id} led while nobody called, and ${changed}`);
+        if (changed !== undefined)
+          lab.noteLoss(`server ${again.id} was the leader of the idle cluster, and ${changed}`);
       }
       judgeLosses(lab, verdicts);
       const seconds = (after.at - before.at) / 1_000;
@@ -62,24 +63,24 @@ export function idle(limits: IdleLimits): Step {
       verdicts.hold(
         'little-log',
         lines.value > LINES_MAX
-          ? `Server ${lines.id} wrote ${Math.round(lines.value)} lines a second to its log though nobody called; ${LINES_MAX} are allowed.`
+          ? `Server ${lines.id} wrote ${Math.round(lines.value)} lines a second to its log while the cluster was idle; ${LINES_MAX} are allowed.`
           : undefined,
-        `At most ${lines.value.toFixed(1)} lines a second of one server.`,
+        `At most ${lines.value.toFixed(1)} log lines a second from one server.`,
       );
     },
   };
 }
 
-/** Judged again later: a leader that is lost once more, in any step, makes it fail. */
+/** Checks `stable`. Later steps call it again: a second unexplained loss of the leader, in any step, fails it. */
 export function judgeLosses(lab: Lab, verdicts: Verdicts): void {
   const [first, second] = lab.leadersLost;
   if (first !== undefined && second === undefined)
-    verdicts.remark('stable', `Once ${first}, though nothing had been done to any server.`);
+    verdicts.remark('stable', `The leader was lost once, although no fault was injected: ${first}.`);
   verdicts.hold(
     'stable',
     second === undefined
       ? undefined
-      : `Nothing was done to any server, and two leaders were lost. First ${first ?? ''}. Later ${second}.`,
+      : `The leader was lost twice, although no fault was injected. First, ${first ?? ''}. Later, ${second}.`,
     first === undefined ? 'The leader stayed the leader.' : 'The leader was lost once, and not again.',
   );
 }

@@ -104,7 +104,7 @@ export class Lab {
       return undefined;
     }
     const ms = Math.round(performance.now() - since);
-    this.say(`server ${id} leads after ${ms} ms`);
+    this.say(`server ${id} is the leader after ${ms} ms`);
     return { leader: this.subject(id), ms };
   }
 
@@ -133,7 +133,7 @@ export class Lab {
     const found = (await this.oneLeader()) ?? (await this.afterRestart());
     this.takeTrace();
     if (found !== undefined) return found;
-    this.hopeless = `This needs one leader. With all ${this.subjects.length} servers up and started anew, ${await this.leadershipText()}.`;
+    this.hopeless = `This needs one leader. With all ${this.subjects.length} servers restarted, ${await this.leadershipText()}.`;
     throw this.withoutLeader(this.hopeless);
   }
 
@@ -161,14 +161,14 @@ export class Lab {
   private async leadershipText(): Promise<string> {
     const replies = await Promise.all(this.subjects.map((subject) => subject.call('isLeader')));
     const leaders = replies.flatMap((reply, id) => (asTruth(reply) === true ? [id] : []));
-    if (leaders.length > 1) return `servers ${listed(leaders)} say at the same time that they lead`;
+    if (leaders.length > 1) return `servers ${listed(leaders)} claim to be the leader at the same time`;
     if (leaders.length === 1)
-      return `no server stayed the only leader for ${SETTLED_MS} ms; at the last look server ${listed(leaders)} led`;
+      return `no server stayed the only leader for ${SETTLED_MS} ms; at the last poll, server ${listed(leaders)} was the leader`;
     const id = replies.findIndex((reply) => asTruth(reply) === undefined);
     const unclear = replies[id];
     return unclear === undefined
-      ? 'no server led: isLeader gave False at each'
-      : `no server said that it leads: isLeader at server ${id} gave ${replyText(unclear)}`;
+      ? 'no server became the leader: isLeader gave False at each'
+      : `no server claimed to be the leader: isLeader at server ${id} gave ${replyText(unclear)}`;
   }
 
   private async allBack(): Promise<boolean> {

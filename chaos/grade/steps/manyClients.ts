@@ -36,7 +36,7 @@ const story: readonly StoryStep[] = [
   { wait: 3 },
 ];
 
-/** By verdict, the assertion that it decides. */
+/** For each check of the monkey, the assertion that it decides. */
 const decides: Partial<Record<VerdictName, string>> = {
   linearizable: 'linearizable',
   'nothing acknowledged is lost': 'nothing-lost',
@@ -46,13 +46,13 @@ const decides: Partial<Record<VerdictName, string>> = {
   'a leader within 5 s': 'leader-in-time',
   'replicas are equal': 'replicas-equal',
 };
-/** By verdict, an assertion of the part with one client that it can fail. */
+/** For each of these checks, an assertion of the part with one client that it can fail. */
 const canFail: Partial<Record<VerdictName, string>> = {
   'crashed servers stand still': 'stands-still',
   'blocked calls finish': 'waiting-ends',
 };
 
-/** Many clients under faults, judged by the checks of the chaos monkey. */
+/** Many clients under faults, verified by the checks of the chaos monkey. */
 export function manyClients(run: ExamRun): Step {
   return {
     title: 'Many clients under faults',
@@ -67,8 +67,8 @@ export function manyClients(run: ExamRun): Step {
         program: 'surfstore grade',
         scenario: 'many clients under faults',
         shows:
-          'Clients write and read all the time. The leader, a follower and a majority are crashed and restored, the leader stands ' +
-          'still for three seconds, all are crashed at once.',
+          'Clients write and read continuously. The leader, a follower and a majority are crashed and restored, the leader is ' +
+          'paused for three seconds, and all servers are crashed at once.',
         steps: story,
         repeats: false,
         breaksOff: false,

@@ -91,9 +91,9 @@ async function othersServed(
   const early = await leader.version(file);
   const problem =
     silent !== undefined
-      ? `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}: who waits must not hold a lock that others need.`
+      ? `While an update waited for a majority, ${silent[0]} gave ${replyText(silent[1])}: a waiting call must not hold a lock that other calls need.`
       : (early ?? 0) > 0
-        ? `Server ${leader.id} tells version ${early ?? 0} of "${file}", which no majority has: tester_getversion gives what is committed.`
+        ? `Server ${leader.id} reports version ${early ?? 0} of "${file}", which no majority has: tester_getversion must return the committed version.`
         : undefined;
   verdicts.hold(
     'others-served',
@@ -135,7 +135,7 @@ async function ending(
   if (later !== leader.id)
     verdicts.remark(
       'waiting-ends',
-      `Server ${later} became the leader meanwhile, so that the calls may end in a fault.`,
+      `Server ${later} became the leader meanwhile, so the waiting calls are allowed to end in a fault.`,
     );
   verdicts.hold(
     'waiting-ends',
@@ -149,7 +149,7 @@ function endProblem(
   { id, name, reply }: BlockedCall,
   { file, stored, hasSameLeader }: { file: string; stored: string; hasSameLeader: boolean },
 ): string | undefined {
-  if (reply === undefined) return `${name} has no answer ${limitText(lab)} after a majority was back.`;
+  if (reply === undefined) return `${name} still had no answer ${limitText(lab)} after a majority was back.`;
   if (reply.kind !== 'value') return hasSameLeader ? `${name} ended in ${replyText(reply)}.` : undefined;
   // An answer that is neither True nor False, or is not a map, is left to the assertions on the form of answers.
   if (id === 'update-waits' && updateSays(reply) === 'refused')

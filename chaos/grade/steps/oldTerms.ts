@@ -39,7 +39,7 @@ export const oldTerms: Step = {
     await sleep(SPREAD_MS);
     await crash([first, second]);
 
-    lab.say('2. one of the others leads, and reaches nobody');
+    lab.say('2. one of the others becomes the leader, and its entry reaches no other server');
     await restore(others);
     const third = (await lab.leader((id) => others.some((other) => other.id === id)))?.leader;
     if (third === undefined) throw noneLed(lab, others);
@@ -51,7 +51,9 @@ export const oldTerms: Step = {
     await sleep(300);
     await crash([third]);
 
-    lab.say('3. a server with the entry of the first leader leads again, and a majority gets it');
+    lab.say(
+      '3. a server with the entry of the first leader becomes the leader, and the entry reaches a majority',
+    );
     await restore([first, second, fourth]);
     const again = await lab.leader((id) => [first.id, second.id, fourth.id].includes(id));
     if (again === undefined) throw noneLed(lab, [first, second, fourth]);
@@ -60,12 +62,14 @@ export const oldTerms: Step = {
     if (holders.length === 0) {
       verdicts.pass(
         'old-terms',
-        'An entry of an earlier term was on a majority, and was not committed by that alone.',
+        'An entry of an earlier term reached a majority, and was not committed for that reason alone.',
       );
       return;
     }
 
-    lab.say('4. those that have it are crashed, and the server with the later term leads');
+    lab.say(
+      '4. the servers with that entry are crashed, and the server with the later term becomes the leader',
+    );
     await crash([first, second, fourth]);
     await restore([third, fourth, fifth]);
     const last = await lab.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
@@ -77,8 +81,8 @@ export const oldTerms: Step = {
       'old-terms',
       version === 1
         ? undefined
-        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} told version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}: it had been committed by counting the holders of an entry of an earlier term.`,
-      'An entry of an earlier term was committed only in a way that kept it.',
+        : `${holders.length === 1 ? 'Server' : 'Servers'} ${listed(holders)} reported version 1 of "${fileA}", so it was committed; the next leader, server ${last.leader.id}, has version ${version ?? '?'}. An entry of an earlier term must not be committed by counting its replicas.`,
+      'An entry of an earlier term was committed, and survived the next change of leader.',
     );
   },
 };
@@ -86,7 +90,7 @@ export const oldTerms: Step = {
 function noneLed(lab: Lab, restored: readonly Subject[]): StepEnded {
   const ids = restored.map(({ id }) => id).sort();
   return new StepEnded(
-    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them led within ${limitText(lab)}.`,
+    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them became the leader within ${limitText(lab)}.`,
   );
 }
 

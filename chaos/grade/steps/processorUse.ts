@@ -55,7 +55,7 @@ export function processorUse(before: ProcessorSample, after: ProcessorSample): U
 /** @param busyShare the share of a processor that a thread gets here if it never waits */
 export function processorProblem(uses: readonly Use[], busyShare: number): string | undefined {
   for (const { server, share, busiestThread } of uses.toSorted((one, other) => other.share - one.share)) {
-    const used = `Server ${server} used ${percent(share)} of a processor though nobody called`;
+    const used = `Server ${server} used ${percent(share)} of a processor while the cluster was idle`;
     if (busiestThread > OF_BUSY_SHARE_MAX * busyShare)
       return `${used}, one thread alone ${percent(busiestThread)}: that thread hardly ever waits.`;
     if (share > SHARE_MAX)
@@ -64,7 +64,7 @@ export function processorProblem(uses: readonly Use[], busyShare: number): strin
   return undefined;
 }
 
-/** Judges `little-cpu` by the use that was observed; if that is too much, by later samples. */
+/** Checks `little-cpu` by the use that was observed; if that is too much, by later samples. */
 export async function judgeProcessorUse(
   lab: Lab,
   verdicts: Verdicts,
@@ -74,7 +74,7 @@ export async function judgeProcessorUse(
   for (let look = 0; uses !== undefined; look += 1) {
     const busyShare = processorShare();
     if (busyShare < BUSY_SHARE_MIN) {
-      verdicts.notMeasured('little-cpu', 'This machine is too busy to see it.');
+      verdicts.notMeasured('little-cpu', 'This machine is too busy to measure CPU use.');
       return;
     }
     const problem = processorProblem(uses, busyShare);
@@ -87,7 +87,10 @@ export async function judgeProcessorUse(
     await sleep(LOOK_MS);
     uses = processorUse(before, sampleProcessors(lab));
   }
-  verdicts.notMeasured('little-cpu', 'The time of a process is only measured on Linux, and while it runs.');
+  verdicts.notMeasured(
+    'little-cpu',
+    'CPU time is measured only on Linux, and only while all servers are running.',
+  );
 }
 
 function percent(share: number): string {

@@ -17,14 +17,17 @@ export const fourServers: Step = {
     if (wrong !== undefined) {
       verdicts.fail(
         'even-number',
-        `Servers 0 and 1 of four run, and server ${wrong} leads: a majority of 4 is 3.`,
+        `Servers 0 and 1 of four are running, and server ${wrong} claims to be the leader: a majority of 4 is 3.`,
       );
       return;
     }
     await lab.cluster.start(2);
     const first = await lab.leader();
     if (first === undefined) {
-      verdicts.fail('even-number', `Servers 0, 1 and 2 of four run, and none led within ${limitText(lab)}.`);
+      verdicts.fail(
+        'even-number',
+        `Servers 0, 1 and 2 of four are running, but none became the leader within ${limitText(lab)}.`,
+      );
       return;
     }
     await lab.cluster.start(3);
@@ -35,9 +38,9 @@ export const fourServers: Step = {
     verdicts.hold(
       'even-number',
       updateSays(reply) === 'applied'
-        ? `With two of four servers crashed an update was answered ${replyText(reply)}: a majority of 4 is 3.`
+        ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
         : undefined,
-      'Two of four servers elected nobody and applied nothing; three of four elected a leader.',
+      'Two of four servers elected no leader and applied nothing; three of four elected a leader.',
     );
   },
 };
@@ -50,7 +53,7 @@ export const oneServer: Step = {
     await lab.cluster.start(0);
     const first = await lab.leader();
     if (first === undefined) {
-      verdicts.fail('one-of-one', `A single server did not lead within ${limitText(lab)}.`);
+      verdicts.fail('one-of-one', `A single server did not become the leader within ${limitText(lab)}.`);
       return;
     }
     const file = lab.newFile();
@@ -63,14 +66,14 @@ export const oneServer: Step = {
       reply.kind !== 'value' || updateSays(reply) === 'refused'
         ? `An update at a single server gave ${replyText(reply)}.`
         : again === undefined
-          ? `A single server was crashed and restored, and did not lead within ${limitText(lab)}.`
+          ? `A single server was crashed and restored, and did not become the leader within ${limitText(lab)}.`
           : version !== 1
             ? `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`
             : undefined;
     verdicts.hold(
       'one-of-one',
       problem,
-      `It led after ${first.ms} ms, and again ${again?.ms ?? 0} ms after it was restored.`,
+      `The server became the leader after ${first.ms} ms, and again ${again?.ms ?? 0} ms after it was restored.`,
     );
   },
 };

@@ -23,42 +23,48 @@ export const starts: Step = {
       verdicts.fail('starts', `${summary}.`);
       throw new StepEnded('No server could be started.');
     }
-    verdicts.pass('starts', 'Server 0 listens on the port of its line.');
+    verdicts.pass('starts', 'Server 0 listens on its port from the config file.');
     await staysWithout(lab, verdicts, 'alone', 1);
     await lab.cluster.start(1);
     await staysWithout(lab, verdicts, 'two-of-five', 2);
     await lab.cluster.start(2);
     const first = await lab.leader();
     if (first === undefined)
-      verdicts.fail('third-elects', `Servers 0, 1 and 2 run, and none of them led within ${limitText(lab)}.`);
+      verdicts.fail(
+        'third-elects',
+        `Servers 0, 1 and 2 are running, but none of them became the leader within ${limitText(lab)}.`,
+      );
     else await isAlone(lab, verdicts, first.leader.id, first.ms);
     await lab.cluster.start(3);
     await lab.cluster.start(4);
-    if (first === undefined) throw new StepEnded('No server led before the fourth one was started.');
+    if (first === undefined) throw new StepEnded('No leader was elected before the fourth one was started.');
     await remains(lab, verdicts, first.leader.id);
   },
 };
 
 async function staysWithout(lab: Lab, verdicts: Verdicts, id: string, running: number): Promise<void> {
   const leader = await lab.anyLeaderWithin(lab.subjects.slice(0, running), NO_LEADER_MS);
-  const who = running === 1 ? 'Server 0 runs alone' : `Servers 0 and 1 run of ${lab.subjects.length}`;
+  const who =
+    running === 1 ? 'Only server 0 is running' : `Only servers 0 and 1 of ${lab.subjects.length} are running`;
   const problem =
-    leader === undefined ? undefined : `${who}, and server ${leader} leads: a majority of 5 is 3.`;
+    leader === undefined
+      ? undefined
+      : `${who}, and server ${leader} claims to be the leader: a majority of 5 is 3.`;
   // A server that does not answer is not a leader either, and must not pass for that reason.
   const says = await lab.subject(0).call('isLeader');
   if (problem === undefined && asTruth(says) === undefined)
-    verdicts.fail(id, `Server 0 does not say whether it leads: isLeader gave ${replyText(says)}.`);
-  else verdicts.hold(id, problem, `${who}; nobody led for ${seconds(NO_LEADER_MS)}.`);
+    verdicts.fail(id, `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`);
+  else verdicts.hold(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`);
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */
 async function remains(lab: Lab, verdicts: Verdicts, leader: number): Promise<void> {
   const once = await otherLeader(lab, leader, REMAINS_MS);
   if (once === undefined) {
-    verdicts.pass('leader-remains', `Server ${leader} still leads.`);
+    verdicts.pass('leader-remains', `Server ${leader} is still the leader.`);
     return;
   }
-  lab.noteLoss(`server ${leader} led when the fourth and the fifth server started, and ${once}`);
+  lab.noteLoss(`server ${leader} was the leader when the fourth and the fifth server started, and ${once}`);
   const second = await lab.settle();
   const others = lab.followersOf(second).slice(-2);
   for (const { id } of others) await lab.cluster.kill(id);
@@ -67,22 +73,27 @@ async function remains(lab: Lab, verdicts: Verdicts, leader: number): Promise<vo
   if (again === undefined)
     verdicts.remark(
       'leader-remains',
-      `Server ${leader} led when the fourth and the fifth server started, and ${once}; the second time the leader stayed.`,
+      `Server ${leader} was the leader when the fourth and the fifth server started, and ${once}; the second time the leader stayed.`,
     );
   verdicts.hold(
     'leader-remains',
     again === undefined
       ? undefined
-      : `Server ${leader} led, servers 3 and 4 were started, and ${once}. Once more: server ${second.id} led, servers ${listed(others.map(({ id }) => id))} were started anew, and ${again}. A server that starts must wait a whole election timeout for a heartbeat, and the leader must keep calling servers that did not answer.`,
-    `Server ${second.id} led on when two more servers were started.`,
+      : `Server ${leader} was the leader, servers 3 and 4 were started, and ${once}. In a second attempt, server ${second.id} was the leader, servers ${listed(others.map(({ id }) => id))} were restarted, and ${again}. A server that starts must wait a whole election timeout for a heartbeat, and the leader must keep calling servers that did not answer.`,
+    `Server ${second.id} remained the leader when two more servers were started.`,
   );
 }
 
 async function isAlone(lab: Lab, verdicts: Verdicts, leader: number, ms: number): Promise<void> {
   await sleep(300);
   const all = await lab.leaders();
-  const problem = all.length > 1 ? `Servers ${listed(all)} say at the same time that they lead.` : undefined;
-  verdicts.hold('third-elects', problem, `Server ${leader} led ${ms} ms after server 2 was started.`);
+  const problem =
+    all.length > 1 ? `Servers ${listed(all)} claim to be the leader at the same time.` : undefined;
+  verdicts.hold(
+    'third-elects',
+    problem,
+    `Server ${leader} became the leader ${ms} ms after server 2 was started.`,
+  );
 }
 
 /** A description of what happened to a leader that should have stayed; undefined: it stayed. */
@@ -98,10 +109,12 @@ export async function otherLeader(
     const now = await lab.leaders();
     const other = now.find((id) => id !== leader);
     if (other !== undefined)
-      return now.includes(leader) ? `then server ${other} led beside it` : `then server ${other} led instead`;
+      return now.includes(leader)
+        ? `then server ${other} claimed to be the leader too`
+        : `then server ${other} became the leader instead`;
     // On a busy machine, a single poll may time out.
     missing = now.length === 0 ? missing + 1 : 0;
-    if (missing === 2) return 'then nobody led';
+    if (missing === 2) return 'then there was no leader';
     if (performance.now() >= end && missing === 0) return undefined;
     await sleep(everyMs);
   }

@@ -17,7 +17,7 @@ export interface Witness {
   startAnew(): Promise<void>;
 }
 
-/** Judges some assertions with one cluster. */
+/** Checks some assertions with one cluster. */
 export interface Step<W extends Witness = Lab> {
   /** For example "A follower crashes". */
   readonly title: string;
@@ -25,7 +25,7 @@ export interface Step<W extends Witness = Lab> {
   perform(lab: W, verdicts: Verdicts): Promise<void>;
 }
 
-/** Knows whether failures may be the machine's doing. */
+/** Tells whether a stall of the machine may have caused a failure, and whether a retry is possible. */
 export interface Circumstances {
   /** The longest stall of the machine since this moment, in milliseconds; 0: there was none. */
   stalledSince(moment: number): number;
@@ -35,12 +35,12 @@ export interface Circumstances {
   onRepeat(stallMs: number, lostMs: number): void;
 }
 
-/** A judgement without its remarks. */
+/** An assertion's result without its remarks. */
 export type Finding = Omit<Judgement, 'remarks'>;
 
 /** The assertion results of one attempt at a step. */
 export class Verdicts {
-  /** Failures that count only if they recur, and the judgements that were made together with them. */
+  /** Failures that count only if they recur, and the results that were recorded together with them. */
   readonly doubted = new Map<string, Judgement>();
   private readonly remarks = new Map<string, string[]>();
 
@@ -48,7 +48,7 @@ export class Verdicts {
     private readonly card: Scorecard,
     private readonly witness: Witness,
     private readonly isDoubtful: () => boolean,
-    /** The assertions that were doubted in the previous attempt: only these are judged again. */
+    /** The assertions whose results were provisional in the previous attempt: only these are checked again. */
     private readonly open: ReadonlyMap<string, Judgement> | undefined,
   ) {}
 
@@ -56,7 +56,7 @@ export class Verdicts {
     this.judge(id, { status: 'pass', summary, details: [] });
   }
 
-  /** The calls since the last judgement serve as evidence. */
+  /** The calls since the last result serve as evidence. */
   fail(id: string, summary: string): void {
     this.judge(id, { status: 'fail', summary, details: this.evidence() });
   }
@@ -71,12 +71,12 @@ export class Verdicts {
     this.judge(id, { status: 'notMeasured', summary, details: [] });
   }
 
-  /** Call this before the judgement that the remark belongs to. */
+  /** Call this before recording the result that the remark belongs to. */
   remark(id: string, text: string): void {
     this.remarks.set(id, [...(this.remarks.get(id) ?? []), text]);
   }
 
-  /** Marks all assertions that have not been judged as not reached, for this reason. */
+  /** Marks all assertions without a result as not reached, for this reason. */
   rest(ids: readonly string[], summary: string, more: readonly string[] = []): void {
     const left = ids.filter((id) => !this.card.isJudged(id));
     if (left.length === 0) return;
@@ -89,7 +89,7 @@ export class Verdicts {
     this.enter(id, finding, this.isDoubted(id, finding));
   }
 
-  /** Judgements that share a report belong to one attempt: if one of them is doubted, all are made again. */
+  /** Results that share a report belong to one attempt: if one of them is provisional, all are checked again. */
   judgeTogether(findings: ReadonlyMap<string, Finding>): void {
     const isDoubted = [...findings].some(([id, finding]) => this.isDoubted(id, finding));
     for (const [id, finding] of findings) this.enter(id, finding, isDoubted);
@@ -106,7 +106,7 @@ export class Verdicts {
     if (isFailure(finding)) {
       if (isDoubted) remarks.push(STOOD_STILL);
     } else if (before !== undefined && isFailure(before))
-      remarks.push(`Before, when the machine had stood still: ${before.summary}`);
+      remarks.push(`In an earlier attempt, during which the machine stalled: ${before.summary}`);
     if (isDoubted) this.doubted.set(id, { ...finding, remarks });
     else this.card.judge(id, { ...finding, remarks });
   }
@@ -114,7 +114,7 @@ export class Verdicts {
   private evidence(): string[] {
     const { cluster } = this.witness;
     const trace = this.witness.takeTrace();
-    // If no server started or became leader, the trace already has a server's last words.
+    // If no server started or became leader, the trace already has the end of a server's log.
     const hasWords = trace.some(isFromLog);
     return [...trace, ...cluster.deaths(), ...(hasWords ? [] : cluster.lastErrors().slice(-ERRORS_MAX))];
   }
@@ -125,9 +125,9 @@ function isFailure({ status }: Finding): boolean {
 }
 
 /**
- * Performs a step; whatever happens, each of its assertions gets a judgement. Servers that were starved of CPU lose
- * their leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried
- * with new processes.
+ * Performs a step; whatever happens, each of its assertions gets a result. Servers that were starved of CPU lose their
+ * leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried with new
+ * processes.
  */
 export async function performStep<W extends Witness>(
   step: Step<W>,
@@ -152,7 +152,7 @@ export async function performStep<W extends Witness>(
 async function perform<W extends Witness>(step: Step<W>, lab: W, verdicts: Verdicts): Promise<void> {
   try {
     await step.perform(lab, verdicts);
-    verdicts.rest(step.judges, 'The step ended before this could be tried: see the failure before it.');
+    verdicts.rest(step.judges, 'The step ended before this could be tested: see the failure before it.');
   } catch (error) {
     if (!(error instanceof StepEnded) && !(error instanceof ClusterError)) throw error;
     const [reason = '', ...more] = error.message.split('\n');
@@ -169,6 +169,6 @@ export function unacknowledgedText(file: string, leader: Subject, reply: Reply):
 export function notAFault(reply: Reply, what: string): string | undefined {
   if (reply.kind === 'fault') return undefined;
   return reply.kind === 'value'
-    ? `${what} was answered ${replyText(reply)} instead of a fault`
+    ? `${what} gave ${replyText(reply)} instead of a fault`
     : `${what} got no answer: ${reply.text}`;
 }

@@ -31,22 +31,24 @@ export const succession: Step = {
     } else {
       verdicts.pass(
         'next-leader',
-        `Each of ${crashed.length - 1} leaders that were crashed had a successor within ${limitText(lab)}.`,
+        `Each of ${crashed.length - 1} crashed leaders had a successor within ${limitText(lab)}.`,
       );
       const left = lab.subjects.filter(({ id }) => !crashed.includes(id));
       const leader = await lab.anyLeaderWithin(left, NO_LEADER_MS);
       const up = `${left.length} of ${lab.subjects.length} servers are up`;
       verdicts.hold(
         'no-majority-no-leader',
-        leader === undefined ? undefined : `${up}, and server ${leader} leads.`,
-        `${up}; nobody led for ${seconds(NO_LEADER_MS)}.`,
+        leader === undefined ? undefined : `${up}, and server ${leader} claims to be the leader.`,
+        `${up}; there was no leader for ${seconds(NO_LEADER_MS)}.`,
       );
     }
     for (const subject of lab.subjects) await subject.call('crash');
     for (const subject of lab.subjects) await subject.call('restore');
     const next = await lab.leader();
     if (next === undefined)
-      throw new StepEnded(`All servers were crashed and restored, and nobody led within ${limitText(lab)}.`);
+      throw new StepEnded(
+        `All servers were crashed and restored, and none became the leader within ${limitText(lab)}.`,
+      );
     if (updateSays(written) !== 'applied') throw new StepEnded(unacknowledgedText(file, first, written));
     await sleep(300);
     const again = await next.leader.update(lab.newFile(), 1, ['after all']);
@@ -80,7 +82,7 @@ async function crashLeaders(
     const next = await lab.leader((id) => !crashed.includes(id));
     if (next === undefined) {
       onMissing(
-        `Server ${leader.id} led and was crashed, ${lab.subjects.length - crashed.length} of ${lab.subjects.length} servers were up, and none of them led within ${limitText(lab)}.`,
+        `The leader, server ${leader.id}, was crashed; ${lab.subjects.length - crashed.length} of ${lab.subjects.length} servers were up, and none of them became the leader within ${limitText(lab)}.`,
       );
       return undefined;
     }
@@ -103,7 +105,7 @@ export const killedLeaders: Step = {
       if (next === undefined) {
         verdicts.fail(
           'killed-leaders',
-          `The process of server ${leader.id}, which led, was killed; nobody else led within ${limitText(lab)}.`,
+          `The process of the leader, server ${leader.id}, was killed; no other server became the leader within ${limitText(lab)}.`,
         );
         return;
       }
@@ -114,11 +116,11 @@ export const killedLeaders: Step = {
     killed.push(leader.id);
     const left = lab.subjects.filter(({ id }) => !killed.includes(id));
     const wrong = await lab.anyLeaderWithin(left, NO_LEADER_MS);
-    const up = `${left.length} of ${lab.subjects.length} processes run`;
+    const up = `${left.length} of ${lab.subjects.length} processes are running`;
     verdicts.hold(
       'killed-leaders',
-      wrong === undefined ? undefined : `${up}, and server ${wrong} leads.`,
-      `Successors led after ${listed(times)} ms; with ${left.length} processes left nobody led.`,
+      wrong === undefined ? undefined : `${up}, and server ${wrong} claims to be the leader.`,
+      `Successors were elected after ${listed(times)} ms; with ${left.length} processes left, there was no leader.`,
     );
   },
 };

@@ -122,7 +122,7 @@ describe('grade: the grader', function () {
       'changed the hash list from ["c3"] to ["wrong"]',
     );
     expect(await summaryOf(allLead, 'first-update')).to.contain(
-      'servers 0, 1, 2, 3 and 4 say at the same time that they lead',
+      'servers 0, 1, 2, 3 and 4 claim to be the leader at the same time',
     );
   });
 
@@ -229,20 +229,22 @@ describe('grade: the grader', function () {
     expect(await graded(), 'neither has started').to.equal(2);
     const other = grader('--submissions', folder, '--start', start, '--out', out, '--only', 'third-elects');
     expect(await other.closed, 'the command has changed').to.equal(2);
-    expect(other.stderr).to.match(/^grade: the results in .* are of another command or rubric: .*\n$/);
+    expect(other.stderr).to.match(
+      /^grade: the results in .* were graded with another command or rubric: .*\n$/,
+    );
     expect(await graded('--only', 'third-elects', '--again')).to.equal(2);
   });
 
   const wrong = [
-    [[], 'say how a server is started'],
+    [[], '--start is required'],
     [['--start', 'python3 server.py {id}'], '--start has no {config}'],
     [['--start', 'x {config} {id}', '--cwd', 'no/such/folder'], '--cwd: there is no folder'],
     [['--start', 'x {config} {id}', '--rubric', 'no.yaml'], 'the rubric cannot be read'],
     [['--start', 'x {config} {id}', '--budget', '10'], 'Give a time of at least 5 s'],
     [['--start', 'x {config} {id}', '--only', 'everything'], 'There is no assertion everything'],
     [['--assignment', 'keys', '--start', 'x {id}'], '--ports does not say on which ports'],
-    [['--start', 'x {config} {id}', '--start-lines', 'a'], '--start-lines goes with --submissions'],
-    [['--start', 'x {config} {id}', '--wire', 'lines'], '--wire goes with --assignment messages'],
+    [['--start', 'x {config} {id}', '--start-lines', 'a'], '--start-lines requires --submissions'],
+    [['--start', 'x {config} {id}', '--wire', 'lines'], '--wire requires --assignment messages'],
     [['--start', 'x {config} {id}', '--submissions', 'no/such'], '--submissions: there is no folder'],
   ] as const;
   it('begins its help with the command that starts it', async () => {

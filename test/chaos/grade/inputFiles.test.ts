@@ -33,7 +33,7 @@ describe('grade: a rubric as people save it', () => {
     ['points:\n  election: 7,5', 'not "7,5": write 7.5'],
     ['points: {election: 7,5}', 'write numbers with a point'],
     ['caps: [{unless: "stable ", part: election, atMost: 1}]', 'an assertion, not "stable "'],
-    ['PK\u0003\u0004\0\0', 'is no text file'],
+    ['PK\u0003\u0004\0\0', 'is not a text file'],
   ] as const)
     it(`is refused with: ${complaint}`, () => {
       expect(() => rubricOf(text)).to.throw(UsageError, complaint);
@@ -73,7 +73,7 @@ describe('grade: start lines of single submissions', () => {
     [`g1\u200b: ${java}`, 'starts, line 1: there is no submission "g1\\u200b"'],
     [`g1: ${java}\ng2: make`, 'starts, line 2: there is no submission "g2"'],
     ['g2: make', 'starts has no start line for any submission'],
-    [`g1: ${java}\nG1: ${python}`, 'starts, line 2: "g1" has a start line already'],
+    [`g1: ${java}\nG1: ${python}`, 'starts, line 2: "g1" already has a start line'],
     ['g1: ./server {config} {i\u00add}', /^starts, line 1 has no {id}: .* not ".*{i\\u00add}"$/],
   ] as const)
     it(`are refused with: ${String(complaint)}`, () => {

@@ -243,6 +243,13 @@ describe('grade: what is written', () => {
         expect(warningsText(results, 2, [])).to.match(/^1 of 2 rows cannot be trusted: slow\./);
       });
 
+    it('still distrusts a result in which an earlier release noted a stall of the machine', () => {
+      const remarks = ['The machine let nobody run for a while: grade again when it has less to do.'];
+      expect(scoreText(sampleGrade('slow', { stable: { status: 'fail', remarks } }))).to.contain(
+        `? ${STOOD_STILL}`,
+      );
+    });
+
     it('has columns on the terminal that no name shifts', () => {
       const texts = ['group7', '李雷', 'Mu\u0308ller', 'a\u001b[2J\n'].map((name) =>
         nameText('1 of 4', name),

@@ -38,7 +38,7 @@ describe('grade: answers of a key/value service', () => {
     expect(statusProblem(value(other))).to.equal('has no state');
     expect(statusProblem(value({ ...right, state: 7 }))).to.contain('0, 1 or 2');
     expect(statusProblem(value({ ...right, raft_term: 'three' }))).to.contain('raft_term');
-    expect(statusProblem(value('up'))).to.contain('no object');
+    expect(statusProblem(value('up'))).to.contain('not a JSON object');
   });
 });
 

@@ -124,9 +124,9 @@ describe('grade: a leader that was to stay', () => {
     const fateWith = (...leaders: number[]): Promise<string | undefined> =>
       otherLeader({ leaders: () => Promise.resolve(leaders) } as unknown as Lab, 2, 0, 0);
     expect(await fateWith(2)).to.equal(undefined);
-    expect(await fateWith(0)).to.equal('then server 0 led instead');
-    expect(await fateWith(0, 2)).to.equal('then server 0 led beside it');
-    expect(await fateWith()).to.equal('then nobody led');
+    expect(await fateWith(0)).to.equal('then server 0 became the leader instead');
+    expect(await fateWith(0, 2)).to.equal('then server 0 claimed to be the leader too');
+    expect(await fateWith()).to.equal('then there was no leader');
   });
 });
 
