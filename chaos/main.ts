@@ -20,7 +20,7 @@ import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
 import { runChaos, type RunSettings } from './run.js';
 import type { RunRecord } from '../lab/runRecord.js';
-import { storyFrom, type Story } from './story.js';
+import { planFrom, type RunPlan } from './runPlan.js';
 
 /** The exit codes: no check failed, a check failed, wrong usage, or nothing was checked. */
 const EXIT = { pass: 0, fail: 1, usage: 2, noRun: 3 } as const;
@@ -59,7 +59,7 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   const seed = flags.seed ?? randomInt(SEED_MAX);
   const addresses = config === undefined ? undefined : serversIn(config);
   const size = addresses?.length ?? flags.servers ?? SERVERS;
-  const wanted = storyFrom(flags, size, seed, 'own');
+  const wanted = planFrom(flags, size, seed, 'own');
   const out = flags.out ?? join('chaos-results', `${dateText(new Date())}-${wanted.scenario}-${seed}`);
   createFolder(out);
   if (flags.writeEvaluation !== undefined) createFolder(dirname(flags.writeEvaluation));
@@ -70,10 +70,10 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
       ? await startCluster(flags, wanted, out)
       : attachedCluster(addresses, await findDialect(addresses));
   try {
-    const story = cluster.dialect === 'own' ? wanted : storyFrom(flags, size, seed, cluster.dialect);
-    const settings = settingsOf(flags, story, seed, cluster, interrupted);
+    const plan = cluster.dialect === 'own' ? wanted : planFrom(flags, size, seed, cluster.dialect);
+    const settings = settingsOf(flags, plan, seed, cluster, interrupted);
     process.stderr.write(
-      `chaos: ${story.scenario}, seed ${seed}, ${counted(cluster.servers.length, 'server')}\n`,
+      `chaos: ${plan.scenario}, seed ${seed}, ${counted(cluster.servers.length, 'server')}\n`,
     );
     const { record, notes } = await runChaos(cluster, settings);
     const files = writeRun(out, record);
@@ -108,7 +108,7 @@ function checkUsage(config: string | undefined, flags: Flags): void {
     throw new UsageError('--servers, --data-dir, --server-program and flags after -- require --managed');
 }
 
-function startCluster(flags: Flags, { needsDisk }: Story, out: string): Promise<Cluster> {
+function startCluster(flags: Flags, { needsDisk }: RunPlan, out: string): Promise<Cluster> {
   return ManagedCluster.start({
     size: flags.servers ?? SERVERS,
     program: flags.serverProgram ?? serverProgram,
@@ -120,7 +120,7 @@ function startCluster(flags: Flags, { needsDisk }: Story, out: string): Promise<
 
 function settingsOf(
   flags: Flags,
-  story: Story,
+  plan: RunPlan,
   seed: number,
   cluster: Cluster,
   interrupted: AbortSignal,
@@ -135,7 +135,7 @@ function settingsOf(
     );
   }
   return {
-    ...story,
+    ...plan,
     program: 'surfstore chaos',
     seed,
     durationMs: flags.duration * 1_000,

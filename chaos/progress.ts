@@ -6,7 +6,7 @@ const TTY_EVERY_MS = 250;
 const LINE_EVERY_MS = 10_000;
 
 /** The state of a run at a glance. */
-interface Glance {
+interface ProgressSnapshot {
   readonly at: RunMs;
   readonly leader: ServerId | undefined;
   readonly down: readonly ServerId[];
@@ -20,7 +20,7 @@ export class Progress {
   private readonly timer: NodeJS.Timeout;
   private readonly isTerminal = process.stderr.isTTY;
 
-  constructor(private readonly glance: () => Glance) {
+  constructor(private readonly snapshot: () => ProgressSnapshot) {
     this.timer = setInterval(() => this.show(), this.isTerminal ? TTY_EVERY_MS : LINE_EVERY_MS);
   }
 
@@ -30,14 +30,14 @@ export class Progress {
   }
 
   private show(): void {
-    const text = glanceText(this.glance());
+    const text = progressText(this.snapshot());
     if (!this.isTerminal) return void process.stderr.write(`chaos: ${text}\n`);
     process.stderr.write(`\r\u001b[K${text.slice(0, process.stderr.columns - 1)}`);
   }
 }
 
-function glanceText({ at, leader, down, operations, doing }: Glance): string {
-  const leads = leader === undefined ? 'no leader' : `leader: server ${leader}`;
-  const ill = down.length === 0 ? 'all up' : `down: ${down.join(', ')}`;
-  return `${seconds(at, 0)}, ${counted(operations, 'operation')}, ${leads}, ${ill}; ${doing}`;
+function progressText({ at, leader, down, operations, doing }: ProgressSnapshot): string {
+  const leaderText = leader === undefined ? 'no leader' : `leader: server ${leader}`;
+  const downText = down.length === 0 ? 'all up' : `down: ${down.join(', ')}`;
+  return `${seconds(at, 0)}, ${counted(operations, 'operation')}, ${leaderText}, ${downText}; ${doing}`;
 }

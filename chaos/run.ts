@@ -1,23 +1,23 @@
 import { Prng } from '../lab/sim/prng.js';
 import { addressOf } from '../src/wire/net/connections.js';
-import { judge } from './checks/index.js';
+import { runChecks } from './checks/index.js';
 import type { IdleTraffic, RunFacts } from './checks/facts.js';
 import { Client } from './clients/client.js';
 import { ClientLog, Workload, type Worker } from './clients/workload.js';
 import { fileWorkers } from './clients/fileWork.js';
-import { KeyRing } from './clients/keyClient.js';
+import { KeyPool } from './clients/keyClient.js';
 import { keyWorkers } from './clients/keyWork.js';
 import type { Cluster } from './cluster/cluster.js';
 import { FaultControl } from './faults/faultControl.js';
-import { countIdle, lastKeyReads, lastRead, lastReplicas } from './finale.js';
+import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState.js';
 import type { Note } from './notes.js';
 import { Progress } from './progress.js';
 import type { RunMs, RunRecord, ServerId } from '../lab/runRecord.js';
 import type { Step } from './scenarios/scenario.js';
-import { Evaluator } from './stage/evaluator.js';
-import { Expectations } from './stage/expectations.js';
-import { Leadership } from './stage/leadership.js';
-import { Stage } from './stage/stage.js';
+import { Evaluator } from './runner/evaluator.js';
+import { Expectations } from './runner/expectations.js';
+import { Leadership } from './runner/leadership.js';
+import { ScenarioRunner } from './runner/scenarioRunner.js';
 import { electionsOf, leaderGaps } from './watch/leaderGaps.js';
 import { Watcher } from './watch/watcher.js';
 
@@ -28,7 +28,7 @@ import { Watcher } from './watch/watcher.js';
 const LEADER_MS = 6_000;
 /** How long pending calls get after healing. */
 const GRACE_MS = 7_000;
-const PROBE_OPTIONS = { patienceMs: 600_000, retryMs: 5_000 };
+const PROBE_OPTIONS = { timeoutMs: 600_000, retryMs: 5_000 };
 
 export interface RunSettings {
   readonly program: string;
@@ -38,7 +38,7 @@ export interface RunSettings {
   /** Whether the scenario is repeated until the time is up. */
   readonly repeats: boolean;
   /** Whether the scenario is cut short when the time is up; otherwise it runs to its end once. */
-  readonly breaksOff: boolean;
+  readonly stopsOnTime: boolean;
   readonly seed: number;
   readonly durationMs: number;
   readonly clients: number;
@@ -91,7 +91,7 @@ class Run {
   private readonly leadership: Leadership;
   private readonly expectations: Expectations;
   private readonly evaluator: Evaluator;
-  private readonly stage: Stage;
+  private readonly runner: ScenarioRunner;
   private readonly progress: Progress | undefined;
 
   constructor(
@@ -109,7 +109,7 @@ class Run {
     const [firstFile = ''] = settings.files;
     this.expectations = new Expectations(this.leadership, newProbe, firstFile, now);
     this.evaluator = new Evaluator(cluster, this.control, this.log, settings.nameFor, this.allFiles, now);
-    this.stage = new Stage({
+    this.runner = new ScenarioRunner({
       control: this.control,
       leadership: this.leadership,
       expectations: this.expectations,
@@ -125,35 +125,35 @@ class Run {
             leader: this.leadership.leader,
             down: this.control.ids.filter((id) => !this.control.ledger.isUp(id)),
             operations: this.log.history.size,
-            doing: this.stage.lines.at(-1)?.text ?? 'starting',
+            doing: this.runner.lines.at(-1)?.text ?? 'starting',
           }));
   }
 
   async perform(): Promise<RunResult> {
-    const { settings, cluster, control, stage } = this;
+    const { settings, cluster, control, runner } = this;
     if (settings.needsHooks) await control.prepare();
     const findLeader = (): Promise<ServerId | undefined> =>
       this.leadership.wait(LEADER_MS, settings.interrupted).catch(ignoreAbort);
     await findLeader();
-    const ring = new KeyRing(settings.nameFor);
-    const workload = new Workload(this.workers(ring));
+    const keyPool = new KeyPool(settings.nameFor);
+    const workload = new Workload(this.workers(keyPool));
     let unhealed: readonly string[];
     try {
-      await this.tell();
+      await this.runSteps();
     } finally {
-      stage.say('heal everything');
+      runner.record('heal everything');
       unhealed = await control.healAll();
       await workload.end(GRACE_MS);
       this.expectations.close();
     }
     const finalMap =
-      settings.readsMap === false ? undefined : await lastRead(cluster, this.log, this.allFiles, findLeader);
-    const keys = settings.kvClients === 0 ? [] : ring.all;
-    await lastKeyReads(cluster, this.log, keys);
-    const replicas = await lastReplicas(cluster, this.allFiles, keys);
+      settings.readsMap === false ? undefined : await finalRead(cluster, this.log, this.allFiles, findLeader);
+    const keys = settings.kvClients === 0 ? [] : keyPool.all;
+    await finalKeyReads(cluster, this.log, keys);
+    const replicas = await finalReplicas(cluster, this.allFiles, keys);
     const idle = settings.isPart === true ? undefined : await this.idle();
     await this.watcher.stop();
-    return this.judge({ finalMap, replicas, idle, unhealed: [...unhealed, ...control.deaths()] });
+    return this.evaluate({ finalMap, replicas, idle, unhealed: [...unhealed, ...control.deaths()] });
   }
 
   async close(): Promise<void> {
@@ -165,13 +165,13 @@ class Run {
   }
 
   private idle(): Promise<IdleTraffic | undefined> {
-    this.stage.say('nobody calls');
+    this.runner.record('nobody calls');
     return countIdle(this.cluster);
   }
 
   private readonly now = (): RunMs => Math.round((performance.now() - this.origin) * 1_000) / 1_000;
 
-  private workers(ring: KeyRing): Worker[] {
+  private workers(keyPool: KeyPool): Worker[] {
     const { settings, allFiles, log } = this;
     const addresses = this.cluster.servers;
     const { clients, kvClients, files, readsMap = true } = settings;
@@ -181,20 +181,20 @@ class Run {
         { clients, cluster: this.cluster, files, readsMap, allFiles, prng: this.prng.fork(2) },
         log,
       ),
-      ...keyWorkers({ clients: kvClients, addresses, ring, leader, prng: this.prng.fork(3) }, log),
+      ...keyWorkers({ clients: kvClients, addresses, keyPool, leader, prng: this.prng.fork(3) }, log),
     ];
   }
 
-  private async tell(): Promise<void> {
-    const { steps, repeats, breaksOff, durationMs, interrupted } = this.settings;
+  private async runSteps(): Promise<void> {
+    const { steps, repeats, stopsOnTime, durationMs, interrupted } = this.settings;
     // Not `AbortSignal.any` with a timeout signal: Node 20 may collect it before it fires.
     const end = new AbortController();
     const timer = setTimeout(() => end.abort(), durationMs);
     const onInterrupt = (): void => end.abort();
     interrupted.addEventListener('abort', onInterrupt);
     try {
-      await this.stage.tell(steps, breaksOff ? end.signal : interrupted);
-      while (repeats && !end.signal.aborted) await this.stage.tell(steps, end.signal);
+      await this.runner.runSteps(steps, stopsOnTime ? end.signal : interrupted);
+      while (repeats && !end.signal.aborted) await this.runner.runSteps(steps, end.signal);
     } catch (error) {
       ignoreAbort(error);
     } finally {
@@ -203,7 +203,7 @@ class Run {
     }
   }
 
-  private judge(finale: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'unhealed'>): RunResult {
+  private evaluate(finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'unhealed'>): RunResult {
     const { settings, cluster, control, watcher } = this;
     const endedAt = this.now();
     const serverCount = cluster.servers.length;
@@ -211,7 +211,7 @@ class Run {
     const gaps = leaderGaps(serverCount, faults, watcher.samples, endedAt);
     const operations = this.log.operations();
     const facts: RunFacts = {
-      ...finale,
+      ...finalState,
       serverCount,
       dialect: cluster.dialect,
       faults,
@@ -219,9 +219,9 @@ class Run {
       gaps,
       operations,
       attempts: this.log.calls.attempts,
-      standstills: control.standstills,
+      crashObservations: control.crashObservations,
       expectations: this.expectations.results,
-      blindMs: watcher.blindMsMax,
+      pollGapMs: watcher.pollGapMsMax,
       allowance: settings.allowance ?? 1,
       endedAt,
     };
@@ -239,11 +239,11 @@ class Run {
       kvClients: settings.kvClients,
       managed: cluster.processes !== undefined,
       durable: cluster.durable,
-      steps: this.stage.lines,
+      steps: this.runner.lines,
       faults,
       samples: watcher.samples,
       elections: electionsOf(gaps),
-      checks: judge(facts),
+      checks: runChecks(facts),
       operations,
     };
     return { record, notes: this.evaluator.notes };

@@ -7,7 +7,7 @@ import { agentFor, headersFor, isSecure, type CalledServer } from './agent.js';
 import { errorOfExchange, NoAnswerError, Refusal } from './outcome.js';
 
 /** The id under which a write can be sent any number of times and is applied once. */
-export interface RequestName {
+export interface RequestId {
   /** The id of an open session. */
   readonly clientId: string;
   /** Starts at 1. */
@@ -23,7 +23,7 @@ export interface KeyCallLimits {
   /** The server must answer within this time, if only to say that it failed. */
   readonly deadlineMs: number;
   /** The client closes the connection after this long. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
 }
 
 /** The time limit for calls that a server answers without its peers. */
@@ -32,7 +32,7 @@ const OWN_CALL_MS = 2_000;
 interface Exchange {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   readonly body?: string;
   readonly headers?: Readonly<Record<string, string>>;
 }
@@ -52,23 +52,23 @@ export class KeyServer {
   }
 
   /** The id of a new session. */
-  async openSession({ deadlineMs, patienceMs }: KeyCallLimits): Promise<string> {
+  async openSession({ deadlineMs, timeoutMs }: KeyCallLimits): Promise<string> {
     const text = await this.answer({
       method: 'POST',
       path: `/sessions?timeout_ms=${deadlineMs}`,
-      patienceMs,
+      timeoutMs,
     });
     const id = /^\{"clientId":"([^"]+)"\}\s*$/.exec(text)?.[1];
     if (id === undefined) throw new NoAnswerError(`the answer contains no session id: ${text.slice(0, 200)}`);
     return id;
   }
 
-  async change(key: string, change: Change, name: RequestName, limits: KeyCallLimits): Promise<void> {
+  async change(key: string, change: Change, name: RequestId, limits: KeyCallLimits): Promise<void> {
     const { clientId, sequence } = name;
     await this.answer({
       method: 'POST',
       path: `${pathOf(key)}?timeout_ms=${limits.deadlineMs}`,
-      patienceMs: limits.patienceMs,
+      timeoutMs: limits.timeoutMs,
       body: JSON.stringify(change),
       headers: {
         'Content-Type': 'application/json',
@@ -78,8 +78,8 @@ export class KeyServer {
   }
 
   /** The list, undefined when there is no such key. */
-  async get(key: string, { deadlineMs, patienceMs }: KeyCallLimits): Promise<readonly string[] | undefined> {
-    return this.list({ method: 'GET', path: `${pathOf(key)}?timeout_ms=${deadlineMs}`, patienceMs });
+  async get(key: string, { deadlineMs, timeoutMs }: KeyCallLimits): Promise<readonly string[] | undefined> {
+    return this.list({ method: 'GET', path: `${pathOf(key)}?timeout_ms=${deadlineMs}`, timeoutMs });
   }
 
   /** The list as this particular server has applied it. */
@@ -87,7 +87,7 @@ export class KeyServer {
     return this.list({
       method: 'GET',
       path: `${pathOf(key)}?consistency=local`,
-      patienceMs: OWN_CALL_MS,
+      timeoutMs: OWN_CALL_MS,
     });
   }
 
@@ -115,7 +115,7 @@ export class KeyServer {
   private send({
     method,
     path,
-    patienceMs,
+    timeoutMs,
     body = '',
     headers = {},
   }: Exchange): Promise<{ status: number; text: string }> {
@@ -128,9 +128,9 @@ export class KeyServer {
       };
       const onError = (error: unknown): void => fail(errorOfExchange(error));
       const timer = setTimeout(() => {
-        fail(new NoAnswerError(`no answer within ${seconds(patienceMs)}`));
+        fail(new NoAnswerError(`no answer within ${seconds(timeoutMs)}`));
         this.hangUp();
-      }, patienceMs);
+      }, timeoutMs);
       const options = {
         host,
         port,
@@ -162,13 +162,13 @@ function pathOf(key: string): string {
 
 /** @throws NoAnswerError for anything but a list: an answer that cannot be understood tells nothing */
 function asList(text: string): readonly string[] {
-  const nonsense = new NoAnswerError(`the answer is not a list of strings: ${text.slice(0, 200)}`);
+  const malformed = new NoAnswerError(`the answer is not a list of strings: ${text.slice(0, 200)}`);
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch {
-    throw nonsense;
+    throw malformed;
   }
-  if (!Array.isArray(value) || !value.every((item) => typeof item === 'string')) throw nonsense;
+  if (!Array.isArray(value) || !value.every((item) => typeof item === 'string')) throw malformed;
   return value;
 }

@@ -32,8 +32,8 @@ interface CallWait {
  */
 export function blockedCalls(facts: RunFacts): CheckResult {
   const name = 'blocked calls finish';
-  const stretches = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
-  const inMajority = new Map(stretches.map((stretch) => [stretch, membersOf(stretch)] as const));
+  const periods = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
+  const inMajority = new Map(periods.map((period) => [period, membersOf(period)] as const));
   const unlimited = facts.attempts.filter(({ deadlineMs }) => deadlineMs === undefined);
   const waited = unlimited.map((attempt) => waitedBy(attempt, inMajority, facts.endedAt));
   const forgotten = waited
@@ -59,8 +59,8 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   return { name, verdict: 'pass', summary, details: [] };
 }
 
-function membersOf(stretch: Conditions): ReadonlySet<number> {
-  return new Set(stretch.servers.filter((server) => stretch.hasMajority(stretch.servers, server)));
+function membersOf(period: Conditions): ReadonlySet<number> {
+  return new Set(period.servers.filter((server) => period.hasMajority(period.servers, server)));
 }
 
 function waitedBy(
@@ -71,8 +71,8 @@ function waitedBy(
   let blockedMs = 0;
   let servedMs = 0;
   let afterMs = 0;
-  for (const [stretch, members] of inMajority) {
-    const ms = Math.min(stretch.to, attempt.endedAt ?? end) - Math.max(stretch.from, attempt.sentAt);
+  for (const [period, members] of inMajority) {
+    const ms = Math.min(period.to, attempt.endedAt ?? end) - Math.max(period.from, attempt.sentAt);
     if (ms <= 0) continue;
     if (members.has(attempt.server)) {
       afterMs += ms;

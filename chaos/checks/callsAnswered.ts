@@ -5,11 +5,11 @@ import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
-/** A server that leads again so soon after it stopped may have refused the call in between. */
+/** A server that is the leader again so soon after it stopped may have refused the call in between. */
 const SETTLED_MS = 1_000;
 /** The number of calls to a leader that may fail for reasons that cannot be seen from outside. */
-const SPARED = 2;
-const SPARED_SHARE = 0.02;
+const TOLERATED_FAILURES = 2;
+const TOLERATED_SHARE = 0.02;
 /** Every second client times out after this long, even on a slow machine. */
 const GIVEN_UP_MS = 1_500;
 /** A majority that was up for this long could have answered something. */
@@ -22,32 +22,30 @@ const ELECTED_MS = 6_000;
  */
 export function callsAnswered(facts: RunFacts): CheckResult {
   const name = 'calls are answered';
-  const stretches = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
+  const periods = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
   const ended = facts.attempts.filter(({ endedAt }) => endedAt !== null);
-  const judged = ended
-    .filter((attempt) => isAtSettledLeader(attempt, facts.samples, stretches))
+  const eligible = ended
+    .filter((attempt) => isAtSettledLeader(attempt, facts.samples, periods))
     .filter((attempt) => !wasGivenUpEarly(attempt, facts.allowance));
-  const unanswered = judged.filter(({ gaveResult }) => !gaveResult);
-  const figures = `${counted(judged.length, 'call')} to a leader with a majority`;
+  const unanswered = eligible.filter(({ gaveResult }) => !gaveResult);
+  const figures = `${counted(eligible.length, 'call')} to a leader with a majority`;
   const details = unanswered.map(attemptText);
-  if (judged.length === 0) {
-    const couldServe = stretches.some(
-      (stretch) => stretch.to - stretch.from > ELECTED_MS && stretch.hasMajority(),
-    );
+  if (eligible.length === 0) {
+    const couldServe = periods.some((period) => period.to - period.from > ELECTED_MS && period.hasMajority());
     if (ended.length === 0 || ended.some(({ gaveResult }) => gaveResult) || !couldServe)
-      return { name, verdict: 'unknown', summary: unjudgedText(ended), details };
+      return { name, verdict: 'unknown', summary: undecidedText(ended), details };
     const summary = `None of ${counted(ended.length, 'call')} returned a result: ${ended[0]?.reason ?? 'no answer'}.`;
     return { name, verdict: 'fail', summary, details: ended.map(attemptText) };
   }
-  if (unanswered.length > Math.max(SPARED, SPARED_SHARE * judged.length)) {
+  if (unanswered.length > Math.max(TOLERATED_FAILURES, TOLERATED_SHARE * eligible.length)) {
     const summary = `${unanswered.length} of ${figures} returned no result: ${details[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details };
   }
-  const summary = `${judged.length - unanswered.length} of ${figures} returned a result.`;
+  const summary = `${eligible.length - unanswered.length} of ${figures} returned a result.`;
   return { name, verdict: 'pass', summary, details };
 }
 
-function unjudgedText(ended: readonly Attempt[]): string {
+function undecidedText(ended: readonly Attempt[]): string {
   if (ended.length === 0) return 'No call completed.';
   const results = ended.filter(({ gaveResult }) => gaveResult).length;
   return (
@@ -59,19 +57,19 @@ function unjudgedText(ended: readonly Attempt[]): string {
 function isAtSettledLeader(
   { server, sentAt, endedAt }: Attempt,
   samples: readonly StatusSample[],
-  stretches: readonly Conditions[],
+  periods: readonly Conditions[],
 ): boolean {
   if (endedAt === null) return false;
   const before = samples.findLast((sample) => sample.server === server && sample.at <= sentAt - SETTLED_MS);
   if (before === undefined || !leads(before)) return false;
   const [from, to]: [RunMs, RunMs] = [before.at, endedAt + SETTLED_MS];
-  const wavered = samples.some(
+  const lostLeadership = samples.some(
     (sample) => sample.server === server && sample.at > from && sample.at < to && !leads(sample),
   );
-  if (wavered) return false;
-  return stretches
-    .filter((stretch) => stretch.from < endedAt + SETTLED_MS && stretch.to > sentAt - SETTLED_MS)
-    .every((stretch) => stretch.hasMajority(stretch.servers, server));
+  if (lostLeadership) return false;
+  return periods
+    .filter((period) => period.from < endedAt + SETTLED_MS && period.to > sentAt - SETTLED_MS)
+    .every((period) => period.hasMajority(period.servers, server));
 }
 
 /** A slow machine might have answered later. */

@@ -6,7 +6,7 @@ import { LAST_READER, type Replica, type RunFacts } from './facts.js';
 type Write = RunOperation & { readonly kind: 'kvPut' | 'kvAppend' };
 
 /** A list as a client saw it. */
-interface Sighting {
+interface Observation {
   readonly key: string;
   readonly elements: readonly string[];
   /** As in `server 2, at the end`. */
@@ -30,14 +30,17 @@ interface Problem {
 export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
   const name = 'no lost and no doubled element';
   const writes = operations.filter(isWrite);
-  const sightings = [...operations.flatMap(seenBy), ...seenOn(replicas?.replicas ?? [])];
+  const observations = [...operations.flatMap(seenBy), ...seenOn(replicas?.replicas ?? [])];
   const acknowledged = writes.filter(isAnswered);
   const elements = acknowledged.reduce((sum, write) => sum + elementsOf(write).length, 0);
   const keys = new Set(acknowledged.map(({ key }) => key));
   const repeated = writes.filter(({ attempts }) => attempts > 1).length;
-  const figures = `${counted(elements, 'acknowledged element')} under ${counted(keys.size, 'key')}, ${counted(repeated, 'write')} of ${writes.length} sent more than once, ${counted(sightings.length, 'list')} read`;
+  const figures = `${counted(elements, 'acknowledged element')} under ${counted(keys.size, 'key')}, ${counted(repeated, 'write')} of ${writes.length} sent more than once, ${counted(observations.length, 'list')} read`;
 
-  const problems = [...wrongElements(writes, sightings), ...lostElements(writes, acknowledged, sightings)];
+  const problems = [
+    ...wrongElements(writes, observations),
+    ...lostElements(writes, acknowledged, observations),
+  ];
   const [first] = problems;
   if (first !== undefined) {
     const summary = `${counted(problems.length, 'wrong or missing element')}: ${first.text}.`;
@@ -51,7 +54,7 @@ export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
       summary: 'No write to a key was acknowledged.',
       details: [],
     };
-  const seenLast = new Set(sightings.filter(({ isLast }) => isLast).map(({ key }) => key));
+  const seenLast = new Set(observations.filter(({ isLast }) => isLast).map(({ key }) => key));
   const unseen = [...keys].filter((key) => !seenLast.has(key));
   if (unseen.length > 0) {
     const summary = `${unseen.length} of ${counted(keys.size, 'list')} could not be read at the end: ${figures}.`;
@@ -72,7 +75,7 @@ function asElements(value: RecordedValue): readonly string[] {
   return Array.isArray(value) ? value.filter((element) => typeof element === 'string') : [];
 }
 
-function seenBy(operation: RunOperation): Sighting[] {
+function seenBy(operation: RunOperation): Observation[] {
   if (operation.kind !== 'kvGet' || !isAnswered(operation)) return [];
   const { id, client, key, outcome, server } = operation;
   const isLast = client === LAST_READER;
@@ -81,7 +84,7 @@ function seenBy(operation: RunOperation): Sighting[] {
 }
 
 /** A replica that lags behind has lost nothing; the check "replicas are equal" reports the difference. */
-function seenOn(replicas: readonly (Replica | undefined)[]): Sighting[] {
+function seenOn(replicas: readonly (Replica | undefined)[]): Observation[] {
   const there = replicas.filter((replica) => replica !== undefined);
   const latest = Math.max(0, ...there.map(({ lastApplied }) => lastApplied));
   return there.flatMap(({ server, lists, lastApplied }) =>
@@ -93,11 +96,11 @@ function seenOn(replicas: readonly (Replica | undefined)[]): Sighting[] {
 }
 
 /** Elements that are in some list twice, or should not be there at all; each is reported once. */
-function wrongElements(writes: readonly Write[], sightings: readonly Sighting[]): Problem[] {
+function wrongElements(writes: readonly Write[], observations: readonly Observation[]): Problem[] {
   const writers = new Map<string, Write>();
   for (const write of writes) for (const element of elementsOf(write)) writers.set(element, write);
   const problems = new Map<string, Problem>();
-  for (const { key, elements, where, operation } of sightings) {
+  for (const { key, elements, where, operation } of observations) {
     const counts = new Map<string, number>();
     for (const element of elements) counts.set(element, (counts.get(element) ?? 0) + 1);
     for (const [element, times] of counts) {
@@ -105,7 +108,7 @@ function wrongElements(writes: readonly Write[], sightings: readonly Sighting[])
       const writer = writers.get(element);
       const wrong = whatIsWrong(writer?.key === key ? writer : undefined, times);
       if (wrong === undefined) continue;
-      const text = `${where} saw "${element}"${wrong} in "${key}"${writer === undefined ? '' : `, written by ${told(writer)}`}`;
+      const text = `${where} saw "${element}"${wrong} in "${key}"${writer === undefined ? '' : `, written by ${writeText(writer)}`}`;
       problems.set(element, { text, operations: ids(writer?.id, operation) });
     }
   }
@@ -123,9 +126,9 @@ function whatIsWrong(writer: Write | undefined, times: number): string | undefin
 function lostElements(
   writes: readonly Write[],
   acknowledged: readonly Write[],
-  sightings: readonly Sighting[],
+  observations: readonly Observation[],
 ): Problem[] {
-  const last = groupedByKey(sightings.filter(({ isLast }) => isLast));
+  const last = groupedByKey(observations.filter(({ isLast }) => isLast));
   const puts = groupedByKey(
     writes.filter(({ kind, outcome }) => kind === 'kvPut' && outcome.status !== 'failed'),
   );
@@ -136,7 +139,7 @@ function lostElements(
     return elementsOf(write).flatMap((element): Problem[] => {
       const missing = last.get(write.key)?.find(({ elements }) => !elements.includes(element));
       if (missing === undefined) return [];
-      const text = `${missing.where} has lost "${element}" of "${write.key}", written by ${told(write)}`;
+      const text = `${missing.where} has lost "${element}" of "${write.key}", written by ${writeText(write)}`;
       return [{ text, operations: ids(write.id, missing.operation) }];
     });
   });
@@ -157,7 +160,7 @@ function groupedByKey<T extends { readonly key: string }>(items: readonly T[]): 
   return groups;
 }
 
-function told({ id, client, outcome, attempts }: Write): string {
+function writeText({ id, client, outcome, attempts }: Write): string {
   return `#${id} of ${client} (${outcome.status === 'ok' ? 'acknowledged' : outcome.status}, sent ${counted(attempts, 'time')})`;
 }
 

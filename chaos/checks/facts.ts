@@ -1,7 +1,7 @@
 import type { Dialect } from '../calls/server.js';
 import type { FileState } from '../../lab/linearizability/index.js';
 import type { Attempt } from '../clients/attempts.js';
-import type { Standstill } from '../faults/standstill.js';
+import type { CrashObservation } from '../faults/crashedState.js';
 import type { ExpectationResult } from '../notes.js';
 import type {
   CheckResult,
@@ -49,7 +49,7 @@ export interface RunFacts {
   readonly gaps: readonly LeaderGap[];
   readonly operations: readonly RunOperation[];
   readonly attempts: readonly Attempt[];
-  readonly standstills: readonly Standstill[];
+  readonly crashObservations: readonly CrashObservation[];
   readonly expectations: readonly ExpectationResult[];
   /** The map as the leader returned it after healing; undefined: no server returned it. */
   readonly finalMap: Readonly<Record<string, FileState>> | undefined;
@@ -58,7 +58,7 @@ export interface RunFacts {
   /** Faults that could not be healed at the end, and servers that died on their own, one line each. */
   readonly unhealed: readonly string[];
   /** The longest time between two polls of a server: a change may have been seen this much too late. */
-  readonly blindMs: number;
+  readonly pollGapMs: number;
   /** By how much longer an election or an answer may take on this machine; at least 1. */
   readonly allowance: number;
   readonly endedAt: RunMs;

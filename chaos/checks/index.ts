@@ -10,22 +10,22 @@ import { linearizable } from './linearizable.js';
 import { noMajorityNoAnswer } from './noMajorityNoAnswer.js';
 import { nothingLost } from './nothingLost.js';
 import { replicasEqual } from './replicasEqual.js';
-import { standStill } from './standStill.js';
+import { crashedStateUnchanged } from './crashedStateUnchanged.js';
 import { withSingleStops } from '../format.js';
 
 /**
  * The results of all applicable checks, in display order. A check is skipped if the scenario has no expectations for
  * it, or if the servers lack the feature that it needs.
  */
-export function judge(facts: RunFacts): CheckResult[] {
+export function runChecks(facts: RunFacts): CheckResult[] {
   const isOwn = facts.dialect === 'own';
-  const left: readonly (Check | false)[] = [
+  const skipped: readonly (Check | false)[] = [
     facts.expectations.length === 0 && asExpected,
     !isOwn && elementsOnce,
     isOwn ? oneLeaderAtATime : oneLeaderPerTerm,
     !isOwn && facts.idle === undefined && idleTraffic,
   ];
-  const applicable = checks.filter((check) => !left.includes(check));
+  const applicable = checks.filter((check) => !skipped.includes(check));
   return applicable
     .map((check) => check(facts))
     .map((result) => ({ ...result, summary: withSingleStops(result.summary) }));
@@ -40,7 +40,7 @@ const checks: readonly Check[] = [
   oneLeaderPerTerm,
   oneLeaderAtATime,
   leaderInTime,
-  standStill,
+  crashedStateUnchanged,
   blockedCalls,
   replicasEqual,
   idleTraffic,

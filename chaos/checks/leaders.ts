@@ -30,7 +30,7 @@ export function oneLeaderPerTerm({ samples }: RunFacts): CheckResult {
 /** How long an old leader may need to hear of its successor: a heartbeat or two, plus the time to poll both. */
 const TOGETHER_MS = 2_000;
 
-interface Reign {
+interface LeaderPeriod {
   readonly leader: ServerId;
   readonly from: RunMs;
   readonly to: RunMs;
@@ -42,34 +42,35 @@ interface Reign {
  */
 export function oneLeaderAtATime(facts: RunFacts): CheckResult {
   const name = 'one leader at a time';
-  const reigns = reignsOf(facts);
-  const details = reigns.map(reignText);
-  if (reigns.length === 0) return { name, verdict: 'unknown', summary: 'No leader was observed.', details };
-  const stretches = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
-  const limitMs = TOGETHER_MS + facts.blindMs;
-  for (const [place, one] of reigns.entries()) {
-    for (const other of reigns.slice(place + 1)) {
+  const leaderPeriods = leaderPeriodsOf(facts);
+  const details = leaderPeriods.map(leaderPeriodText);
+  if (leaderPeriods.length === 0)
+    return { name, verdict: 'unknown', summary: 'No leader was observed.', details };
+  const periods = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
+  const limitMs = TOGETHER_MS + facts.pollGapMs;
+  for (const [place, one] of leaderPeriods.entries()) {
+    for (const other of leaderPeriods.slice(place + 1)) {
       if (one.leader === other.leader) continue;
-      const together = longestTogether(one, other, stretches);
+      const together = longestTogether(one, other, periods);
       if (together <= limitMs) continue;
-      const summary = `Servers ${one.leader} and ${other.leader} were both leaders for ${duration(together)}: ${reignText(one)}; ${reignText(other)}.`;
+      const summary = `Servers ${one.leader} and ${other.leader} were both leaders for ${duration(together)}: ${leaderPeriodText(one)}; ${leaderPeriodText(other)}.`;
       return { name, verdict: 'fail', summary, details };
     }
   }
   return {
     name,
     verdict: 'pass',
-    summary: `${counted(reigns.length, 'period')} of leadership, and no lasting overlap while a majority could hear both leaders.`,
+    summary: `${counted(leaderPeriods.length, 'period')} of leadership, and no lasting overlap while a majority could hear both leaders.`,
     details,
   };
 }
 
-function reignsOf({ samples, endedAt }: RunFacts): Reign[] {
-  const reigns: Reign[] = [];
+function leaderPeriodsOf({ samples, endedAt }: RunFacts): LeaderPeriod[] {
+  const leaderPeriods: LeaderPeriod[] = [];
   const since = new Map<ServerId, RunMs>();
   const end = (leader: ServerId, to: RunMs): void => {
     const from = since.get(leader);
-    if (from !== undefined) reigns.push({ leader, from, to });
+    if (from !== undefined) leaderPeriods.push({ leader, from, to });
     since.delete(leader);
   };
   for (const { server, at, role, crashed } of samples.toSorted((a, b) => a.at - b.at)) {
@@ -77,27 +78,25 @@ function reignsOf({ samples, endedAt }: RunFacts): Reign[] {
     else if (!since.has(server)) since.set(server, at);
   }
   for (const leader of [...since.keys()]) end(leader, endedAt);
-  return reigns.sort((a, b) => a.from - b.from);
+  return leaderPeriods.sort((a, b) => a.from - b.from);
 }
 
 /** The longest uninterrupted time during which each of the two leaders was heard by a majority. */
-function longestTogether(one: Reign, other: Reign, stretches: readonly Conditions[]): number {
+function longestTogether(one: LeaderPeriod, other: LeaderPeriod, periods: readonly Conditions[]): number {
   let longestMs = 0;
   let ms = 0;
-  for (const stretch of stretches) {
-    const from = Math.max(one.from, other.from, stretch.from);
-    const to = Math.min(one.to, other.to, stretch.to);
+  for (const period of periods) {
+    const from = Math.max(one.from, other.from, period.from);
+    const to = Math.min(one.to, other.to, period.to);
     if (to <= from) continue;
-    const areHeard = [one, other].every(
-      ({ leader }) => stretch.audienceOf(leader).length >= stretch.majority,
-    );
+    const areHeard = [one, other].every(({ leader }) => period.listenersOf(leader).length >= period.majority);
     ms = areHeard ? ms + to - from : 0;
     longestMs = Math.max(longestMs, ms);
   }
   return longestMs;
 }
 
-function reignText({ leader, from, to }: Reign): string {
+function leaderPeriodText({ leader, from, to }: LeaderPeriod): string {
   return `server ${leader} was the leader from ${duration(from)} to ${duration(to)}`;
 }
 
@@ -105,9 +104,9 @@ function reignText({ leader, from, to }: Reign): string {
 const ELECTION_MS = 5_000;
 
 /** Whether there was a leader within 5 s, whenever a majority was up and its members heard one another. */
-export function leaderInTime({ gaps, blindMs, allowance }: RunFacts): CheckResult {
+export function leaderInTime({ gaps, pollGapMs, allowance }: RunFacts): CheckResult {
   const name = 'a leader within 5 s';
-  const late = gaps.filter((gap) => lengthOf(gap) > ELECTION_MS * allowance + blindMs);
+  const late = gaps.filter((gap) => lengthOf(gap) > ELECTION_MS * allowance + pollGapMs);
   const details = gaps.map(gapText);
   if (late.length > 0) {
     const summary = `${counted(late.length, 'election')} took too long: ${late.map(gapText).join('; ')}.`;
@@ -119,7 +118,7 @@ export function leaderInTime({ gaps, blindMs, allowance }: RunFacts): CheckResul
   const { p50, p95, max } = lengths;
   const summary =
     `${counted(elections.length, 'election')}: p50 ${duration(p50)}, p95 ${duration(p95)}, longest ${duration(max)}` +
-    ` (measured by polls up to ${duration(blindMs)} apart).`;
+    ` (measured by polls up to ${duration(pollGapMs)} apart).`;
   return { name, verdict: 'pass', summary, details };
 }
 

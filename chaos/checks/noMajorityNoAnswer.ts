@@ -6,7 +6,7 @@ import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
 /** After a fault took effect, messages that were in flight may still arrive. */
-const UNDER_WAY_MS = 100;
+const IN_FLIGHT_MS = 100;
 
 /**
  * Whether no server returned a result while it could not reach a majority. That covers updates, reads and refused
@@ -15,13 +15,17 @@ const UNDER_WAY_MS = 100;
  */
 export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
   const name = 'nothing is answered without a majority';
-  const stretches = conditionsOf(facts.serverCount, facts.faults.flatMap(certain), facts.endedAt);
-  const lonely = stretches.filter((stretch) => stretch.servers.some((server) => isAlone(stretch, server)));
-  const asked = facts.attempts.filter((attempt) => lonely.some((stretch) => wasSentIn(attempt, stretch)));
+  const periods = conditionsOf(facts.serverCount, facts.faults.flatMap(certain), facts.endedAt);
+  const periodsWithMinority = periods.filter((period) =>
+    period.servers.some((server) => lacksMajority(period, server)),
+  );
+  const asked = facts.attempts.filter((attempt) =>
+    periodsWithMinority.some((period) => wasSentIn(attempt, period)),
+  );
   const answered = asked.filter(
     (attempt) =>
       attempt.gaveResult &&
-      lonely.some((stretch) => wasSentIn(attempt, stretch) && hasEndedIn(attempt, stretch)),
+      periodsWithMinority.some((period) => wasSentIn(attempt, period) && hasEndedIn(attempt, period)),
   );
   if (answered.length > 0) {
     const details = answered.map(answerText);
@@ -44,26 +48,26 @@ export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
 function certain(span: FaultSpan): FaultSpan[] {
   const { heldFrom, heldTo } = span;
   if (heldFrom === undefined) return [];
-  return [{ ...span, startedAt: heldFrom + UNDER_WAY_MS, endedAt: heldTo ?? span.endedAt }].filter(
+  return [{ ...span, startedAt: heldFrom + IN_FLIGHT_MS, endedAt: heldTo ?? span.endedAt }].filter(
     ({ startedAt, endedAt }) => endedAt === null || endedAt > startedAt,
   );
 }
 
 /** Whether fewer than a majority can exchange messages with this running server. */
-function isAlone(stretch: Conditions, server: number): boolean {
-  if (!stretch.isUp(server)) return false;
-  const partners = stretch.servers.filter(
-    (other) => other === server || stretch.hears(other, server) || stretch.hears(server, other),
+function lacksMajority(period: Conditions, server: number): boolean {
+  if (!period.isUp(server)) return false;
+  const partners = period.servers.filter(
+    (other) => other === server || period.hears(other, server) || period.hears(server, other),
   );
-  return partners.length < stretch.majority;
+  return partners.length < period.majority;
 }
 
-function wasSentIn({ server, sentAt }: Attempt, stretch: Conditions): boolean {
-  return sentAt >= stretch.from && sentAt < stretch.to && isAlone(stretch, server);
+function wasSentIn({ server, sentAt }: Attempt, period: Conditions): boolean {
+  return sentAt >= period.from && sentAt < period.to && lacksMajority(period, server);
 }
 
-function hasEndedIn({ endedAt }: Attempt, stretch: Conditions): boolean {
-  return endedAt !== null && endedAt <= stretch.to;
+function hasEndedIn({ endedAt }: Attempt, period: Conditions): boolean {
+  return endedAt !== null && endedAt <= period.to;
 }
 
 function answerText({ operation, server, sentAt, endedAt }: Attempt): string {

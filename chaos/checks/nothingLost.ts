@@ -28,11 +28,11 @@ export function nothingLost({ operations, finalMap, replicas }: RunFacts): Check
     see(seen, file, version, content);
   const losses = acknowledged.flatMap((update) => {
     const last = Math.max(lastVersions[update.file] ?? 0, versionOfAll(replicas, update.file));
-    if (last < update.version) return [`${told(update)}, but at the end the file has version ${last}`];
+    if (last < update.version) return [`${writeText(update)}, but at the end the file has version ${last}`];
     const others = [...(seen.get(keyOf(update.file, update.version)) ?? [])].filter(
       (content) => content !== update.content,
     );
-    return others.map((content) => `${told(update)}, but this version was seen as ${content}`);
+    return others.map((content) => `${writeText(update)}, but this version was seen as ${content}`);
   });
   const files = new Set(acknowledged.map(({ file }) => file)).size;
   if (losses.length > 0) {
@@ -90,6 +90,6 @@ function keyOf(file: string, version: number): string {
   return `${version} ${file}`;
 }
 
-function told({ id, client, file, version, content }: Update): string {
+function writeText({ id, client, file, version, content }: Update): string {
   return `#${id}: ${client} wrote ${content} as version ${version} of "${file}", which was acknowledged`;
 }

@@ -1,4 +1,4 @@
-import type { RequestName } from '../calls/keyServer.js';
+import type { RequestId } from '../calls/keyServer.js';
 import { isAnswer } from '../calls/outcome.js';
 import type { RunMs, ServerId } from '../../lab/runRecord.js';
 
@@ -63,7 +63,7 @@ export class RequestNumbers {
   private sequence = 1;
 
   /** The id for the next request and its retries; undefined while there is no session. */
-  get current(): RequestName | undefined {
+  get current(): RequestId | undefined {
     const { sessionId, sequence } = this;
     return sessionId === undefined ? undefined : { clientId: sessionId, sequence };
   }

@@ -18,7 +18,7 @@ const AT_ONCE_MS = 500;
 
 interface ClientOptions {
   /** How long the client waits for one answer. */
-  readonly patienceMs: number;
+  readonly timeoutMs: number;
   /** How long the client keeps trying one server after another. */
   readonly retryMs: number;
 }
@@ -72,7 +72,7 @@ export class Client {
     const content = canonicalJson(hashList);
     const call = this.log.history.invoke(this.name, { kind: 'update', file, version, content });
     const answer = await this.perform(call, async (server) => ({
-      applied: await server.updateFile(file, version, hashList, this.options.patienceMs),
+      applied: await server.updateFile(file, version, hashList, this.options.timeoutMs),
     }));
     if (answer?.applied === true) this.known.set(file, version);
     return answer?.applied;
@@ -87,7 +87,7 @@ export class Client {
   async read(ours: readonly string[]): Promise<Readonly<Record<string, FileState>> | undefined> {
     const call = this.log.history.invoke(this.name, { kind: 'readMap' });
     const answer = await this.perform(call, async (server) => {
-      const map = await server.fileMap(this.options.patienceMs);
+      const map = await server.fileMap(this.options.timeoutMs);
       return { files: Object.fromEntries([...map].filter(([file]) => ours.includes(file))) };
     });
     for (const [file, { version }] of Object.entries(answer?.files ?? {})) this.known.set(file, version);
@@ -95,7 +95,7 @@ export class Client {
   }
 
   /** Makes this server the first one to be asked. */
-  turnTo(server: ServerId): void {
+  startAt(server: ServerId): void {
     this.position = server;
     this.hasAnswered = false;
   }

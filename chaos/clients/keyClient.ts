@@ -141,7 +141,7 @@ interface Key {
 const USES: readonly KeyUse[] = ['list', 'list', 'mixed'];
 
 /** The few keys that all clients use at the moment. One that has been written often enough is replaced by a new one. */
-export class KeyRing {
+export class KeyPool {
   /** Every key that was ever handed out. */
   readonly all: string[] = [];
   private readonly current: Key[];

@@ -2,13 +2,13 @@ import type { ServerAddress } from '../../src/config/clusterFile.js';
 import type { Prng } from '../../lab/sim/prng.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import type { ClientLog, Worker } from './workload.js';
-import { KeyClient, type KeyRing } from './keyClient.js';
+import { KeyClient, type KeyPool } from './keyClient.js';
 
 /** How long a server may take to answer a call, and how long the client waits for any response. */
 const DEADLINE_MS = 1_500;
 const SILENCE_MS = 2_500;
 /** Every second client does not wait for the answer: it hangs up and sends the call again. */
-const IMPATIENT_MS = 400;
+const SHORT_TIMEOUT_MS = 400;
 /** How long one operation is retried. */
 const RETRY_MS = 15_000;
 
@@ -19,7 +19,7 @@ const PUT_SHARE = 0.15;
 interface KeyWorkPlan {
   readonly clients: number;
   readonly addresses: readonly ServerAddress[];
-  readonly ring: KeyRing;
+  readonly keyPool: KeyPool;
   /** The presumed leader. */
   readonly leader: () => ServerId | undefined;
   readonly prng: Prng;
@@ -32,12 +32,12 @@ export function keyWorkers(plan: KeyWorkPlan, log: ClientLog): Worker[] {
     const prng = plan.prng.fork(number);
     const client = new KeyClient(name, plan.addresses, log, {
       deadlineMs: DEADLINE_MS,
-      patienceMs: number % 2 === 0 ? DEADLINE_MS + SILENCE_MS : IMPATIENT_MS,
+      timeoutMs: number % 2 === 0 ? DEADLINE_MS + SILENCE_MS : SHORT_TIMEOUT_MS,
       retryMs: RETRY_MS,
       leader: plan.leader,
       prng,
     });
-    return new KeyWorker(client, plan.ring, prng);
+    return new KeyWorker(client, plan.keyPool, prng);
   });
 }
 
@@ -46,18 +46,18 @@ class KeyWorker implements Worker {
 
   constructor(
     private readonly client: KeyClient,
-    private readonly ring: KeyRing,
+    private readonly keyPool: KeyPool,
     readonly prng: Prng,
   ) {}
 
   async work(): Promise<void> {
-    const { client, ring, prng } = this;
-    const key = ring.pick(prng);
+    const { client, keyPool, prng } = this;
+    const key = keyPool.pick(prng);
     if (prng.chance(GET_SHARE)) {
       await client.get(key.name);
       return;
     }
-    ring.countWrite(key);
+    keyPool.countWrite(key);
     if (key.use === 'mixed' && prng.chance(PUT_SHARE)) {
       return client.put(key.name, [this.newElement(), this.newElement()]);
     }

@@ -5,19 +5,19 @@ import { Server } from '../calls/server.js';
 import type { RunMs, ServerId } from '../../lab/runRecord.js';
 import { FaultLedger } from './faultLedger.js';
 import { partitionCuts, type Cuts } from './links.js';
-import { frozenStateOf, type FrozenState, type Standstill } from './standstill.js';
+import { frozenStateOf, type FrozenState, type CrashObservation } from './crashedState.js';
 
 /** A busy server may be slow to answer; all of these calls are safe to repeat. */
 const TRIES = 5;
 /** The total time for these tries: a server that hangs answers none of them. */
-const INSIST_MS = 5_000;
+const RETRY_MS = 5_000;
 const HEAL_MS = 10_000;
 const BETWEEN_TRIES_MS = 200;
 
 /** Injects faults into servers, tracks which ones are active, and undoes them all. */
 export class FaultControl {
   readonly ledger: FaultLedger;
-  readonly standstills: Standstill[] = [];
+  readonly crashObservations: CrashObservation[] = [];
   readonly servers: readonly Server[];
   private readonly crashes = new Map<
     ServerId,
@@ -61,27 +61,27 @@ export class FaultControl {
   }
 
   async crash(id: ServerId): Promise<void> {
-    if (this.ledger.suffers(id, 'crash') || !this.canAnswer(id)) return;
+    if (this.ledger.hasFault(id, 'crash') || !this.canAnswer(id)) return;
     const server = this.server(id);
     this.ledger.begin(id, 'crash');
-    await insist(() => server.crash());
-    this.ledger.holds(id, 'crash');
+    await withRetries(() => server.crash());
+    this.ledger.markInEffect(id, 'crash');
     const at = this.now();
     this.crashes.set(id, { at, frozen: await frozenStateOf(server, this.files).catch(() => undefined) });
   }
 
   async restore(id: ServerId): Promise<void> {
-    if (!this.ledger.suffers(id, 'crash') || !this.canAnswer(id)) return;
+    if (!this.ledger.hasFault(id, 'crash') || !this.canAnswer(id)) return;
     const server = this.server(id);
     const crash = this.crashes.get(id);
     const after = await frozenStateOf(server, this.files).catch(() => undefined);
     if (crash?.frozen !== undefined && after !== undefined) {
       const { at: crashedAt, frozen: before } = crash;
-      this.standstills.push({ server: id, crashedAt, restoredAt: this.now(), before, after });
+      this.crashObservations.push({ server: id, crashedAt, restoredAt: this.now(), before, after });
     }
     this.crashes.delete(id);
-    this.ledger.releases(id, 'crash');
-    await insist(() => server.restore());
+    this.ledger.markEnding(id, 'crash');
+    await withRetries(() => server.restore());
     this.ledger.end(id, 'crash');
   }
 
@@ -90,18 +90,18 @@ export class FaultControl {
    * cannot be reached does not keep the others from being told.
    */
   async cut(cuts: Cuts): Promise<void> {
-    const tellings = await Promise.allSettled(
+    const outcomes = await Promise.allSettled(
       [...cuts].map(async ([id, from]) => {
         if (!this.canAnswer(id) || sameMembers(this.ledger.unheardBy(id), from)) return;
         const heals = this.ledger.unheardBy(id).length > 0;
-        if (heals) this.ledger.releases(id, 'unreachable');
+        if (heals) this.ledger.markEnding(id, 'unreachable');
         else this.ledger.setUnreachable(id, from);
-        await insist(() => this.server(id).makeUnreachableFrom(from));
+        await withRetries(() => this.server(id).makeUnreachableFrom(from));
         if (heals) this.ledger.setUnreachable(id, from);
-        this.ledger.holds(id, 'unreachable');
+        this.ledger.markInEffect(id, 'unreachable');
       }),
     );
-    for (const telling of tellings) if (telling.status === 'rejected') throw telling.reason;
+    for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   }
 
   async healLinks(): Promise<void> {
@@ -109,32 +109,32 @@ export class FaultControl {
   }
 
   async kill(id: ServerId): Promise<void> {
-    if (this.ledger.suffers(id, 'kill')) return;
+    if (this.ledger.hasFault(id, 'kill')) return;
     this.ledger.begin(id, 'kill');
     await this.processes.kill(id);
-    this.ledger.holds(id, 'kill');
+    this.ledger.markInEffect(id, 'kill');
     // A new process knows nothing of what was done to the old one.
     for (const kind of ['crash', 'pause', 'unreachable'] as const) this.ledger.end(id, kind);
     this.crashes.delete(id);
   }
 
   async start(id: ServerId): Promise<void> {
-    if (!this.ledger.suffers(id, 'kill')) return;
-    this.ledger.releases(id, 'kill');
+    if (!this.ledger.hasFault(id, 'kill')) return;
+    this.ledger.markEnding(id, 'kill');
     await this.processes.start(id);
     this.ledger.end(id, 'kill');
   }
 
   async pause(id: ServerId): Promise<void> {
-    if (this.ledger.suffers(id, 'pause') || this.ledger.suffers(id, 'kill')) return;
+    if (this.ledger.hasFault(id, 'pause') || this.ledger.hasFault(id, 'kill')) return;
     this.ledger.begin(id, 'pause');
     await this.processes.pause(id);
-    this.ledger.holds(id, 'pause');
+    this.ledger.markInEffect(id, 'pause');
   }
 
   async resume(id: ServerId): Promise<void> {
-    if (!this.ledger.suffers(id, 'pause')) return;
-    this.ledger.releases(id, 'pause');
+    if (!this.ledger.hasFault(id, 'pause')) return;
+    this.ledger.markEnding(id, 'pause');
     await this.processes.resume(id);
     this.ledger.end(id, 'pause');
   }
@@ -177,7 +177,7 @@ export class FaultControl {
 
   /** Only a running process can be told anything. */
   private canAnswer(id: ServerId): boolean {
-    return !this.ledger.suffers(id, 'kill') && !this.ledger.suffers(id, 'pause');
+    return !this.ledger.hasFault(id, 'kill') && !this.ledger.hasFault(id, 'pause');
   }
 
   private get processes(): Processes {
@@ -193,8 +193,8 @@ export class FaultControl {
   }
 }
 
-async function insist(call: () => Promise<void>): Promise<void> {
-  const until = performance.now() + INSIST_MS;
+async function withRetries(call: () => Promise<void>): Promise<void> {
+  const until = performance.now() + RETRY_MS;
   for (let tries = 1; ; tries += 1) {
     try {
       await call();

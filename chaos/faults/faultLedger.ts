@@ -23,13 +23,13 @@ export class FaultLedger {
   }
 
   /** The fault is now known to be in effect. */
-  holds(server: ServerId, kind: FaultKind): void {
+  markInEffect(server: ServerId, kind: FaultKind): void {
     const span = this.open(server, kind);
     if (span !== undefined) span.heldFrom ??= this.now();
   }
 
   /** The fault is about to be undone, and may no longer be in effect. */
-  releases(server: ServerId, kind: FaultKind): void {
+  markEnding(server: ServerId, kind: FaultKind): void {
     const span = this.open(server, kind);
     if (span !== undefined) span.heldTo ??= this.now();
   }
@@ -46,7 +46,7 @@ export class FaultLedger {
     this.spans.push({ server, kind: 'unreachable', startedAt: this.now(), endedAt: null, from: [...from] });
   }
 
-  suffers(server: ServerId, kind: FaultKind): boolean {
+  hasFault(server: ServerId, kind: FaultKind): boolean {
     return this.open(server, kind) !== undefined;
   }
 

@@ -13,11 +13,11 @@ interface Choice {
 }
 
 /** The servers that the target refers to, sorted by id; empty when there are none. */
-export function serversMeant(target: Target, choice: Choice, prng: Prng): ServerId[] {
+export function resolveTarget(target: Target, choice: Choice, prng: Prng): ServerId[] {
   const { servers, up, leader, oldLeader } = choice;
   const majority = majorityOf(servers.length);
   const followers = up.filter((server) => server !== leader);
-  const draw = (from: readonly ServerId[], count: number): ServerId[] =>
+  const pickRandom = (from: readonly ServerId[], count: number): ServerId[] =>
     prng
       .shuffle(from)
       .slice(0, Math.max(0, count))
@@ -28,15 +28,15 @@ export function serversMeant(target: Target, choice: Choice, prng: Prng): Server
     case 'oldLeader':
       return oldLeader === undefined ? [] : [oldLeader];
     case 'follower':
-      return draw(followers, 1);
+      return pickRandom(followers, 1);
     case 'spareFollowers':
-      return draw(followers, up.length - majority);
+      return pickRandom(followers, up.length - majority);
     case 'enoughFollowers':
-      return draw(followers, up.length - majority + 1);
+      return pickRandom(followers, up.length - majority + 1);
     case 'minority':
-      return draw(up, servers.length - majority);
+      return pickRandom(up, servers.length - majority);
     case 'majority':
-      return draw(up, majority);
+      return pickRandom(up, majority);
     case 'all':
       return [...servers];
     default:

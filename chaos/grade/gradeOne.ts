@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { createFolder } from '../output/files.js';
-import { examine, type ExamResult } from './exam.js';
-import type { ExamListener, ExamOptions } from './examRun.js';
+import { runGrading, type GradingOutcome } from './runGrading.js';
+import type { GradingListener, GradingOptions } from './gradingRun.js';
 import { gradescopeResults } from './output/gradescope.js';
 import { gradeJunit } from './output/junit.js';
 import { gradeMarkdown } from './output/markdown.js';
@@ -37,9 +37,9 @@ interface GradeOneOptions {
  */
 export async function gradeOne(
   name: string,
-  options: ExamOptions,
+  options: GradingOptions,
   { gradescope, bestOf, copyOf }: GradeOneOptions,
-  listener: ExamListener,
+  listener: GradingListener,
 ): Promise<GradeOutput> {
   createFolder(options.out);
   const { confinement, cwd, start } = options.submission;
@@ -52,7 +52,8 @@ export async function gradeOne(
   process.once('exit', onExit);
   let result: GradeResult;
   try {
-    const digest = copy === undefined || copyOf === undefined ? undefined : fill(copy, copyOf, confinement);
+    const digest =
+      copy === undefined || copyOf === undefined ? undefined : copySubmission(copy, copyOf, confinement);
     const submission = { ...options.submission, cwd: copy ?? cwd };
     const run = copy === undefined ? bestRun : runWhereItStarts;
     const { best, seed, seeds } = await run({ ...options, submission }, bestOf, listener);
@@ -73,14 +74,14 @@ export function ungraded(name: string, start: string, options: Rules, error: unk
   const endedEarly = `Not graded: ${error instanceof Error ? error.message : String(error)}.`;
   const card = new Scorecard(options.rubric, () => undefined);
   card.close(endedEarly);
-  const exam = { score: card.score(), allowance: 1, durationMs: 0, endedEarly };
+  const outcome = { score: card.score(), allowance: 1, durationMs: 0, endedEarly };
   return resultOf(
-    { ...exam, oneClientMs: undefined, concurrent: undefined },
+    { ...outcome, oneClientMs: undefined, concurrent: undefined },
     { ...aboutOf(name, start, options), seed: options.seed, seeds: [] },
   );
 }
 
-type Rules = Pick<ExamOptions, 'command' | 'rubric' | 'seed'>;
+type Rules = Pick<GradingOptions, 'command' | 'rubric' | 'seed'>;
 
 function aboutOf(name: string, start: string, { command, rubric }: Rules) {
   const { name: assignment, preamble } = rubric.assignment;
@@ -91,7 +92,7 @@ function aboutOf(name: string, start: string, { command, rubric }: Rules) {
  * @returns the digest of the original
  * @throws SubmissionError
  */
-function fill(copy: string, original: Buffer, confinement: Confinement): string {
+function copySubmission(copy: string, original: Buffer, confinement: Confinement): string {
   const folder = new SubmissionFolder(original);
   folder.copyTo(copy, confinement).forEach(mendScript);
   return folder.digest();
@@ -111,9 +112,9 @@ function removeCopy(copy: string): void {
  * names it.
  */
 async function runWhereItStarts(
-  options: ExamOptions,
+  options: GradingOptions,
   bestOf: number,
-  listener: ExamListener,
+  listener: GradingListener,
 ): Promise<BestRun> {
   const { submission, budgetMs } = options;
   const since = performance.now();
@@ -133,17 +134,17 @@ function isNamedIn(start: string, folder: string): boolean {
 }
 
 interface BestRun {
-  readonly best: ExamResult;
+  readonly best: GradingOutcome;
   readonly seed: number;
   /** The seeds of all runs, in order. */
   readonly seeds: GradeResult['seeds'];
 }
 
 /** Runs until the score is full, the number of runs is reached, or the budget is too short for another one. */
-async function bestRun(options: ExamOptions, bestOf: number, listener: ExamListener): Promise<BestRun> {
+async function bestRun(options: GradingOptions, bestOf: number, listener: GradingListener): Promise<BestRun> {
   const since = performance.now();
   const seeds: { seed: number; points: number }[] = [];
-  let found: { readonly best: ExamResult; readonly seed: number } | undefined;
+  let found: { readonly best: GradingOutcome; readonly seed: number } | undefined;
   let [longestMs, extraMs] = [0, 0];
   for (let number = 0; number < bestOf; number += 1) {
     const budgetMs = options.budgetMs + extraMs - (performance.now() - since);
@@ -152,12 +153,13 @@ async function bestRun(options: ExamOptions, bestOf: number, listener: ExamListe
     const seed = options.seed + number;
     const out = number === 0 ? options.out : join(options.out, `run${number + 1}`);
     const extraMsMax = options.extraMsMax - extraMs;
-    const exam = await examine({ ...options, seed, budgetMs, extraMsMax, out }, listener);
-    extraMs += exam.extraMs;
-    longestMs = Math.max(longestMs, exam.durationMs);
-    seeds.push({ seed, points: exam.score.points });
-    if (found === undefined || exam.score.points > found.best.score.points) found = { best: exam, seed };
-    if (exam.score.points >= exam.score.pointsMax || options.interrupted.aborted) break;
+    const outcome = await runGrading({ ...options, seed, budgetMs, extraMsMax, out }, listener);
+    extraMs += outcome.extraMs;
+    longestMs = Math.max(longestMs, outcome.durationMs);
+    seeds.push({ seed, points: outcome.score.points });
+    if (found === undefined || outcome.score.points > found.best.score.points)
+      found = { best: outcome, seed };
+    if (outcome.score.points >= outcome.score.pointsMax || options.interrupted.aborted) break;
   }
   if (found === undefined) throw new Error('there was no run');
   return { ...found, seeds };

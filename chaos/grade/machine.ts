@@ -5,14 +5,14 @@ const SLOW_MS = 200;
 const ROUNDS = 4;
 /** Once the rounds have taken this long, more would add nothing: the allowance is already at its maximum. */
 const ROUNDS_MS = 2_000;
-const NAP_MS = 10;
-const NAPS = 12;
+const SLEEP_MS = 10;
+const SLEEPS = 12;
 /** Even on an idle machine, wall time is a little more than CPU time, and timers are a little late. */
 const USUAL_CONTENTION = 1.15;
 const USUAL_LATENESS = 1.3;
 const ALLOWANCE_MAX = 3;
 const SHARE_MS = 250;
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** Heartbeats that are this late may cost a leader its followers: some servers wait no longer than half a second. */
 const STALL_MS = 200;
 
@@ -49,11 +49,11 @@ async function tryMachine(): Promise<MachineTrial> {
     processorMs += spentMs;
     least = Math.min(least, spentMs);
     // Give other processes a chance to run.
-    await sleep(NAP_MS);
+    await sleep(SLEEP_MS);
   }
   const since = performance.now();
-  for (let nap = 0; nap < NAPS; nap += 1) await sleep(NAP_MS);
-  const lateness = (performance.now() - since) / (NAPS * NAP_MS);
+  for (let number = 0; number < SLEEPS; number += 1) await sleep(SLEEP_MS);
+  const lateness = (performance.now() - since) / (SLEEPS * SLEEP_MS);
   return { processorMs: least, contention: clockMs / processorMs, lateness };
 }
 
@@ -73,24 +73,24 @@ export function processorShare(): number {
 export class StallWatch {
   private readonly stalls: { readonly endedAt: number; readonly ms: number }[] = [];
   private readonly timer: NodeJS.Timeout;
-  private lookedAt = performance.now();
+  private sampledAt = performance.now();
   private usage = process.cpuUsage();
 
   constructor() {
-    this.timer = setInterval(() => this.look(), LOOK_EVERY_MS);
+    this.timer = setInterval(() => this.sample(), POLL_INTERVAL_MS);
     this.timer.unref();
   }
 
   /** The longest stall, in milliseconds, that ended after this `performance.now()` time; 0: there was none. */
   longestSince(moment: number): number {
     // This call may come before the timer that would notice the latest stall.
-    this.look();
+    this.sample();
     return Math.max(0, ...this.stalls.filter(({ endedAt }) => endedAt > moment).map(({ ms }) => ms));
   }
 
   /** The total of all stalls. */
   get totalMs(): number {
-    this.look();
+    this.sample();
     return this.stalls.reduce((sum, { ms }) => sum + ms, 0);
   }
 
@@ -98,12 +98,12 @@ export class StallWatch {
     clearInterval(this.timer);
   }
 
-  private look(): void {
+  private sample(): void {
     const endedAt = performance.now();
     const { user, system } = process.cpuUsage(this.usage);
-    const ms = Math.round(endedAt - this.lookedAt - LOOK_EVERY_MS - (user + system) / 1_000);
+    const ms = Math.round(endedAt - this.sampledAt - POLL_INTERVAL_MS - (user + system) / 1_000);
     if (ms >= STALL_MS) this.stalls.push({ endedAt, ms });
-    this.lookedAt = endedAt;
+    this.sampledAt = endedAt;
     this.usage = process.cpuUsage();
   }
 }

@@ -17,8 +17,8 @@ import { readInputFile } from './inputFile.js';
 import { Terminal } from './output/terminal.js';
 import { assignments } from './assertions/assignments.js';
 import { defaultRubric, omittedCapsText, readRubric, rubricText } from './rubric.js';
-import { offlineAgain } from './offline.js';
-import type { ExamOptions } from './examRun.js';
+import { rerunOffline } from './offline.js';
+import type { GradingOptions } from './gradingRun.js';
 import { confinementHere, confinementText, unconfined } from './subject/confinement.js';
 import { unreachableText } from './subject/confinementCheck.js';
 import { checkTemplate } from './subject/template.js';
@@ -84,13 +84,13 @@ async function perform(flags: GradeFlags, extraMsMax: number): Promise<void> {
   }
   const isConfined = flags.confine ?? folder !== undefined;
   if (isConfined) {
-    const code = await offlineAgain();
+    const code = await rerunOffline();
     if (code !== undefined) return void (process.exitCode = code);
   }
   const confinement = isConfined
     ? confinementHere(flags.memoryMb ?? CONFINED_MB, flags.budget)
     : { ...unconfined, memoryMb: flags.memoryMb };
-  const options: Omit<ExamOptions, 'submission' | 'out'> = {
+  const options: Omit<GradingOptions, 'submission' | 'out'> = {
     rubric,
     budgetMs: flags.budget,
     extraMsMax,

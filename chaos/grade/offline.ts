@@ -11,7 +11,7 @@ const MARK = 'SURFSTORE_GRADE_OFFLINE';
  *
  * @returns its exit code; undefined: this is that run, or the system does not allow it
  */
-export async function offlineAgain(): Promise<number | undefined> {
+export async function rerunOffline(): Promise<number | undefined> {
   if (process.env[MARK] !== undefined || process.platform !== 'linux') return undefined;
   const [program, ...words] = offlineCommand() ?? [];
   if (program === undefined) return undefined;

@@ -1,12 +1,12 @@
 import { seconds } from '../format.js';
-import type { ExamResult } from './exam.js';
+import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
 import {
   NO_TIME_LEFT,
   NOT_ASKED,
-  STOOD_STILL,
+  STALL_REMARK,
   isStallRemark,
-  type Judgement,
+  type AssertionResult,
   type Row,
   type Score,
 } from './scorecard.js';
@@ -47,7 +47,14 @@ export interface GradeResult {
 }
 
 export function resultOf(
-  { score, allowance, durationMs, oneClientMs, endedEarly, concurrent }: Omit<ExamResult, 'extraMs' | 'logs'>,
+  {
+    score,
+    allowance,
+    durationMs,
+    oneClientMs,
+    endedEarly,
+    concurrent,
+  }: Omit<GradingOutcome, 'extraMs' | 'logs'>,
   about: Pick<
     GradeResult,
     | 'name'
@@ -94,7 +101,7 @@ export function doubtOf({ endedEarly, rows }: GradeResult): string | undefined {
   const reasons = [
     endedEarly ?? undefined,
     rows.some(({ summary }) => summary === NO_TIME_LEFT) ? NO_TIME_LEFT : undefined,
-    rows.some(({ remarks }) => remarks.some(isStallRemark)) ? STOOD_STILL : undefined,
+    rows.some(({ remarks }) => remarks.some(isStallRemark)) ? STALL_REMARK : undefined,
   ].filter((reason) => reason !== undefined);
   return reasons.length === 0 ? undefined : reasons.join(' ');
 }
@@ -119,7 +126,7 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
 }
 
 /** The remarks on an assertion, and a note if a failure may be the effect of an earlier one. */
-export function remarksOf({ remarks, mayFollowFrom }: Judgement): string[] {
+export function remarksOf({ remarks, mayFollowFrom }: AssertionResult): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
   return [...lines, `This may follow from the first failure, ${mayFollowFrom}: fix that first.`];

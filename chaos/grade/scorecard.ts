@@ -8,14 +8,14 @@ import type { Rubric } from './rubric.js';
 /** The summary of an assertion that `--only` leaves out. */
 export const NOT_ASKED = 'Not asked for.';
 /** The remark on a failure that a stall of the machine may have caused. */
-export const STOOD_STILL = 'The machine stalled for a while: grade again when it is less busy.';
+export const STALL_REMARK = 'The machine stalled for a while: grade again when it is less busy.';
 /** The same remark as earlier releases wrote it. */
 const OLD_STALL_REMARK = 'The machine let nobody run for a while: grade again when it has less to do.';
 /** The summary of assertions whose step was not started. */
 export const NO_TIME_LEFT = 'Too little of the budget was left for the part with many clients.';
 
 export function isStallRemark(remark: string): boolean {
-  return remark === STOOD_STILL || remark === OLD_STALL_REMARK;
+  return remark === STALL_REMARK || remark === OLD_STALL_REMARK;
 }
 
 /** A failure of these assertions causes no other failures. */
@@ -27,7 +27,7 @@ const HARMLESS: readonly string[] = ['little-log', 'version-of-missing', 'unknow
  */
 export type Status = 'pass' | 'fail' | 'notReached' | 'notMeasured';
 
-export interface Judgement {
+export interface AssertionResult {
   readonly status: Status;
   /** One sentence: what was observed. */
   readonly summary: string;
@@ -39,7 +39,7 @@ export interface Judgement {
   readonly mayFollowFrom?: string;
 }
 
-export interface Row extends Judgement {
+export interface Row extends AssertionResult {
   readonly assertion: Assertion;
   readonly points: number;
   readonly pointsMax: number;
@@ -62,7 +62,7 @@ export interface Score {
   readonly pointsMax: number;
 }
 
-const NOT_YET: Judgement = {
+const NOT_YET: AssertionResult = {
   status: 'notReached',
   summary: 'The run ended before this was checked.',
   details: [],
@@ -73,48 +73,48 @@ const NOT_YET: Judgement = {
  * Collects the results of assertions. The first result of an assertion is final, except that a failure replaces a pass.
  */
 export class Scorecard {
-  private readonly judgements = new Map<string, Judgement>();
+  private readonly results = new Map<string, AssertionResult>();
   private firstFailure: string | undefined;
   private isClosed = false;
 
   constructor(
     readonly rubric: Rubric,
-    private readonly onJudged: (assertion: Assertion, judgement: Judgement) => void,
+    private readonly onAssertion: (assertion: Assertion, result: AssertionResult) => void,
   ) {}
 
-  isJudged(id: string): boolean {
-    return this.judgements.has(id);
+  hasResult(id: string): boolean {
+    return this.results.has(id);
   }
 
   statusOf(id: string): Status | undefined {
-    return this.judgements.get(id)?.status;
+    return this.results.get(id)?.status;
   }
 
   /** Accepts no more results; the remaining assertions earn nothing, for this reason. */
   close(reason: string): void {
     for (const { id } of this.rubric.assignment.assertions)
-      if (!this.isJudged(id))
-        this.judge(id, { status: 'notReached', summary: reason, details: [], remarks: [] });
+      if (!this.hasResult(id))
+        this.record(id, { status: 'notReached', summary: reason, details: [], remarks: [] });
     this.isClosed = true;
   }
 
-  judge(id: string, judgement: Judgement): void {
+  record(id: string, result: AssertionResult): void {
     const assertion = this.rubric.assignment.assertions.find((known) => known.id === id);
     if (assertion === undefined) throw new Error(`there is no assertion ${id}`);
     if (this.isClosed) return;
-    const before = this.judgements.get(id);
+    const before = this.results.get(id);
     if (before?.status === 'notMeasured') return;
-    if (before !== undefined && !(before.status === 'pass' && judgement.status === 'fail')) return;
-    const cause = judgement.status === 'fail' ? this.firstFailure : undefined;
+    if (before !== undefined && !(before.status === 'pass' && result.status === 'fail')) return;
+    const cause = result.status === 'fail' ? this.firstFailure : undefined;
     const entered = {
-      ...judgement,
-      summary: withSingleStops(judgement.summary),
-      remarks: judgement.remarks.map(withSingleStops),
+      ...result,
+      summary: withSingleStops(result.summary),
+      remarks: result.remarks.map(withSingleStops),
       ...(cause === undefined ? {} : { mayFollowFrom: cause }),
     };
-    if (judgement.status === 'fail' && !HARMLESS.includes(id)) this.firstFailure ??= id;
-    this.judgements.set(id, entered);
-    if (judgement.status !== 'notMeasured') this.onJudged(assertion, entered);
+    if (result.status === 'fail' && !HARMLESS.includes(id)) this.firstFailure ??= id;
+    this.results.set(id, entered);
+    if (result.status !== 'notMeasured') this.onAssertion(assertion, entered);
   }
 
   /**
@@ -138,11 +138,11 @@ export class Scorecard {
 
   private scoreOf({ id, title }: RubricPart): Pick<Score, 'rows' | 'caps'> & { readonly part: ScoredPart } {
     const { points, weights, assignment } = this.rubric;
-    const judged = assignment.assertions
+    const checked = assignment.assertions
       .filter(({ part }) => part === id)
-      .map((assertion) => ({ ...(this.judgements.get(assertion.id) ?? NOT_YET), assertion }));
+      .map((assertion) => ({ ...(this.results.get(assertion.id) ?? NOT_YET), assertion }));
     const weightsOf = (...statuses: readonly Status[]): number[] =>
-      judged.map(({ assertion, status }) => (statuses.includes(status) ? (weights[assertion.id] ?? 0) : 0));
+      checked.map(({ assertion, status }) => (statuses.includes(status) ? (weights[assertion.id] ?? 0) : 0));
     const [passed, missed] = [weightsOf('pass'), weightsOf('fail', 'notReached')];
     const sum = (numbers: readonly number[]): number => numbers.reduce((all, each) => all + each, 0);
     const most = sum(passed) + sum(missed) > 0 ? hundredthsOf(points[id] ?? 0) : 0;
@@ -153,14 +153,14 @@ export class Scorecard {
     const caps: Cap[] = [];
     let earned = uncapped;
     for (const cap of this.rubric.caps.filter(({ part }) => part === id)) {
-      const { status } = this.judgements.get(cap.unless) ?? NOT_YET;
+      const { status } = this.results.get(cap.unless) ?? NOT_YET;
       if (status === 'pass' || status === 'notMeasured' || earned <= hundredthsOf(cap.atMost)) continue;
       caps.push(cap);
       earned = hundredthsOf(cap.atMost);
     }
     const [ofPassed, ofMissed] = [apportion(uncapped, passed), apportion(most - uncapped, missed)];
     const earnings = apportion(earned, ofPassed);
-    const rows = judged.map((row, place) => ({
+    const rows = checked.map((row, place) => ({
       ...row,
       pointsMax: ((ofPassed[place] ?? 0) + (ofMissed[place] ?? 0)) / 100,
       points: (earnings[place] ?? 0) / 100,

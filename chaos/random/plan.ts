@@ -19,20 +19,20 @@ interface PlanOptions {
  * Generates the steps of a random run: one fault after another, with time to recover in between. The same seed gives
  * the same steps; when a step says `leader`, which server that is depends on the run.
  */
-export function drawPlan(prng: Prng, options: PlanOptions): Step[] {
-  const draw = new Draw(prng, options);
-  const faults = options.faults.filter((fault) => draw.canDraw(fault));
+export function generateSteps(prng: Prng, options: PlanOptions): Step[] {
+  const generator = new StepGenerator(prng, options);
+  const faults = options.faults.filter((fault) => generator.isAllowed(fault));
   const steps: Step[] = [];
   if (faults.length === 0) return steps;
   for (let seconds = 0; seconds < options.seconds;) {
-    const misfortune = [...draw.misfortune(prng.pick(faults)), draw.pause(1, 2.5)];
-    steps.push(...misfortune);
-    seconds += misfortune.reduce((sum, step) => sum + ('wait' in step ? step.wait : 0), 0);
+    const faultSteps = [...generator.stepsFor(prng.pick(faults)), generator.pause(1, 2.5)];
+    steps.push(...faultSteps);
+    seconds += faultSteps.reduce((sum, step) => sum + ('wait' in step ? step.wait : 0), 0);
   }
   return steps;
 }
 
-class Draw {
+class StepGenerator {
   private readonly all: readonly ServerId[];
   private readonly minority: number;
   /** The most servers that one fault may take down. */
@@ -48,7 +48,7 @@ class Draw {
   }
 
   /** Whether this fault stays within the number of servers that may be down. */
-  canDraw(fault: RandomFault): boolean {
+  isAllowed(fault: RandomFault): boolean {
     const { servers, atMostDown } = this.options;
     switch (fault) {
       case 'majority':
@@ -74,23 +74,23 @@ class Draw {
     return { wait: this.prng.between(Math.round(least * 10), Math.round(most * 10)) / 10 };
   }
 
-  misfortune(fault: RandomFault): Step[] {
+  stepsFor(fault: RandomFault): Step[] {
     switch (fault) {
       case 'crash':
         return this.oneByOne(
-          this.some(),
+          this.someServers(),
           (server) => ({ crash: server }),
           (server) => ({ restore: server }),
         );
       case 'kill':
         return this.oneByOne(
-          this.some(),
+          this.someServers(),
           (server) => ({ kill: server }),
           (server) => ({ start: server }),
         );
       case 'pause':
         return this.oneByOne(
-          this.some(),
+          this.someServers(),
           (server) => ({ pause: server }),
           (server) => ({ resume: server }),
         );
@@ -101,11 +101,11 @@ class Draw {
       case 'partition':
         return this.partition();
       case 'isolate':
-        return [{ isolate: this.prng.chance(0.7) ? 'leader' : this.anyone() }, this.pause(1, 4), heal];
+        return [{ isolate: this.prng.chance(0.7) ? 'leader' : this.anyServer() }, this.pause(1, 4), heal];
       case 'one-way':
         return [this.oneWay(), this.pause(1, 3), heal];
       case 'bridge':
-        return [{ bridge: this.anyone() }, this.pause(2, 4), heal];
+        return [{ bridge: this.anyServer() }, this.pause(2, 4), heal];
       case 'flaky':
         return this.flaky();
     }
@@ -139,20 +139,20 @@ class Draw {
   }
 
   private partition(): Step[] {
-    const small = this.some();
+    const small = this.someServers();
     const large = this.all.filter((server) => !small.includes(server));
     return [{ partition: [large, small] }, this.pause(1, 4), heal];
   }
 
   private oneWay(): Step {
-    const one = this.prng.chance(0.5) ? 'leader' : this.anyone();
+    const one = this.prng.chance(0.5) ? 'leader' : this.anyServer();
     return { oneWay: this.prng.chance(0.5) ? { deaf: one, from: 'all' } : { deaf: 'all', from: one } };
   }
 
   private flaky(): Step[] {
     const times = this.prng.between(3, 6);
     return Array.from({ length: times }, (): Step[] => {
-      const [one, other] = [this.anyone(), this.anyone()];
+      const [one, other] = [this.anyServer(), this.anyServer()];
       const cut: Step =
         one === other || this.prng.chance(0.3) ? { isolate: one } : { oneWay: { deaf: one, from: other } };
       return [cut, this.pause(0.1, 0.7), heal, this.pause(0.1, 0.4)];
@@ -160,14 +160,14 @@ class Draw {
   }
 
   /** From one server to as many as may be down. */
-  private some(): ServerId[] {
+  private someServers(): ServerId[] {
     return this.prng
       .shuffle(this.all)
       .slice(0, this.prng.between(1, this.downMax))
       .sort((a, b) => a - b);
   }
 
-  private anyone(): ServerId {
+  private anyServer(): ServerId {
     return this.prng.pick(this.all);
   }
 }

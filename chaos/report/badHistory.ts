@@ -14,7 +14,7 @@ import {
 } from './chart.js';
 import { markup, type Markup } from './markup.js';
 import {
-  watch,
+  stopwatchTime,
   callInWords,
   faultInWords,
   proofInShort,
@@ -105,8 +105,8 @@ function drawnHistory(
     gutter: markup`${names}`,
     plot: markup`${faultBands(axis, bottom, meanwhile, [])}${timeGrid(axis, topPx, bottom)}${borders}${drawn}${timeLabels(axis, bottom + 17)}`,
   });
-  const told = meanwhile.map((fault) => `${serverName(fault.server)} ${faultInWords(fault)}`);
-  return markup`${drawing}<p class="caption">${told.length === 0 ? 'No fault was active during these operations.' : `Active faults: ${told.join('; ')}.`}</p>`;
+  const faultTexts = meanwhile.map((fault) => `${serverName(fault.server)} ${faultInWords(fault)}`);
+  return markup`${drawing}<p class="caption">${faultTexts.length === 0 ? 'No fault was active during these operations.' : `Active faults: ${faultTexts.join('; ')}.`}</p>`;
 }
 
 /** The part of the run in which the operations were called and answered, with a margin. */
@@ -116,8 +116,8 @@ function around(operations: readonly RunOperation[], run: TimeAxis): TimeAxis {
     (most, { invokedAt, returnedAt }) => Math.max(most, returnedAt ?? invokedAt),
     from,
   );
-  const room = Math.max(2, (to - from) * 0.06);
-  return { startMs: Math.max(run.startMs, Math.floor(from - room)), endMs: Math.ceil(to + room) };
+  const margin = Math.max(2, (to - from) * 0.06);
+  return { startMs: Math.max(run.startMs, Math.floor(from - margin)), endMs: Math.ceil(to + margin) };
 }
 
 function interval(
@@ -144,8 +144,8 @@ function interval(
 }
 
 /** A time to the millisecond, because the order of the calls matters. */
-function finely(at: RunMs): string {
-  return at < 120_000 ? seconds(at, 3) : watch(at, 3);
+function preciseTime(at: RunMs): string {
+  return at < 120_000 ? seconds(at, 3) : stopwatchTime(at, 3);
 }
 
 function historyTable(operations: readonly RunOperation[], files: readonly string[]): Markup {
@@ -157,7 +157,7 @@ function historyTable(operations: readonly RunOperation[], files: readonly strin
         ? versionsInWords(outcome.files, files)
         : replyInWords(operation, valueCharactersMax);
     const latency = latencyMs(operation);
-    return markup`<tr><td class="number">#${id}</td><td class="who">${client}</td><td class="number">${finely(invokedAt)}</td><td class="number">${returnedAt === null ? 'never' : finely(returnedAt)}</td><td class="number">${latency === undefined ? '–' : scaledDuration(latency)}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${reply}</td><td class="who">${serverName(server)}${attempts > 1 ? `, sent ${attempts} times` : ''}</td></tr>
+    return markup`<tr><td class="number">#${id}</td><td class="who">${client}</td><td class="number">${preciseTime(invokedAt)}</td><td class="number">${returnedAt === null ? 'never' : preciseTime(returnedAt)}</td><td class="number">${latency === undefined ? '–' : scaledDuration(latency)}</td><td class="long">${callInWords(operation)}</td><td class="long"><i class="key ${what}"></i>${reply}</td><td class="who">${serverName(server)}${attempts > 1 ? `, sent ${attempts} times` : ''}</td></tr>
 `;
   });
   return markup`<div class="scroll" tabindex="0" role="group" aria-label="Table of these operations"><table><caption>The same operations, in the order in which they were called</caption><thead><tr><th scope="col" class="number">#</th><th scope="col">client</th><th scope="col" class="number">called</th><th scope="col" class="number">answered</th><th scope="col" class="number">took</th><th scope="col">request</th><th scope="col">reply</th><th scope="col">server</th></tr></thead><tbody>${rows}</tbody></table></div>`;

@@ -1,8 +1,8 @@
 import { scaledDuration, seconds } from '../format.js';
 import { type RunMs, type RunRecord, faultKinds, type FaultSpan } from '../../lab/runRecord.js';
 import { markup, type Markup, trusted } from './markup.js';
-import { watch } from './words.js';
-import type { Stretch } from './summary.js';
+import { stopwatchTime } from './words.js';
+import type { Period } from './summary.js';
 
 /** A drawing on a time axis. Its height is in pixels; its width is that of the page. */
 interface Chart {
@@ -153,7 +153,7 @@ export function ticks(axis: TimeAxis): Tick[] {
 }
 
 function tickLabel(at: RunMs, endMs: RunMs): string {
-  return endMs <= 120_000 ? seconds(Math.round(at)) : watch(at, at % 1000 === 0 ? 0 : 1);
+  return endMs <= 120_000 ? seconds(Math.round(at)) : stopwatchTime(at, at % 1000 === 0 ? 0 : 1);
 }
 
 const columns = 20_000;
@@ -163,7 +163,7 @@ export function faultBands(
   axis: TimeAxis,
   heightPx: number,
   faults: readonly FaultSpan[],
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
 ): Markup {
   const kinds = faultKinds.map((kind) => {
     // One path for all: bands that overlap do not add up to a darker one that would mean something else.
@@ -180,7 +180,7 @@ export function faultBands(
   return markup`${stretched(columns, heightPx, markup`${kinds}`)}${noMajority.map((span) => noMajorityBand(axis, heightPx, span))}`;
 }
 
-function noMajorityBand(axis: TimeAxis, heightPx: number, { from, to }: Stretch): Markup {
+function noMajorityBand(axis: TimeAxis, heightPx: number, { from, to }: Period): Markup {
   const label = 'no majority';
   const need = fitsFrom(fraction(axis, to) - fraction(axis, from), label);
   const x = percent(axis, from);

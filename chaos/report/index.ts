@@ -3,7 +3,7 @@ import type { RunRecord } from '../../lab/runRecord.js';
 import { badHistories } from './badHistory.js';
 import { callTables, electionTable, faultTable } from './tables.js';
 import { patterns, styles } from './styles.js';
-import { checkList, figures, runDetails, verdictHead, verdictWord } from './verdict.js';
+import { checkList, figures, runDetails, resultHeader, resultWord } from './results.js';
 import { lanes, lanesLegend } from './lanes.js';
 import { withoutMajority, summarize } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
@@ -33,16 +33,16 @@ ${titled('Throughput', throughput(record, axis, noMajority))}
   const page = markup`<!doctype html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'">
-<title>${verdictWord(record)}: ${record.scenario}, seed ${record.seed}</title>
+<title>${resultWord(record)}: ${record.scenario}, seed ${record.seed}</title>
 <style>${trusted(styles())}</style></head>
 <body>${patterns}<main>
-${verdictHead(record)}
+${resultHeader(record)}
 ${badHistories(record, axis)}
 ${runDetails(record)}
 ${figures(record, axis, summary, noMajority)}
 ${section('checks', 'Checks', checkList(record))}
 ${timeline}
-${section('steps', 'Steps', story(record, axis, replay))}
+${section('steps', 'Steps', stepList(record, axis, replay))}
 ${section('elections', 'Elections', electionTable(record, axis, summary.elections))}
 ${section('words', 'Faults and operations in detail', markup`${faultTable(record, axis)}${callTables(record, axis)}`)}
 <footer>Written by ${record.program} from the record of the run. All times are relative to the start of the run.</footer>
@@ -68,7 +68,7 @@ function section(id: string, title: string, content: Markup): Markup {
 const stepsShown = 60;
 
 /** The monkey's steps, in time order, with the numbers that are shown above the lanes. */
-function story({ steps }: RunRecord, axis: TimeAxis, replay: string | undefined): Markup {
+function stepList({ steps }: RunRecord, axis: TimeAxis, replay: string | undefined): Markup {
   if (steps.length === 0) return markup`<p class="empty">No steps were performed.</p>`;
   const when = (at: number): string | Markup => {
     const time = clock(at, axis.endMs);

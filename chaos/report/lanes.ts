@@ -16,7 +16,7 @@ import {
   plotWidthsPx,
   textPx,
 } from './chart.js';
-import { type Stretch, electionMs } from './summary.js';
+import { type Period, electionMs } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
 import { clock, faultInWords, faultWords, shortened } from './words.js';
 import { colourClass, termClasses, termColours, type TermClass } from './styles.js';
@@ -28,7 +28,7 @@ const rolePx = 20;
 const columns = 20_000;
 
 /** The role and the faults of every server over time, under the numbered steps of the scenario. */
-export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
+export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Period[]): Markup {
   const segments = roleSegments(record, axis.endMs);
   const classOf = termClasses(record);
   const top = stepsPx + axisPx;
@@ -96,17 +96,17 @@ function roleLines(axis: TimeAxis, segments: readonly RoleSegment[], classOf: Te
   const paths = new Map<string, string>();
   for (const { role, crashed, term, from, to } of segments) {
     if (crashed || role === 'none' || role === 'leader') continue;
-    const look = role === 'follower' ? `follower ${classOf(term)}` : role;
+    const style = role === 'follower' ? `follower ${classOf(term)}` : role;
     const start = Math.round(fraction(axis, from) * columns);
     // A candidacy is often over within a pixel, and must still be seen.
     const end = Math.max(Math.round(fraction(axis, to) * columns), start + (role === 'follower' ? 0 : 40));
-    paths.set(look, `${paths.get(look) ?? ''}M${start} ${rolePx / 2}H${end}`);
+    paths.set(style, `${paths.get(style) ?? ''}M${start} ${rolePx / 2}H${end}`);
   }
-  const drawn = [...paths].map(([look, path]) => markup`<path class="role ${look}" d="${trusted(path)}"/>`);
+  const drawn = [...paths].map(([style, path]) => markup`<path class="role ${style}" d="${trusted(path)}"/>`);
   return stretched(columns, rolePx, markup`${drawn}`);
 }
 
-function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment, look: string): Markup {
+function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment, style: string): Markup {
   const part = fraction(axis, to) - fraction(axis, from);
   // Servers of the assignment report no terms.
   const [name, short] = term === 0 ? ['leader', 'L'] : [`term ${term}`, String(term)];
@@ -115,12 +115,12 @@ function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment,
   const text = (label: string, when: string): Markup =>
     markup`<text class="leader-label ${when}" x="50%" y="14" text-anchor="middle">${label}</text>`;
   const tip = `${term === 0 ? 'leader' : `leader of term ${term}`}\n${clock(from, axis.endMs)} to ${clock(to, axis.endMs)}, ${scaledDuration(to - from)}`;
-  return markup`<svg class="${look}" x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${rolePx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${long === undefined ? undefined : text(name, `need-${long}`)}${brief === undefined || brief === long ? undefined : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`)}</svg>`;
+  return markup`<svg class="${style}" x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${rolePx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${long === undefined ? undefined : text(name, `need-${long}`)}${brief === undefined || brief === long ? undefined : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`)}</svg>`;
 }
 
 export function lanesLegend(record: RunRecord): Markup {
-  const box = (look: string): Markup => markup`<rect class="${look}" width="26" height="16" rx="2"/>`;
-  const line = (look: string): Markup => markup`<path class="role ${look}" d="M1 8H25"/>`;
+  const box = (style: string): Markup => markup`<rect class="${style}" width="26" height="16" rx="2"/>`;
+  const line = (style: string): Markup => markup`<path class="role ${style}" d="M1 8H25"/>`;
   const kinds = (['crash', 'unreachable', 'kill', 'pause'] as const).filter((kind) =>
     record.faults.some((fault) => fault.kind === kind),
   );
@@ -185,14 +185,14 @@ function leaderStrip(
   { elections, faults }: RunRecord,
   axis: TimeAxis,
   y: number,
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
   classOf: TermClass,
 ): Markup {
   if (elections.length === 0) {
     return markup`<text class="tick" x="0" y="${y + 15}">no election was seen</text>`;
   }
   const blocks = elections.map(({ electedAt, to, term }, index) => {
-    const until = endOfReign(electedAt, to, elections[index + 1]?.neededAt ?? axis.endMs, faults);
+    const until = endOfLeadership(electedAt, to, elections[index + 1]?.neededAt ?? axis.endMs, faults);
     const part = fraction(axis, until) - fraction(axis, electedAt);
     const named = term === 0 ? [`server ${to}`] : [`server ${to}, term ${term}`, `${to}, t${term}`];
     const labels = [...named, String(to)].map((label) => ({
@@ -223,7 +223,7 @@ function leaderStrip(
  * A leader's block ends when an election is needed, or when the leader goes down: without a majority, no election
  * counts as needed.
  */
-function endOfReign(
+function endOfLeadership(
   electedAt: RunMs,
   leader: ServerId,
   nextNeededAt: RunMs,
@@ -241,7 +241,7 @@ const rowPx = 20;
 const rowsMax = 2;
 const markersApartPx = 3;
 /** The most steps that the tooltip of a merged marker lists. */
-const stepsTold = 6;
+const tooltipStepsMax = 6;
 
 /** A number, or several, over the time axis: of the steps `first` to `last`, at the time of the first. */
 interface Marker {
@@ -287,11 +287,11 @@ function drawn(
   layoutPx: number,
 ): Markup {
   const label = labelOf(first, last);
-  const told = steps
-    .slice(first, Math.min(last + 1, first + stepsTold))
+  const lines = steps
+    .slice(first, Math.min(last + 1, first + tooltipStepsMax))
     .map(({ at, text }, index) => `${first + index + 1}. ${clock(at, axis.endMs)}: ${text}`);
-  const more = last - first + 1 - told.length;
-  const tip = [...told, ...(more > 0 ? [`and ${more} more`] : [])].join('\n');
+  const more = last - first + 1 - lines.length;
+  const tip = [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n');
   const at = steps[first]?.at ?? 0;
   const x = Math.round(leftPx - fraction(axis, at) * layoutPx);
   return markup`<a href="#step-${first + 1}" class="step" data-tip="${tip}" aria-label="Step ${label}"><svg x="${percent(axis, at)}" y="${row * rowPx}" overflow="visible"><rect x="${x}" y="1" width="${widthPx}" height="17" rx="8.5"/><text x="${x + widthPx / 2}" y="13.5" text-anchor="middle">${label}</text></svg></a>`;

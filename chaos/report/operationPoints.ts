@@ -100,8 +100,8 @@ export function operationPaths(
 function crowdPaths(crowd: ReadonlyMap<number, number>): Record<Crowd, string> {
   const paths = { one: '', few: '', many: '' };
   for (const [place, size] of crowd) {
-    const look = size === 1 ? 'one' : size <= 3 ? 'few' : 'many';
-    paths[look] += `M${Math.floor(place / 4096)} ${place % 4096}h0`;
+    const style = size === 1 ? 'one' : size <= 3 ? 'few' : 'many';
+    paths[style] += `M${Math.floor(place / 4096)} ${place % 4096}h0`;
   }
   return paths;
 }

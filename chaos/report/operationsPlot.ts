@@ -26,7 +26,7 @@ import {
   type OperationPaths,
 } from './operationPoints.js';
 import {
-  type Stretch,
+  type Period,
   blockedTest,
   latencyMs,
   outcomeClass,
@@ -41,7 +41,7 @@ const unansweredPx = 26;
 const topPx = 24;
 const plotPx = 270;
 /** At most this many operations get a tooltip: those that are not ok first, then the longest. */
-const toldMax = 1500;
+const tooltipsMax = 1500;
 
 /** The objects of operations. A run may have had clients of one sort only. */
 const objects = ['files', 'keys'] as const;
@@ -58,7 +58,7 @@ type Layers = readonly {
 export function operationsPlot(
   record: RunRecord,
   axis: TimeAxis,
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
   { counts }: Summary,
 ): Markup {
   const { operations } = record;
@@ -95,14 +95,14 @@ export function operationsPlot(
     plot: markup`${faultBands(axis, bottom, record.faults, noMajority)}${timeGrid(axis, topPx, bottom)}${latencyGrid(scale, hasUnanswered ? topPx + unansweredPx - 6 : undefined)}${drawnPaths(layers, columns, heightPx)}${groupLabels(blockedGroups(operations.filter(isBlocked), scale), axis)}${timeLabels(axis, bottom + 17)}`,
     data: markup` data-operations="${operations.length}" data-height="${heightPx}"`,
   });
-  const told = tellingOperations(operations, isBlocked).map((operation) =>
-    toldOperation(operation, axis, scale, unansweredY),
+  const tooltips = operationsWithTooltip(operations, isBlocked).map((operation) =>
+    tooltipOf(operation, axis, scale, unansweredY),
   );
   // A script element holds text, not markup: only what could end it has to be written another way.
-  const json = trusted(JSON.stringify(told).replaceAll('<', '\\u003c'));
+  const json = trusted(JSON.stringify(tooltips).replaceAll('<', '\\u003c'));
   return markup`${legend(counts, layers)}${drawing}
-<p class="caption">${caption(operations.length, { merged: sum('merged'), blocked: sum('blocked'), columns }, told.length)}</p>
-<script type="application/json" id="told-operations">${json}</script>`;
+<p class="caption">${caption(operations.length, { merged: sum('merged'), blocked: sum('blocked'), columns }, tooltips.length)}</p>
+<script type="application/json" id="operation-tooltips">${json}</script>`;
 }
 
 function operationsInWords(counts: Readonly<Record<OutcomeClass, number>>): string {
@@ -114,7 +114,7 @@ function operationsInWords(counts: Readonly<Record<OutcomeClass, number>>): stri
 function caption(
   total: number,
   { merged, blocked, columns }: Pick<OperationPaths, 'merged' | 'blocked' | 'columns'>,
-  told: number,
+  tooltips: number,
 ): Markup {
   const sentences = [
     `${withSeparators(counted(total, 'operation'))}, each drawn at the time of its call; ${withSeparators(counted(blocked, 'blocked call'))} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
@@ -124,15 +124,15 @@ function caption(
       `${count(merged)} successful operations overlap another one (the plot has ${count(columns)} columns) and darken its point. Every refused, failed or unknown operation is drawn.`,
     );
   }
-  const few = told === toldMax ? ` (available for ${count(toldMax)} operations)` : '';
+  const few = tooltips === tooltipsMax ? ` (available for ${count(tooltipsMax)} operations)` : '';
   const hint = `Point at a mark that is not ok, or at a bar, to see the call and its reply${few}.`;
-  return markup`${sentences.join(' ')}${told > 0 ? markup` <span class="scripted">${hint}</span>` : undefined}`;
+  return markup`${sentences.join(' ')}${tooltips > 0 ? markup` <span class="scripted">${hint}</span>` : undefined}`;
 }
 
 /** Each class has a shape of its own: dot, hollow square, upright stroke, ring. Files and keys can be hidden by themselves. */
 function drawnPaths(layers: Layers, columns: number, heightPx: number): Markup {
-  const path = (look: string, d: string): Markup | undefined =>
-    d === '' ? undefined : markup`<path class="${look}" d="${trusted(d)}"/>`;
+  const path = (style: string, d: string): Markup | undefined =>
+    d === '' ? undefined : markup`<path class="${style}" d="${trusted(d)}"/>`;
   const ofEach = (draw: (paths: OperationPaths, object: ObjectClass) => Markup | undefined): Markup =>
     markup`${layers.map(({ object, paths }) => {
       const drawn = draw(paths, object);
@@ -198,7 +198,7 @@ function legend(counts: Readonly<Record<OutcomeClass, number>>, layers: Layers):
   return markup`<ul class="legend" aria-label="Which operations to show">${sorts}${items}${legendItem(markup`<path class="bar ok" d="M1 8H25"/>`, 'blocked: from call to return')}</ul>`;
 }
 
-function tellingOperations(
+function operationsWithTooltip(
   operations: readonly RunOperation[],
   isBlocked: (operation: RunOperation) => boolean,
 ): RunOperation[] {
@@ -206,11 +206,11 @@ function tellingOperations(
   const blocked = operations
     .filter((operation) => outcomeClass(operation) === 'ok' && isBlocked(operation))
     .sort((one, other) => (latencyMs(other) ?? 0) - (latencyMs(one) ?? 0));
-  return [...notOk, ...blocked].slice(0, toldMax);
+  return [...notOk, ...blocked].slice(0, tooltipsMax);
 }
 
 /** Where the operation is drawn, from and to as parts of the width, and the text of its tooltip. */
-function toldOperation(
+function tooltipOf(
   operation: RunOperation,
   axis: TimeAxis,
   scale: LatencyScale,

@@ -35,11 +35,11 @@ export const pageScript = `
   };
   const hideTip = () => { tip.style.display = 'none'; };
 
-  const toldElement = document.getElementById('told-operations');
-  const told = toldElement ? JSON.parse(toldElement.textContent) : [];
+  const tooltipData = document.getElementById('operation-tooltips');
+  const tooltips = tooltipData ? JSON.parse(tooltipData.textContent) : [];
   const nearest = (x, y, width) => {
     let best, least = 12;
-    for (const [from, to, top, text] of told) {
+    for (const [from, to, top, text] of tooltips) {
       const aside = Math.max(from * width - x, x - to * width, 0);
       const distance = Math.hypot(aside, top - y);
       if (distance < least) { least = distance; best = text; }

@@ -10,10 +10,10 @@ import type {
 } from '../../lab/runRecord.js';
 import { quantiles, type Quantiles } from '../format.js';
 
-export type OverallVerdict = 'pass' | 'fail' | 'unknown';
+export type OverallResult = 'pass' | 'fail' | 'unknown';
 
 /** One failure fails the run; without one, anything undecided leaves it undecided. */
-export function overallVerdict(checks: readonly CheckResult[]): OverallVerdict {
+export function overallResult(checks: readonly CheckResult[]): OverallResult {
   if (checks.some(({ verdict }) => verdict === 'fail')) return 'fail';
   return checks.length > 0 && checks.every(({ verdict }) => verdict === 'pass') ? 'pass' : 'unknown';
 }
@@ -23,7 +23,7 @@ export interface Summary {
   readonly counts: Readonly<Record<OutcomeClass, number>>;
   readonly updatesPerSecond: number;
   /** The longest period in which no update was acknowledged although some were asked for. */
-  readonly withoutService: Stretch | undefined;
+  readonly withoutService: Period | undefined;
   /** Of operations that were answered with a result. */
   readonly latencies: Quantiles | undefined;
   readonly elections: Quantiles | undefined;
@@ -54,7 +54,7 @@ export function electionMs({ neededAt, electedAt }: Election): RunMs {
 }
 
 /** Counted between acknowledged updates, from the first call to the last one's end. */
-function longestWithoutService({ operations }: RunRecord): Stretch | undefined {
+function longestWithoutService({ operations }: RunRecord): Period | undefined {
   const acknowledged: RunMs[] = [];
   let first = Infinity;
   let last = -Infinity;
@@ -67,7 +67,7 @@ function longestWithoutService({ operations }: RunRecord): Stretch | undefined {
   }
   if (first === Infinity) return undefined;
   const moments = [first, ...acknowledged, last].sort((one, other) => one - other);
-  let longest: Stretch = { from: first, to: first };
+  let longest: Period = { from: first, to: first };
   moments.forEach((to, index) => {
     const from = moments[index - 1] ?? to;
     if (to - from > longest.to - longest.from) longest = { from, to };
@@ -139,13 +139,13 @@ export function blockedTest(faults: readonly FaultSpan[]): (operation: RunOperat
 }
 
 /** A period of the run. */
-export interface Stretch {
+export interface Period {
   readonly from: RunMs;
   readonly to: RunMs;
 }
 
 /** When no server could reach a majority by the faults alone: nothing can be acknowledged then, and nothing should be. */
-export function withoutMajority(record: RunRecord, endMs: RunMs): Stretch[] {
+export function withoutMajority(record: RunRecord, endMs: RunMs): Period[] {
   const ids = record.servers.map(({ id }) => id);
   const moments = [
     ...new Set(record.faults.flatMap(({ startedAt, endedAt }) => [startedAt, endedAt ?? endMs])),

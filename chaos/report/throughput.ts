@@ -12,7 +12,7 @@ import {
   fraction,
   type TimeAxis,
 } from './chart.js';
-import { type Stretch, isWrite, outcomeClass } from './summary.js';
+import { type Period, isWrite, outcomeClass } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
 
 const plotPx = 130;
@@ -25,7 +25,7 @@ const operationsPerBin = 10;
 const binSizesMs = [100, 250, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 300_000, 3_600_000] as const;
 
 /** Acknowledged updates and answered reads per second, by the time of the answer. */
-export function throughput(record: RunRecord, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
+export function throughput(record: RunRecord, axis: TimeAxis, noMajority: readonly Period[]): Markup {
   if (record.operations.length === 0) return markup`<p class="empty">The clients made no calls.</p>`;
   const most = Math.min(binsMax, Math.max(binsMin, record.operations.length / operationsPerBin));
   const binMs = binSizesMs.find((size) => axis.endMs / size <= most) ?? axis.endMs / most;

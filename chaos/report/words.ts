@@ -99,11 +99,11 @@ export function versionsInWords(
   files: readonly string[],
   nameCharactersMax?: number,
 ): string {
-  const told = files.map((file) => {
+  const texts = files.map((file) => {
     const name = quoted(file, nameCharactersMax);
     return Object.hasOwn(map, file) ? `${name} at version ${map[file]?.version ?? 0}` : `no ${name}`;
   });
-  return told.join(', ');
+  return texts.join(', ');
 }
 
 export const faultWords: Readonly<Record<FaultKind, string>> = {
@@ -146,11 +146,11 @@ function value(json: unknown, charactersMax = 48): string {
 
 /** A time on the run's clock: `12.34 s`; in long runs `4:05.2` or `1:04:05.2`. */
 export function clock(ms: number, endMs: number): string {
-  return endMs <= 120_000 ? seconds(ms, 2) : watch(ms, 1);
+  return endMs <= 120_000 ? seconds(ms, 2) : stopwatchTime(ms, 1);
 }
 
 /** Hours, minutes and seconds as on a watch. */
-export function watch(ms: number, decimals: number): string {
+export function stopwatchTime(ms: number, decimals: number): string {
   const unit = 10 ** decimals;
   const parts = Math.round((ms / 1000) * unit);
   const minutes = Math.floor(parts / unit / 60);

@@ -4,7 +4,7 @@ import { bridge, flakyLinks, oneWay, splitBrain } from './partitions.js';
 import type { Scenario } from './scenario.js';
 import { strawman } from './strawman.js';
 
-/** Every story, in the order in which `--list` shows them. */
+/** Every scenario, in the order in which `--list` shows them. */
 export const scenarios: readonly Scenario[] = [
   strawman,
   rollingLeaders,

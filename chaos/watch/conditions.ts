@@ -32,7 +32,7 @@ export class Conditions {
   }
 
   /** The servers that hear this one, itself included; empty when it is down. */
-  audienceOf(speaker: ServerId): ServerId[] {
+  listenersOf(speaker: ServerId): ServerId[] {
     return this.servers.filter((listener) => this.hears(listener, speaker));
   }
 

@@ -99,14 +99,14 @@ function leadershipIn(
 ): Leadership | undefined {
   let found: Leadership | undefined;
   for (const { server: leader, term } of leadersIn(latest)) {
-    const counts = conditions.audienceOf(leader).length >= conditions.majority;
+    const counts = conditions.listenersOf(leader).length >= conditions.majority;
     if (counts && (found === undefined || term > found.term)) found = { leader, term };
   }
   return found;
 }
 
 function isNeeded(conditions: Conditions, latest: ReadonlyMap<ServerId, StatusSample>): boolean {
-  const kept = new Set(leadersIn(latest).flatMap(({ server }) => conditions.audienceOf(server)));
+  const kept = new Set(leadersIn(latest).flatMap(({ server }) => conditions.listenersOf(server)));
   return conditions.hasMajority(conditions.servers.filter((server) => !kept.has(server)));
 }
 

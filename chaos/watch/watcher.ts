@@ -4,11 +4,11 @@ import { Server } from '../calls/server.js';
 import type { Cluster } from '../cluster/cluster.js';
 import type { RunMs, ServerId, StatusSample } from '../../lab/runRecord.js';
 
-const LOOK_EVERY_MS = 75;
+const POLL_INTERVAL_MS = 75;
 /**
  * A server of this product answers immediately. Other implementations may be slow, and their faults are known anyway.
  */
-const PATIENCE_MS = { own: 400, assignment: 2_000 } as const;
+const TIMEOUT_MS = { own: 400, assignment: 2_000 } as const;
 
 const roles = ['leader', 'candidate', 'preCandidate', 'follower'] as const;
 
@@ -20,7 +20,7 @@ export class Watcher {
   private readonly lastSample = new Map<ServerId, StatusSample>();
   private readonly loops: Promise<void>[];
   private isEnding = false;
-  private slowestLookMs = 0;
+  private longestGapMs = 0;
 
   constructor(
     { servers, dialect }: Pick<Cluster, 'servers' | 'dialect'>,
@@ -36,8 +36,8 @@ export class Watcher {
   }
 
   /** The longest time between two polls of a responsive server: a change may be seen this much too late. */
-  get blindMsMax(): number {
-    return this.slowestLookMs;
+  get pollGapMsMax(): number {
+    return this.longestGapMs;
   }
 
   async stop(): Promise<void> {
@@ -49,15 +49,15 @@ export class Watcher {
   private async watch(server: Server): Promise<void> {
     let answeredAt: RunMs | null = null;
     while (!this.isEnding) {
-      const status = await server.status(PATIENCE_MS[server.dialect]).catch(() => undefined);
+      const status = await server.status(TIMEOUT_MS[server.dialect]).catch(() => undefined);
       const at = this.now();
       if (status !== undefined && answeredAt !== null) {
-        this.slowestLookMs = Math.max(this.slowestLookMs, at - answeredAt);
+        this.longestGapMs = Math.max(this.longestGapMs, at - answeredAt);
       }
       answeredAt = status === undefined ? null : at;
       this.latest.set(server.id, status);
       this.note(sampleOf(server.id, at, status, this.lastSample.get(server.id)));
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_INTERVAL_MS);
     }
   }
 

@@ -107,7 +107,7 @@ export const reasons: Readonly<Record<Happening['kind'] | 'heartbeat' | 'append'
   step: {
     rule: 'The chaos monkey did this to the running servers, by their hooks, their links or their processes.',
     section: 'section 2: it must be safe whatever fails, and available while a majority is up and connected',
-    file: 'chaos/stage/stage.ts',
+    file: 'chaos/runner/scenarioRunner.ts',
   },
   lost: {
     rule: 'Raft is safe whatever the network loses, repeats or delays; it needs a majority that is connected to make progress.',

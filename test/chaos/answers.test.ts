@@ -71,26 +71,26 @@ describe('chaos: verdicts on what is answered', () => {
     const faults: FaultSpan[] = [1, 2].map((server) => ({
       ...{ server, kind: 'crash', startedAt: 10_000, heldFrom: 10_050, heldTo: 20_000, endedAt: 20_010 },
     }));
-    const judged = (...attempts: Attempt[]) => noMajorityNoAnswer(facts({ faults, attempts }));
+    const checked = (...attempts: Attempt[]) => noMajorityNoAnswer(facts({ faults, attempts }));
 
     it('passes when calls wait until the majority is back', () => {
-      expect(judged(attempt(12_000, 'value', { endedAt: 20_300 })).verdict).to.equal('pass');
+      expect(checked(attempt(12_000, 'value', { endedAt: 20_300 })).verdict).to.equal('pass');
     });
 
     it('passes when they end in a fault', () => {
-      expect(judged(attempt(12_000, 'fault')).verdict).to.equal('pass');
+      expect(checked(attempt(12_000, 'fault')).verdict).to.equal('pass');
     });
 
     it('fails when one is answered before, after however long', () => {
       for (const endedAt of [12_001, 14_400]) {
-        const result = judged(attempt(12_000, 'value', { endedAt }));
+        const result = checked(attempt(12_000, 'value', { endedAt }));
         expect(result.verdict).to.equal('fail');
         expect(result.operations).to.deep.equal([1]);
       }
     });
 
     it('does not judge what was asked while the crash was on its way, or which hook had no effect yet', () => {
-      expect(judged(attempt(10_100, 'value')).verdict).to.equal('unknown');
+      expect(checked(attempt(10_100, 'value')).verdict).to.equal('unknown');
       const unsure = faults.map(({ server, kind, startedAt, endedAt }) => ({
         server,
         kind,

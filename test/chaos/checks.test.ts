@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { asExpected } from '../../chaos/checks/asExpected.js';
-import { judge } from '../../chaos/checks/index.js';
+import { runChecks } from '../../chaos/checks/index.js';
 import { blockedCalls } from '../../chaos/checks/blockedCalls.js';
 import { LAST_READER, type Replica } from '../../chaos/checks/facts.js';
 import { elementsOnce } from '../../chaos/checks/elementsOnce.js';
@@ -9,7 +9,7 @@ import { leaderInTime, oneLeaderPerTerm } from '../../chaos/checks/leaders.js';
 import { linearizable } from '../../chaos/checks/linearizable.js';
 import { nothingLost } from '../../chaos/checks/nothingLost.js';
 import { replicasEqual } from '../../chaos/checks/replicasEqual.js';
-import { standStill } from '../../chaos/checks/standStill.js';
+import { crashedStateUnchanged } from '../../chaos/checks/crashedStateUnchanged.js';
 import type { Attempt } from '../../chaos/clients/attempts.js';
 import type { FaultSpan, RunOperation } from '../../lab/runRecord.js';
 import { facts, keyed, leads, saw, updated } from './support/facts.js';
@@ -17,7 +17,7 @@ import { facts, keyed, leads, saw, updated } from './support/facts.js';
 describe('chaos: verdicts', () => {
   it('have a name each', () => {
     const expectations = [{ at: 0, isMet: true, text: 'all is well' }];
-    const names = judge(facts({ expectations })).map(({ name }) => name);
+    const names = runChecks(facts({ expectations })).map(({ name }) => name);
     expect(new Set(names).size).to.equal(names.length);
   });
   describe('linearizable', () => {
@@ -40,10 +40,10 @@ describe('chaos: verdicts', () => {
       const writes = ['x', 'y'].map((value, index) =>
         keyed(index + 1, { kind: 'kvAppend', key: 'k', value }),
       );
-      const verdictOf = (value: string[]) => linearizable(facts({ operations: [...writes, get(value)] }));
-      expect(verdictOf(['x', 'y']).summary).to.contain('3 operations (3 of them on keys)');
-      expect(verdictOf(['x', 'y']).verdict).to.equal('pass');
-      const late = verdictOf(['x']);
+      const resultOf = (value: string[]) => linearizable(facts({ operations: [...writes, get(value)] }));
+      expect(resultOf(['x', 'y']).summary).to.contain('3 operations (3 of them on keys)');
+      expect(resultOf(['x', 'y']).verdict).to.equal('pass');
+      const late = resultOf(['x']);
       expect(late.verdict).to.equal('fail');
       expect(late.details.join('\n')).to.contain('#3 k3 get "k", 0.030 s to 0.031 s: ["x"]');
     });
@@ -70,7 +70,7 @@ describe('chaos: verdicts', () => {
     });
 
     it('passes while every server tells the version, whatever the last map says', () => {
-      const verdictWith = (...versions: number[]): string => {
+      const resultWith = (...versions: number[]): string => {
         const replicas = versions.map((a, server) => ({
           server,
           commitIndex: 0,
@@ -80,8 +80,8 @@ describe('chaos: verdicts', () => {
         }));
         return nothingLost(facts({ operations, finalMap: {}, replicas: { afterMs: 0, replicas } })).verdict;
       };
-      expect(verdictWith(2, 2, 2)).to.equal('pass');
-      expect(verdictWith(2, 1, 2)).to.equal('fail');
+      expect(resultWith(2, 2, 2)).to.equal('pass');
+      expect(resultWith(2, 1, 2)).to.equal('fail');
     });
 
     it('counts the losses', () => {
@@ -120,7 +120,7 @@ describe('chaos: verdicts', () => {
     const replica = (server: number, list: string[] | null, lastApplied = 5): Replica => ({
       ...{ server, commitIndex: 5, lastApplied, versions: {}, lists: { k: list } },
     });
-    const judged = (operations: RunOperation[], ...replicas: Replica[]) =>
+    const checked = (operations: RunOperation[], ...replicas: Replica[]) =>
       elementsOnce(facts({ operations, replicas: { afterMs: 0, replicas } }));
     const three = [append(1, 'x'), append(2, 'y', { attempts: 4 }), append(3, 'z', unknown)];
 
@@ -129,7 +129,7 @@ describe('chaos: verdicts', () => {
         ['x', 'y'],
         ['x', 'z', 'y'],
       ]) {
-        const result = judged([...three, get(4, list, LAST_READER)], replica(0, list), replica(1, list));
+        const result = checked([...three, get(4, list, LAST_READER)], replica(0, list), replica(1, list));
         expect(result.verdict, result.summary).to.equal('pass');
         expect(result.summary)
           .to.contain('2 acknowledged elements under 1 key')
@@ -138,52 +138,52 @@ describe('chaos: verdicts', () => {
     });
 
     it('fails when an acknowledged element is lost on one server', () => {
-      const result = judged(three, replica(0, ['x', 'y']), replica(1, ['y']));
+      const result = checked(three, replica(0, ['x', 'y']), replica(1, ['y']));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain('the state of server 1 at the end has lost "x" of "k"');
-      expect(judged(three, replica(0, null)).details).to.have.length(3);
+      expect(checked(three, replica(0, null)).details).to.have.length(3);
     });
 
     it('fails when the last read of a server does not see it', () => {
-      const result = judged([...three, get(4, ['y'], LAST_READER)], replica(0, ['x', 'y']));
+      const result = checked([...three, get(4, ['y'], LAST_READER)], replica(0, ['x', 'y']));
       expect(result.verdict).to.equal('fail');
       expect(result.operations).to.deep.equal([1, 4]);
     });
 
     it('does not call lost what a replica that is behind does not have yet', () => {
-      expect(judged(three, replica(0, ['x', 'y']), replica(1, ['x'], 4)).verdict).to.equal('pass');
+      expect(checked(three, replica(0, ['x', 'y']), replica(1, ['x'], 4)).verdict).to.equal('pass');
     });
 
     it('fails when an element was seen twice at any time, be it gone at the end', () => {
-      const result = judged([...three, get(4, ['x', 'y', 'y'])], replica(0, ['x', 'y']));
+      const result = checked([...three, get(4, ['x', 'y', 'y'])], replica(0, ['x', 'y']));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain(
         '#4 saw "y" twice in "k", written by #2 of k2 (acknowledged, sent 4 times)',
       );
       expect(result.operations).to.deep.equal([2, 4]);
-      expect(judged(three, replica(0, ['x', 'y']), replica(1, ['x', 'y', 'x'])).verdict).to.equal('fail');
+      expect(checked(three, replica(0, ['x', 'y']), replica(1, ['x', 'y', 'x'])).verdict).to.equal('fail');
     });
 
     it('fails when something is seen that certainly was not written, or that nobody wrote there', () => {
       const operations = [append(1, 'x'), append(2, 'y', failed)];
-      expect(judged(operations, replica(0, ['x'])).verdict).to.equal('pass');
-      expect(judged(operations, replica(0, ['x', 'y'])).summary).to.contain('known to have failed');
-      expect(judged(operations, replica(0, ['x', 'w'])).summary).to.contain('"w", which no client wrote');
+      expect(checked(operations, replica(0, ['x'])).verdict).to.equal('pass');
+      expect(checked(operations, replica(0, ['x', 'y'])).summary).to.contain('known to have failed');
+      expect(checked(operations, replica(0, ['x', 'w'])).summary).to.contain('"w", which no client wrote');
       const elsewhere = keyed(3, { kind: 'kvAppend', key: 'other', value: 'w' });
-      expect(judged([...operations, elsewhere], replica(0, ['x', 'w'])).verdict).to.equal('fail');
+      expect(checked([...operations, elsewhere], replica(0, ['x', 'w'])).verdict).to.equal('fail');
     });
 
     it('lets a put replace what came before it, or may have, and nothing else', () => {
       const before = [append(1, 'x'), put(2, ['p', 'q'])];
-      expect(judged([...before, append(3, 'y')], replica(0, ['p', 'q', 'y'])).verdict).to.equal('pass');
-      expect(judged([...before, append(3, 'y')], replica(0, ['p', 'q'])).summary).to.contain('lost "y"');
-      expect(judged([...before, append(3, 'y')], replica(0, ['q', 'y'])).summary).to.contain('lost "p"');
-      expect(judged([put(1, ['p'], failed), append(2, 'y')], replica(0, [])).verdict).to.equal('fail');
-      expect(judged([put(1, ['p'], unknown), append(2, 'y')], replica(0, ['p'])).verdict).to.equal('pass');
+      expect(checked([...before, append(3, 'y')], replica(0, ['p', 'q', 'y'])).verdict).to.equal('pass');
+      expect(checked([...before, append(3, 'y')], replica(0, ['p', 'q'])).summary).to.contain('lost "y"');
+      expect(checked([...before, append(3, 'y')], replica(0, ['q', 'y'])).summary).to.contain('lost "p"');
+      expect(checked([put(1, ['p'], failed), append(2, 'y')], replica(0, [])).verdict).to.equal('fail');
+      expect(checked([put(1, ['p'], unknown), append(2, 'y')], replica(0, ['p'])).verdict).to.equal('pass');
     });
 
     it('is unknown when nothing was acknowledged, or nobody gave the lists at the end', () => {
-      expect(judged([append(1, 'x', unknown)], replica(0, ['x'])).verdict).to.equal('unknown');
+      expect(checked([append(1, 'x', unknown)], replica(0, ['x'])).verdict).to.equal('unknown');
       expect(elementsOnce(facts({ operations: three })).verdict).to.equal('unknown');
       expect(elementsOnce(facts()).verdict).to.equal('unknown');
     });
@@ -230,7 +230,7 @@ describe('chaos: verdicts', () => {
     });
 
     it('allows for the time between two looks', () => {
-      expect(leaderInTime(facts({ gaps: [gap(5_200)], blindMs: 250 })).verdict).to.equal('pass');
+      expect(leaderInTime(facts({ gaps: [gap(5_200)], pollGapMs: 250 })).verdict).to.equal('pass');
     });
 
     it('is unknown when no election was seen to its end', () => {
@@ -243,13 +243,13 @@ describe('chaos: verdicts', () => {
       ...{ versions: { a: 3 }, term: 2, votedFor: 1 },
       ...{ commitIndex: 7, lastApplied: 7, lastIndex: 8 },
     };
-    const standstill = (after: object) => ({
+    const observation = (after: object) => ({
       ...{ server: 1, crashedAt: 1_000, restoredAt: 3_000, before: state },
       after: { ...state, ...after },
     });
 
     it('passes when nothing moved', () => {
-      expect(standStill(facts({ standstills: [standstill({})] })).verdict).to.equal('pass');
+      expect(crashedStateUnchanged(facts({ crashObservations: [observation({})] })).verdict).to.equal('pass');
     });
 
     for (const [what, after] of [
@@ -259,14 +259,16 @@ describe('chaos: verdicts', () => {
       ['votedFor went from 1 to 0', { votedFor: 0 }],
     ] as const) {
       it(`fails when the ${what}`, () => {
-        const result = standStill(facts({ standstills: [standstill({}), standstill(after)] }));
+        const result = crashedStateUnchanged(
+          facts({ crashObservations: [observation({}), observation(after)] }),
+        );
         expect(result.verdict).to.equal('fail');
         expect(result.summary).to.contain('server 1').and.contain(what);
       });
     }
 
     it('is unknown when no server was crashed', () => {
-      expect(standStill(facts()).verdict).to.equal('unknown');
+      expect(crashedStateUnchanged(facts()).verdict).to.equal('unknown');
     });
   });
 
@@ -326,20 +328,20 @@ describe('chaos: verdicts', () => {
       ...{ server, commitIndex: 5, lastApplied: 5, versions: { a: 2 }, lists: { k: ['x'] } },
       ...changes,
     });
-    const verdictOf = (...replicas: (Replica | undefined)[]) =>
+    const resultOf = (...replicas: (Replica | undefined)[]) =>
       replicasEqual(facts({ replicas: { afterMs: 100, replicas } })).verdict;
 
     it('passes when all have applied the same', () => {
-      expect(verdictOf(replica(0), replica(1))).to.equal('pass');
+      expect(resultOf(replica(0), replica(1))).to.equal('pass');
     });
 
     it('fails when one is behind, has another version, has not applied all, or is silent', () => {
-      expect(verdictOf(replica(0), replica(1, { commitIndex: 4, lastApplied: 4 }))).to.equal('fail');
-      expect(verdictOf(replica(0), replica(1, { versions: { a: 1 } }))).to.equal('fail');
-      expect(verdictOf(replica(0), replica(1, { lists: { k: ['y'] } }))).to.equal('fail');
-      expect(verdictOf(replica(0), replica(1, { lists: { k: null } }))).to.equal('fail');
-      expect(verdictOf(replica(0, { lastApplied: 4 }), replica(1, { lastApplied: 4 }))).to.equal('fail');
-      expect(verdictOf(replica(0), undefined)).to.equal('fail');
+      expect(resultOf(replica(0), replica(1, { commitIndex: 4, lastApplied: 4 }))).to.equal('fail');
+      expect(resultOf(replica(0), replica(1, { versions: { a: 1 } }))).to.equal('fail');
+      expect(resultOf(replica(0), replica(1, { lists: { k: ['y'] } }))).to.equal('fail');
+      expect(resultOf(replica(0), replica(1, { lists: { k: null } }))).to.equal('fail');
+      expect(resultOf(replica(0, { lastApplied: 4 }), replica(1, { lastApplied: 4 }))).to.equal('fail');
+      expect(resultOf(replica(0), undefined)).to.equal('fail');
     });
 
     it('fails when a server did not come back', () => {
@@ -351,7 +353,7 @@ describe('chaos: verdicts', () => {
 
     it('is unknown when nothing was written: servers that do nothing are equal', () => {
       const empty = { versions: { a: 0 }, lists: { k: null } };
-      expect(verdictOf(replica(0, empty), replica(1, empty))).to.equal('unknown');
+      expect(resultOf(replica(0, empty), replica(1, empty))).to.equal('unknown');
     });
 
     it('is unknown when nobody looked', () => {
@@ -360,15 +362,15 @@ describe('chaos: verdicts', () => {
   });
 
   describe('few messages when idle', () => {
-    const verdictOf = (...received: number[]) =>
+    const resultOf = (...received: number[]) =>
       idleTraffic(facts({ idle: { durationMs: 2_000, received } })).verdict;
 
     it('passes up to ten per second and server', () => {
-      expect(verdictOf(0, 20, 8)).to.equal('pass');
+      expect(resultOf(0, 20, 8)).to.equal('pass');
     });
 
     it('fails above', () => {
-      expect(verdictOf(0, 21, 8)).to.equal('fail');
+      expect(resultOf(0, 21, 8)).to.equal('fail');
     });
 
     it('is unknown where it was not measured', () => {
@@ -377,13 +379,15 @@ describe('chaos: verdicts', () => {
   });
 
   describe('the story goes as expected', () => {
-    const look = (isMet: boolean) => ({ at: 1_000, isMet, text: 'no leader for 3 s' });
+    const expectation = (isMet: boolean) => ({ at: 1_000, isMet, text: 'no leader for 3 s' });
 
     it('passes, fails, and is no verdict when nothing was expected', () => {
-      expect(asExpected(facts({ expectations: [look(true)] })).verdict).to.equal('pass');
-      expect(asExpected(facts({ expectations: [look(true), look(false)] })).verdict).to.equal('fail');
-      const names = (expectations: Parameters<typeof look>[0][]): string[] =>
-        judge(facts({ expectations: expectations.map(look) })).map(({ name }) => name);
+      expect(asExpected(facts({ expectations: [expectation(true)] })).verdict).to.equal('pass');
+      expect(asExpected(facts({ expectations: [expectation(true), expectation(false)] })).verdict).to.equal(
+        'fail',
+      );
+      const names = (expectations: Parameters<typeof expectation>[0][]): string[] =>
+        runChecks(facts({ expectations: expectations.map(expectation) })).map(({ name }) => name);
       expect(names([true])).to.include('the story goes as expected');
       expect(names([])).not.to.include('the story goes as expected');
     });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Expectations } from '../../chaos/stage/expectations.js';
+import { Expectations } from '../../chaos/runner/expectations.js';
 
 describe('chaos: what a story expects', () => {
   for (const [leader, isMet, text] of [
@@ -9,13 +9,13 @@ describe('chaos: what a story expects', () => {
   ] as const)
     it(`of the same leader, when ${leader === undefined ? 'nobody' : `server ${leader}`} leads: ${text}`, async () => {
       const expectations = new Expectations(
-        { leaderOrLeft: leader, leading: [], wait: () => Promise.resolve(leader) },
+        { claimedLeader: leader, leading: [], wait: () => Promise.resolve(leader) },
         () => expect.fail('no client is needed'),
         'file',
         () => 7,
       );
       expectations.leaderIs(0);
-      await expectations.look('sameLeader', new AbortController().signal);
+      await expectations.check('sameLeader', new AbortController().signal);
       expect(expectations.results).to.deep.equal([{ at: 7, isMet, text }]);
     });
 });

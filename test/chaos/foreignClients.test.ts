@@ -4,8 +4,8 @@ import xmlrpc from 'xmlrpc';
 import { Client } from '../../chaos/clients/client.js';
 import { ClientLog } from '../../chaos/clients/workload.js';
 import { attachedCluster, findDialect } from '../../chaos/cluster/attached.js';
-import { lastRead } from '../../chaos/finale.js';
-import { storyFrom } from '../../chaos/story.js';
+import { finalRead } from '../../chaos/finalState.js';
+import { planFrom } from '../../chaos/runPlan.js';
 import { UsageError } from '../../chaos/flags.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { atEnd, stopEverything } from '../../lab/cluster/cluster.js';
@@ -52,7 +52,7 @@ describe('chaos: clients of servers of another product', () => {
     };
     const servers = [await serverOf(0, {}), await serverOf(1, { a: [3, ['h']] })];
     const log = new ClientLog(() => performance.now());
-    const map = await lastRead(attachedCluster(servers, 'assignment'), log, ['a'], () => Promise.resolve(1));
+    const map = await finalRead(attachedCluster(servers, 'assignment'), log, ['a'], () => Promise.resolve(1));
     expect(map).to.deep.equal({ a: { version: 3, content: '["h"]' } });
   });
 
@@ -60,7 +60,7 @@ describe('chaos: clients of servers of another product', () => {
     const address = await serverWith(methods);
     const log = new ClientLog(() => performance.now());
     const client = new Client('c1', { servers: [address], dialect: 'assignment' }, log, {
-      ...{ patienceMs: 1_000, retryMs: 0 },
+      ...{ timeoutMs: 1_000, retryMs: 0 },
     });
     await client.update('a');
     client.hangUp();
@@ -95,12 +95,12 @@ describe('chaos: clients of servers of another product', () => {
 
   it('do not tell stories that cut links, which such servers do not have', () => {
     const flags = { duration: 10, clients: 1, files: 1 };
-    expect(() => storyFrom({ ...flags, scenario: 'one-way' }, 3, 1, 'assignment')).to.throw(
+    expect(() => planFrom({ ...flags, scenario: 'one-way' }, 3, 1, 'assignment')).to.throw(
       UsageError,
       'the servers have no surfstore.makeUnreachableFrom',
     );
-    expect(() => storyFrom({ ...flags, faults: 'partition' }, 3, 1, 'assignment')).to.throw(UsageError);
-    const { shows } = storyFrom(flags, 3, 1, 'assignment');
+    expect(() => planFrom({ ...flags, faults: 'partition' }, 3, 1, 'assignment')).to.throw(UsageError);
+    const { shows } = planFrom(flags, 3, 1, 'assignment');
     expect(shows).to.contain('crash').and.not.contain('partition');
   });
 

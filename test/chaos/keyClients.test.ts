@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { ClientLog } from '../../chaos/clients/workload.js';
-import { KeyClient, KeyRing } from '../../chaos/clients/keyClient.js';
+import { KeyClient, KeyPool } from '../../chaos/clients/keyClient.js';
 import { Prng } from '../../lab/sim/prng.js';
 
 type Answer = (response: ServerResponse) => void;
@@ -55,7 +55,7 @@ describe('chaos: clients of keys', () => {
   function newClient(log: ClientLog, retryMs = 5_000): KeyClient {
     const { port } = server.address() as AddressInfo;
     return new KeyClient('k1', [{ id: 0, label: 'metadata0', host: '127.0.0.1', port }], log, {
-      ...{ deadlineMs: 100, patienceMs: 600, retryMs, leader: () => 0, prng: new Prng(1) },
+      ...{ deadlineMs: 100, timeoutMs: 600, retryMs, leader: () => 0, prng: new Prng(1) },
     });
   }
 
@@ -144,17 +144,17 @@ describe('chaos: clients of keys', () => {
   });
 
   it('write a key 50 times, then another one', () => {
-    const ring = new KeyRing((name) => `${name}-run7`);
+    const keyPool = new KeyPool((name) => `${name}-run7`);
     const prng = new Prng(1);
     const writes = new Map<string, number>();
     for (let times = 0; times < 1_000; times += 1) {
-      const key = ring.pick(prng);
-      ring.countWrite(key);
+      const key = keyPool.pick(prng);
+      keyPool.countWrite(key);
       writes.set(key.name, (writes.get(key.name) ?? 0) + 1);
     }
     expect(Math.max(...writes.values())).to.equal(50);
     expect([...writes.keys()].every((name) => /^(list|mixed)\d+-run7$/.test(name))).to.equal(true);
-    expect(ring.all).to.include.members([...writes.keys()]);
+    expect(keyPool.all).to.include.members([...writes.keys()]);
   });
 });
 

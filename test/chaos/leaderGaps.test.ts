@@ -61,29 +61,29 @@ describe('chaos: times without a leader', () => {
 
 describe('chaos: conditions', () => {
   it('cut the run where faults begin and end', () => {
-    const stretches = conditionsOf(3, [crash(0, 10, 20), crash(1, 15, null)], 100);
-    expect(stretches.map(({ from, to }) => [from, to])).to.deep.equal([
+    const periods = conditionsOf(3, [crash(0, 10, 20), crash(1, 15, null)], 100);
+    expect(periods.map(({ from, to }) => [from, to])).to.deep.equal([
       [0, 10],
       [10, 15],
       [15, 20],
       [20, 100],
     ]);
-    expect(stretches.map((stretch) => stretch.hasMajority())).to.deep.equal([true, true, false, true]);
+    expect(periods.map((period) => period.hasMajority())).to.deep.equal([true, true, false, true]);
   });
 
   it('know that the two sides of a bridge are a majority each, and that one member is in both', () => {
     const faults = [0, 1].flatMap((server) => [deaf(server, [3, 4], 0, 100)]);
     const others = [3, 4].flatMap((server) => [deaf(server, [0, 1], 0, 100)]);
-    const [stretch] = conditionsOf(5, [...faults, ...others], 100);
+    const [period] = conditionsOf(5, [...faults, ...others], 100);
     const all = [0, 1, 2, 3, 4];
-    expect(all.map((server) => stretch?.hasMajority(all, server))).to.deep.equal(all.map(() => true));
-    expect(stretch?.hasMajority([0, 1, 3, 4])).to.equal(false);
+    expect(all.map((server) => period?.hasMajority(all, server))).to.deep.equal(all.map(() => true));
+    expect(period?.hasMajority([0, 1, 3, 4])).to.equal(false);
   });
 
   it('know who hears whom one-way', () => {
-    const [stretch] = conditionsOf(3, [deaf(0, [1], 0, 100)], 100);
-    expect(stretch?.hears(0, 1)).to.equal(false);
-    expect(stretch?.hears(1, 0)).to.equal(true);
-    expect(stretch?.audienceOf(1)).to.deep.equal([1, 2]);
+    const [period] = conditionsOf(3, [deaf(0, [1], 0, 100)], 100);
+    expect(period?.hears(0, 1)).to.equal(false);
+    expect(period?.hears(1, 0)).to.equal(true);
+    expect(period?.listenersOf(1)).to.deep.equal([1, 2]);
   });
 });

@@ -39,7 +39,7 @@ function resultOf({ out }: Outcome): RunRecord {
   return JSON.parse(readFileSync(join(out, 'result.json'), 'utf8')) as RunRecord;
 }
 
-function verdictOf(outcome: Outcome, name: string): string | undefined {
+function checkResultOf(outcome: Outcome, name: string): string | undefined {
   return resultOf(outcome).checks.find((check) => check.name === name)?.verdict;
 }
 
@@ -59,7 +59,7 @@ describe('chaos: the monkey', function () {
       ...['linearizable', 'nothing acknowledged is lost', 'no lost and no doubled element'],
       ...['crashed servers stand still', 'replicas are equal'],
     ])
-      expect(verdictOf(outcome, name), name).to.equal('pass');
+      expect(checkResultOf(outcome, name), name).to.equal('pass');
     expect(faults.filter(({ kind }) => kind === 'crash')).not.to.be.empty;
     expect(faults.every(({ endedAt }) => endedAt !== null)).to.equal(true);
     expect(command).to.match(/^npm run chaos -- .*--managed .*--seed 3 .*-- --heartbeat-ms 200$/);
@@ -110,8 +110,8 @@ describe('chaos: the monkey', function () {
     process.kill(Number(victim.stdout.trim()), 'SIGKILL');
     const outcome = await outcomeOf(program, out);
     expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(1);
-    expect(verdictOf(outcome, 'linearizable')).to.equal('pass');
-    expect(verdictOf(outcome, 'replicas are equal')).to.equal('fail');
+    expect(checkResultOf(outcome, 'linearizable')).to.equal('pass');
+    expect(checkResultOf(outcome, 'replicas are equal')).to.equal('fail');
     expect(outcome.stdout).to.contain('server 1 ended on its own (SIGKILL)');
     for (const file of ['history.jsonl', 'junit.xml', 'report.html'])
       expect(existsSync(join(out, file)), file).to.equal(true);
@@ -152,8 +152,8 @@ describe('chaos: the monkey', function () {
     it('passes one that keeps its promises', async () => {
       const outcome = await outcomeWith('none');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(0);
-      expect(verdictOf(outcome, 'few messages when idle')).to.equal('unknown');
-      expect(verdictOf(outcome, 'no lost and no doubled element')).to.equal('pass');
+      expect(checkResultOf(outcome, 'few messages when idle')).to.equal('unknown');
+      expect(checkResultOf(outcome, 'no lost and no doubled element')).to.equal('pass');
       const history = readFileSync(join(outcome.out, 'history.jsonl'), 'utf8');
       expect(history, 'some writes were sent twice').to.match(/"kvAppend".*"attempts":2/);
     });
@@ -161,7 +161,7 @@ describe('chaos: the monkey', function () {
     it('fails one that loses acknowledged updates, and shows the history that proves it', async () => {
       const outcome = await outcomeWith('losesUpdates');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(1);
-      expect(verdictOf(outcome, 'linearizable')).to.equal('fail');
+      expect(checkResultOf(outcome, 'linearizable')).to.equal('fail');
       const { checks } = resultOf(outcome);
       const shown = checks.find(({ name }) => name === 'linearizable')?.operations;
       expect(shown).to.have.length.within(2, 5);
@@ -174,8 +174,8 @@ describe('chaos: the monkey', function () {
     it('fails one that does twice what was sent twice', async () => {
       const outcome = await outcomeWith('doublesWrites');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(1);
-      expect(verdictOf(outcome, 'nothing acknowledged is lost')).to.equal('pass');
-      expect(verdictOf(outcome, 'linearizable')).to.equal('fail');
+      expect(checkResultOf(outcome, 'nothing acknowledged is lost')).to.equal('pass');
+      expect(checkResultOf(outcome, 'linearizable')).to.equal('fail');
       expect(outcome.stdout)
         .to.contain('FAIL: no lost and no doubled element')
         .and.match(

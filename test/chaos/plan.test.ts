@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { randomFaults, type RandomFault, drawPlan } from '../../chaos/random/plan.js';
-import { serversMeant } from '../../chaos/faults/targets.js';
+import { randomFaults, type RandomFault, generateSteps } from '../../chaos/random/plan.js';
+import { resolveTarget } from '../../chaos/faults/targets.js';
 import { bridgeGroups, partitionCuts } from '../../chaos/faults/links.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import type { Step } from '../../chaos/scenarios/scenario.js';
 import { Prng } from '../../lab/sim/prng.js';
 
 const plan = (seed: number, changes: object = {}): Step[] =>
-  drawPlan(new Prng(seed), {
+  generateSteps(new Prng(seed), {
     ...{ servers: 5, seconds: 60, faults: randomFaults, atMostDown: undefined },
     ...changes,
   });
@@ -88,18 +88,18 @@ describe('chaos: random stories', () => {
 
 describe('chaos: targets and links', () => {
   const choice = { servers: [0, 1, 2, 3, 4], up: [0, 1, 2, 3], leader: 2, oldLeader: 4 };
-  const meant = (target: Parameters<typeof serversMeant>[0]): number[] =>
-    serversMeant(target, choice, new Prng(1));
+  const resolved = (target: Parameters<typeof resolveTarget>[0]): number[] =>
+    resolveTarget(target, choice, new Prng(1));
 
   it('count what can be spared by who is up', () => {
-    expect(meant('leader')).to.deep.equal([2]);
-    expect(meant('oldLeader')).to.deep.equal([4]);
-    expect(meant('spareFollowers')).to.have.length(1).and.not.include(2);
-    expect(meant('enoughFollowers')).to.have.length(2).and.not.include(2);
-    expect(meant('majority')).to.have.length(3).and.not.include(4);
-    expect(meant('minority')).to.have.length(2);
-    expect(meant(3)).to.deep.equal([3]);
-    expect(meant(5)).to.deep.equal([]);
+    expect(resolved('leader')).to.deep.equal([2]);
+    expect(resolved('oldLeader')).to.deep.equal([4]);
+    expect(resolved('spareFollowers')).to.have.length(1).and.not.include(2);
+    expect(resolved('enoughFollowers')).to.have.length(2).and.not.include(2);
+    expect(resolved('majority')).to.have.length(3).and.not.include(4);
+    expect(resolved('minority')).to.have.length(2);
+    expect(resolved(3)).to.deep.equal([3]);
+    expect(resolved(5)).to.deep.equal([]);
   });
 
   it('cut what has no group in common', () => {

@@ -104,26 +104,38 @@ describe('report: operations', () => {
 
 describe('report: words', () => {
   it('tells each kind of call and its reply', () => {
-    const told = (operation: Partial<RunOperation>): string => {
+    const describeCall = (operation: Partial<RunOperation>): string => {
       const whole = read({ id: 1, ...operation });
       return `${callInWords(whole)} → ${replyInWords(whole)}`;
     };
     expect(
       [
-        told({
+        describeCall({
           kind: 'update',
           file: 'a',
           version: 2,
           content: '[]',
           outcome: { status: 'ok', applied: false },
         }),
-        told({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 0, content: null } }),
-        told({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 3, content: '["h"]' } }),
-        told({ kind: 'readMap', outcome: { status: 'ok', files: { a: { version: 1, content: '' } } } }),
-        told({ kind: 'kvPut', key: 'k', value: { a: 1 }, outcome: { status: 'ok' } }),
-        told({ kind: 'kvAppend', key: 'k', value: 1, outcome: { status: 'failed', reason: 'overloaded' } }),
-        told({ kind: 'kvGet', key: 'k', outcome: { status: 'ok' } }),
-        told({ kind: 'kvGet', key: 'k', outcome: { status: 'ok', value: null } }),
+        describeCall({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 0, content: null } }),
+        describeCall({
+          kind: 'readFile',
+          file: 'a',
+          outcome: { status: 'ok', version: 3, content: '["h"]' },
+        }),
+        describeCall({
+          kind: 'readMap',
+          outcome: { status: 'ok', files: { a: { version: 1, content: '' } } },
+        }),
+        describeCall({ kind: 'kvPut', key: 'k', value: { a: 1 }, outcome: { status: 'ok' } }),
+        describeCall({
+          kind: 'kvAppend',
+          key: 'k',
+          value: 1,
+          outcome: { status: 'failed', reason: 'overloaded' },
+        }),
+        describeCall({ kind: 'kvGet', key: 'k', outcome: { status: 'ok' } }),
+        describeCall({ kind: 'kvGet', key: 'k', outcome: { status: 'ok', value: null } }),
       ].join('\n'),
     ).to.equal(
       [
@@ -172,7 +184,7 @@ describe('report: words', () => {
 
 describe('report: figures', () => {
   it('knows when no majority could be reached', () => {
-    const stretches = (faults: readonly FaultSpan[]): string =>
+    const periods = (faults: readonly FaultSpan[]): string =>
       withoutMajority(emptyRecord({ servers: five, faults }), 100)
         .map(({ from, to }) => `${from}-${to}`)
         .join(' ');
@@ -182,11 +194,11 @@ describe('report: figures', () => {
       startedAt,
       endedAt,
     });
-    expect(stretches([crash(0, 10, 50), crash(1, 20, 60)])).to.equal('');
-    expect(stretches([crash(0, 10, 50), crash(1, 20, 60), crash(2, 30, 40)])).to.equal('30-40');
-    expect(
-      stretches([crash(0, 10, null), crash(1, 20, null), crash(2, 30, 40), crash(3, 40, null)]),
-    ).to.equal('30-100');
+    expect(periods([crash(0, 10, 50), crash(1, 20, 60)])).to.equal('');
+    expect(periods([crash(0, 10, 50), crash(1, 20, 60), crash(2, 30, 40)])).to.equal('30-40');
+    expect(periods([crash(0, 10, null), crash(1, 20, null), crash(2, 30, 40), crash(3, 40, null)])).to.equal(
+      '30-100',
+    );
     const cut = (server: number, from: number[]): FaultSpan => ({
       server,
       kind: 'unreachable',
@@ -194,10 +206,8 @@ describe('report: figures', () => {
       endedAt: 20,
       from,
     });
-    expect(stretches([cut(0, [2, 3, 4]), cut(1, [2, 3, 4])]), 'two and three').to.equal('');
-    expect(stretches([cut(0, [1, 2, 3, 4]), cut(1, [2, 3, 4]), cut(2, [3, 4])]), 'all apart').to.equal(
-      '10-20',
-    );
+    expect(periods([cut(0, [2, 3, 4]), cut(1, [2, 3, 4])]), 'two and three').to.equal('');
+    expect(periods([cut(0, [1, 2, 3, 4]), cut(1, [2, 3, 4]), cut(2, [3, 4])]), 'all apart').to.equal('10-20');
   });
 
   it('finds the longest time in which no update was acknowledged', () => {

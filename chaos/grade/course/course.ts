@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { decodeText } from '../../../src/config/savedText.js';
 import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
-import type { ExamListener, ExamOptions } from '../examRun.js';
+import type { GradingListener, GradingOptions } from '../gradingRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
 import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
@@ -26,16 +26,16 @@ interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
   readonly setupWarning: string;
 }
 
-type SharedOptions = Omit<ExamOptions, 'submission' | 'out'>;
+type SharedOptions = Omit<GradingOptions, 'submission' | 'out'>;
 
 /** When a whole course is graded, individual assertions are not reported as they are checked. */
-const quiet: ExamListener = {
+const quiet: GradingListener = {
   onMachine: () => undefined,
   onRun: () => undefined,
   onEnclosed: () => undefined,
   onStep: () => undefined,
   onRepeat: () => undefined,
-  onJudged: () => undefined,
+  onAssertion: () => undefined,
 };
 
 /**

@@ -9,10 +9,10 @@ import {
 } from '../../../lab/linearizability/index.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { comparedLists } from '../output/comparedLists.js';
-import type { Step, Verdicts } from '../steps/step.js';
+import type { Step, StepResults } from '../steps/step.js';
 import type { Reply } from '../subject/reply.js';
-import { judgeOrder } from './judgeOrder.js';
-import { sameList, type KeysLab } from './keysLab.js';
+import { checkLinearizable } from './checkLinearizable.js';
+import { sameList, type KeysHarness } from './keysHarness.js';
 import { listOf, REFUSED } from './keysServer.js';
 
 const CLIENTS = 4;
@@ -26,35 +26,37 @@ const AFTER_MS = 3_000;
 const EQUAL_MS = 10_000;
 
 /** Clients append and get all the time, while the leader is shut down and started again. */
-export function keysMany(seed: number): Step<KeysLab> {
+export function keysMany(seed: number): Step<KeysHarness> {
   return {
     title: 'Many clients, while the leader is shut down',
-    judges: ['nothing-lost', 'reads-plausible', 'linearizable'],
-    async perform(lab, verdicts) {
-      const leader = await lab.settled();
+    assertionIds: ['nothing-lost', 'reads-plausible', 'linearizable'],
+    async perform(harness, results) {
+      const leader = await harness.settled();
       const since = performance.now();
       const history = new HistoryRecorder(() => performance.now() - since);
       const ending = new AbortController();
       const work = Promise.all(
         Array.from({ length: CLIENTS }, (_, number) =>
-          client(lab, history, `c${number}`, new Prng(seed).fork(number), ending.signal),
+          client(harness, history, `c${number}`, new Prng(seed).fork(number), ending.signal),
         ),
       );
       await sleep(BEFORE_MS);
-      lab.say(`server ${leader.id}, the leader, is shut down, and started again ${seconds(DOWN_MS)} later`);
-      await lab.cluster.kill(leader.id);
+      harness.addTrace(
+        `server ${leader.id}, the leader, is shut down, and started again ${seconds(DOWN_MS)} later`,
+      );
+      await harness.cluster.kill(leader.id);
       await sleep(DOWN_MS);
-      await lab.cluster.start(leader.id);
+      await harness.cluster.start(leader.id);
       await sleep(AFTER_MS);
       ending.abort();
       await work;
-      await judge(lab, verdicts, history);
+      await checkHistory(harness, results, history);
     },
   };
 }
 
 async function client(
-  lab: KeysLab,
+  harness: KeysHarness,
   history: HistoryRecorder,
   name: string,
   prng: Prng,
@@ -62,17 +64,17 @@ async function client(
 ): Promise<void> {
   for (let number = 1; !ending.aborted; number += 1) {
     const key = prng.pick(KEYS);
-    const server = prng.pick(lab.servers);
+    const server = prng.pick(harness.servers);
     if (prng.chance(GET_SHARE)) {
       const call = history.invoke(name, { kind: 'kvGet', key });
-      const reply = await server.look(key, CALL_MS);
+      const reply = await server.getUntraced(key, CALL_MS);
       const read = listOf(reply);
       if (read === undefined) call.unknown('no list');
       else call.ok(read.list.length === 0 ? {} : { value: read.list.map(String) });
     } else {
       const value = `${name}-${number}`;
       const call = history.invoke(name, { kind: 'kvAppend', key, value });
-      const reply = await server.appendQuietly(key, value, lab.appendForm, CALL_MS);
+      const reply = await server.appendUntraced(key, value, harness.appendForm, CALL_MS);
       if (reply.kind === 'value') call.ok({});
       else if (isRefused(reply)) call.fail(REFUSED);
       else call.unknown(reply.text);
@@ -91,23 +93,27 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value);
 }
 
-async function judge(lab: KeysLab, verdicts: Verdicts, history: HistoryRecorder): Promise<void> {
+async function checkHistory(
+  harness: KeysHarness,
+  results: StepResults,
+  history: HistoryRecorder,
+): Promise<void> {
   const operations = history.operations();
   const appends = operations.filter((operation): operation is KvAppend => operation.kind === 'kvAppend');
   const gets = operations.filter((operation): operation is KvGet => operation.kind === 'kvGet');
   const acknowledged = appends.filter(isAnswered);
   if (acknowledged.length === 0) {
-    verdicts.rest(['nothing-lost', 'reads-plausible', 'linearizable'], 'No APPEND was acknowledged.');
+    results.notReached(['nothing-lost', 'reads-plausible', 'linearizable'], 'No APPEND was acknowledged.');
     return;
   }
   const problems: string[] = [];
   const implausible: string[] = [];
   for (const key of KEYS) {
     const expected = acknowledged.filter((append) => append.key === key).map(({ value }) => textOf(value));
-    const lists = await lab.equalLists(key, expected.length, EQUAL_MS);
+    const lists = await harness.equalLists(key, expected.length, EQUAL_MS);
     const list = (lists[0] ?? []).map(String);
     const other = lists.findIndex((each) => !sameList(each, list));
-    if (problems.length === 0) for (const line of comparedLists(lists, lab.up)) lab.say(line);
+    if (problems.length === 0) for (const line of comparedLists(lists, harness.up)) harness.addTrace(line);
     if (other > 0)
       problems.push(
         `in the end the servers have different lists under "${key}", with ${listed(lists.map(({ length }) => length))} strings`,
@@ -128,15 +134,16 @@ async function judge(lab: KeysLab, verdicts: Verdicts, history: HistoryRecorder)
     }
   }
   const figures = `${acknowledged.length} of ${appends.length} APPENDs were acknowledged, ${gets.filter(isAnswered).length} of ${gets.length} GETs answered`;
-  verdicts.hold(
+  results.check(
     'nothing-lost',
     problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`,
     `${figures}; each acknowledged string is in its list exactly once.`,
   );
-  verdicts.hold(
+  results.check(
     'reads-plausible',
     implausible[0] === undefined ? undefined : `${implausible[0]}.`,
     'Each list that was read is a prefix of the final list.',
   );
-  if (lab.consistency === 'linearizable') judgeOrder(verdicts, operations, (line) => lab.say(line));
+  if (harness.consistency === 'linearizable')
+    checkLinearizable(results, operations, (line) => harness.addTrace(line));
 }

@@ -4,7 +4,7 @@ import { httpExchange, parsedJson, type Exchange } from './exchange.js';
 
 /** A call may be forwarded to the leader, and wait there for a majority. */
 const CALL_MS = 5_000;
-const LOOK_MS = 1_000;
+const STATUS_MS = 1_000;
 const TEXT_MAX = 200;
 
 /** The text of the fault for a refused connection. */
@@ -39,36 +39,36 @@ export class KeysServer {
   }
 
   /** For one of many concurrent clients, whose calls are not traced. */
-  appendQuietly(key: string, value: string, form: AppendForm, timeoutMs: number): Promise<Reply> {
+  appendUntraced(key: string, value: string, form: AppendForm, timeoutMs: number): Promise<Reply> {
     const body = { type: 'APPEND', value: form === 'list' ? [value] : value };
     return this.ask('POST', `/keys/${encodeURIComponent(key)}`, body, timeoutMs);
   }
 
   async get(key: string, timeoutMs = CALL_MS): Promise<Reply> {
-    const reply = await this.look(key, timeoutMs);
-    this.say(`GET /keys/${key}`, reply);
+    const reply = await this.getUntraced(key, timeoutMs);
+    this.addTrace(`GET /keys/${key}`, reply);
     return reply;
   }
 
   /** A GET that is not traced, because it is repeated until something is there. */
-  async look(key: string, timeoutMs = CALL_MS): Promise<Reply> {
+  async getUntraced(key: string, timeoutMs = CALL_MS): Promise<Reply> {
     return this.ask('GET', `/keys/${encodeURIComponent(key)}`, undefined, timeoutMs);
   }
 
   async statusReply(timeoutMs = CALL_MS): Promise<Reply> {
     const reply = await this.ask('GET', '/admin/status', undefined, timeoutMs);
-    this.say('GET /admin/status', reply);
+    this.addTrace('GET /admin/status', reply);
     return reply;
   }
 
   /** Undefined: no answer, or not a status. It is polled very often, and is not traced. */
   async status(): Promise<RaftStatus | undefined> {
-    return statusOf(await this.ask('GET', '/admin/status', undefined, LOOK_MS));
+    return statusOf(await this.ask('GET', '/admin/status', undefined, STATUS_MS));
   }
 
   private async post(key: string, body: object, timeoutMs: number): Promise<Reply> {
     const reply = await this.ask('POST', `/keys/${encodeURIComponent(key)}`, body, timeoutMs);
-    this.say(`POST /keys/${key} ${JSON.stringify(body)}`, reply);
+    this.addTrace(`POST /keys/${key} ${JSON.stringify(body)}`, reply);
     return reply;
   }
 
@@ -78,7 +78,7 @@ export class KeysServer {
     return replyOf(exchange, performance.now() - since);
   }
 
-  private say(call: string, reply: Reply): void {
+  private addTrace(call: string, reply: Reply): void {
     this.trace(`server ${this.id}: ${call} -> ${answerText(reply)} (${Math.round(reply.ms)} ms)`);
   }
 }

@@ -1,8 +1,8 @@
 import { majorityOf } from '../../../src/raft/config.js';
 import { seconds } from '../../format.js';
-import { StepEnded } from '../steps/lab.js';
-import type { Step, Verdicts } from '../steps/step.js';
-import { CALL_MS, valueOf, type MessagesLab } from './messagesLab.js';
+import { StepEnded } from '../steps/rpcHarness.js';
+import type { Step, StepResults } from '../steps/step.js';
+import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText } from './messagesServer.js';
 import { stored } from './messagesService.js';
 
@@ -11,25 +11,25 @@ const PUTS = 10;
 const MINORITY_MS = 4_000;
 
 /** Servers are killed one after the other, and do not come back. */
-export const messagesFailures: Step<MessagesLab> = {
+export const messagesFailures: Step<MessagesHarness> = {
   title: 'Servers are killed, and do not come back',
-  judges: ['follower-ended', 'new-leader', 'kept', 'newest-kept', 'minority-no-success'],
-  async perform(lab, verdicts) {
-    await lab.ready();
-    const keys = Array.from({ length: KEYS }, () => lab.newKey());
+  assertionIds: ['follower-ended', 'new-leader', 'kept', 'newest-kept', 'minority-no-success'],
+  async perform(harness, results) {
+    await harness.ready();
+    const keys = Array.from({ length: KEYS }, () => harness.newKey());
     const written: string[] = [];
-    for (const key of keys) if ((await lab.put(key, key)).reply.kind === 'success') written.push(key);
-    const often = lab.newKey();
+    for (const key of keys) if ((await harness.put(key, key)).reply.kind === 'success') written.push(key);
+    const often = harness.newKey();
     let newest = -1;
     for (let value = 0; value < PUTS; value += 1)
-      if ((await lab.put(often, String(value))).reply.kind === 'success') newest = value;
-    lab.takeTrace();
-    await endFollower(lab, verdicts);
-    const first = await endLeader(lab);
-    lab.say(`server ${first}, the presumed leader, was killed`);
-    const put = await lab.put(lab.newKey(), 'after the leader');
+      if ((await harness.put(often, String(value))).reply.kind === 'success') newest = value;
+    harness.takeTrace();
+    await killFollower(harness, results);
+    const first = await killLeader(harness);
+    harness.addTrace(`server ${first}, the presumed leader, was killed`);
+    const put = await harness.put(harness.newKey(), 'after the leader');
     const waited = seconds(Math.min(put.ms, 2 * CALL_MS), 1);
-    verdicts.hold(
+    results.check(
       'new-leader',
       put.reply.kind === 'success'
         ? undefined
@@ -38,23 +38,23 @@ export const messagesFailures: Step<MessagesLab> = {
     );
     if (put.reply.kind !== 'success')
       throw new StepEnded('No server accepted calls after the leader was killed.');
-    await kept(lab, verdicts, written, often, newest);
-    await minority(lab, verdicts);
+    await kept(harness, results, written, often, newest);
+    await minority(harness, results);
   },
 };
 
-async function endFollower(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
-  const follower = lab.up.find(({ id }) => id !== lab.leader);
+async function killFollower(harness: MessagesHarness, results: StepResults): Promise<void> {
+  const follower = harness.up.find(({ id }) => id !== harness.leader);
   if (follower === undefined) throw new StepEnded('Only one server is running.');
-  await lab.cluster.kill(follower.id);
-  lab.say(`server ${follower.id}, a follower, was killed`);
-  const key = lab.newKey();
-  const put = await lab.put(key, 'without a follower');
+  await harness.cluster.kill(follower.id);
+  harness.addTrace(`server ${follower.id}, a follower, was killed`);
+  const key = harness.newKey();
+  const put = await harness.put(key, 'without a follower');
   const wrong =
     put.reply.kind === 'success'
-      ? await stored(lab, key, 'without a follower')
+      ? await stored(harness, key, 'without a follower')
       : `PUT gave ${messageText(put.reply)}`;
-  verdicts.hold(
+  results.check(
     'follower-ended',
     wrong === undefined ? undefined : `Server ${follower.id} was killed, and ${wrong}.`,
     `Server ${follower.id} was killed, and calls still succeeded.`,
@@ -62,21 +62,21 @@ async function endFollower(lab: MessagesLab, verdicts: Verdicts): Promise<void> 
 }
 
 /** Kills the server at which calls succeed. */
-async function endLeader(lab: MessagesLab): Promise<number> {
-  const id = lab.leader;
-  await lab.cluster.kill(id);
+async function killLeader(harness: MessagesHarness): Promise<number> {
+  const id = harness.leader;
+  await harness.cluster.kill(id);
   return id;
 }
 
 async function kept(
-  lab: MessagesLab,
-  verdicts: Verdicts,
+  harness: MessagesHarness,
+  results: StepResults,
   written: readonly string[],
   often: string,
   newest: number,
 ): Promise<void> {
-  const missing = await missingOf(lab, written);
-  verdicts.hold(
+  const missing = await missingOf(harness, written);
+  results.check(
     'kept',
     missing === undefined
       ? undefined
@@ -84,40 +84,40 @@ async function kept(
     `All ${written.length} keys are there.`,
   );
   if (newest < 0) {
-    verdicts.rest(['newest-kept'], 'No PUT was acknowledged.');
+    results.notReached(['newest-kept'], 'No PUT was acknowledged.');
     return;
   }
-  lab.takeTrace();
-  const wrong = await stored(lab, often, String(newest));
-  verdicts.hold(
+  harness.takeTrace();
+  const wrong = await stored(harness, often, String(newest));
+  results.check(
     'newest-kept',
     wrong === undefined ? undefined : `"${newest}" was put last, the leader was killed, and ${wrong}.`,
     `The key that was put ${PUTS} times has its last value.`,
   );
 }
 
-async function missingOf(lab: MessagesLab, written: readonly string[]): Promise<string | undefined> {
+async function missingOf(harness: MessagesHarness, written: readonly string[]): Promise<string | undefined> {
   for (const key of written) {
-    const { reply } = await lab.get(key);
+    const { reply } = await harness.get(key);
     if (valueOf(reply) !== key) return `GET of "${key}" gave ${messageText(reply)} instead of "${key}"`;
   }
   return undefined;
 }
 
 /** Three of five are left; then two. */
-async function minority(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
-  lab.takeTrace();
-  const servers = lab.servers.length;
-  const second = await endLeader(lab);
-  lab.say(`server ${second}, the presumed leader, was killed`);
-  const left = `with ${lab.up.length} of ${servers} servers left`;
-  if (lab.up.length >= majorityOf(servers))
+async function minority(harness: MessagesHarness, results: StepResults): Promise<void> {
+  harness.takeTrace();
+  const servers = harness.servers.length;
+  const second = await killLeader(harness);
+  harness.addTrace(`server ${second}, the presumed leader, was killed`);
+  const left = `with ${harness.up.length} of ${servers} servers left`;
+  if (harness.up.length >= majorityOf(servers))
     throw new StepEnded('A majority is still running, although it should have been killed.');
-  const put = await lab.call(
-    { type: 'put', payload: { key: lab.newKey(), value: 'minority' } },
+  const put = await harness.call(
+    { type: 'put', payload: { key: harness.newKey(), value: 'minority' } },
     { withinMs: MINORITY_MS },
   );
-  verdicts.hold(
+  results.check(
     'minority-no-success',
     put.reply.kind === 'success'
       ? `PUT gave success at server ${put.server} ${left}, although no majority can have stored it.`

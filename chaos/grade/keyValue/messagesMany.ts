@@ -4,11 +4,11 @@ import { seconds } from '../../format.js';
 import { HistoryRecorder, isAnswered, type KvPut } from '../../../lab/linearizability/index.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import type { Consistency } from '../assertions/assertion.js';
-import { StepEnded } from '../steps/lab.js';
-import type { Step, Verdicts } from '../steps/step.js';
+import { StepEnded } from '../steps/rpcHarness.js';
+import type { Step, StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
-import { judgeOrder } from './judgeOrder.js';
-import { CALL_MS, valueOf, type MessagesLab } from './messagesLab.js';
+import { checkLinearizable } from './checkLinearizable.js';
+import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText, type MessagesServer, type Message, type MessageReply } from './messagesServer.js';
 
 const CLIENTS = 4;
@@ -18,20 +18,20 @@ const BEFORE_MS = 2_000;
 const AFTER_MS = 2_000;
 
 /** Clients put and get all the time, while two leaders are killed, one after the other. */
-export function messagesMany(seed: number, consistency: Consistency): Step<MessagesLab> {
+export function messagesMany(seed: number, consistency: Consistency): Step<MessagesHarness> {
   return {
     title: 'Many clients, while two leaders are killed',
-    judges: ['calls-end', 'succeeds-again', 'second-leader', 'nothing-lost', 'linearizable'],
-    async perform(lab, verdicts) {
-      await lab.startAll();
-      if ((await lab.findWire()) === undefined) throw new StepEnded('Server 0 does not answer.');
-      const first = await until(CALL_MS * lab.allowance, async () =>
-        (await lab.put('first', 'value')).reply.kind === 'success' ? true : undefined,
+    assertionIds: ['calls-end', 'succeeds-again', 'second-leader', 'nothing-lost', 'linearizable'],
+    async perform(harness, results) {
+      await harness.startAll();
+      if ((await harness.findWire()) === undefined) throw new StepEnded('Server 0 does not answer.');
+      const first = await until(CALL_MS * harness.allowance, async () =>
+        (await harness.put('first', 'value')).reply.kind === 'success' ? true : undefined,
       );
       if (first === undefined) throw new StepEnded('No server accepted a PUT.');
-      lab.takeTrace();
+      harness.takeTrace();
       const since = performance.now();
-      const work = new ManyClients(lab, new HistoryRecorder(() => performance.now() - since));
+      const work = new ManyClients(harness, new HistoryRecorder(() => performance.now() - since));
       const clients = Array.from({ length: CLIENTS }, (_, number) =>
         work.run(number, new Prng(seed).fork(number)),
       );
@@ -40,9 +40,9 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       for (let leader = 0; leader < 2; leader += 1) {
         await sleep(BEFORE_MS);
         ended.push(work.leader);
-        lab.say(`server ${work.leader}, the presumed leader, is killed`);
-        await lab.cluster.kill(work.leader);
-        const waited = await work.successAfter(CALL_MS * lab.allowance);
+        harness.addTrace(`server ${work.leader}, the presumed leader, is killed`);
+        await harness.cluster.kill(work.leader);
+        const waited = await work.successAfter(CALL_MS * harness.allowance);
         if (waited === undefined) break;
         waits.push(waited);
       }
@@ -50,17 +50,17 @@ export function messagesMany(seed: number, consistency: Consistency): Step<Messa
       work.end();
       await Promise.all(clients);
       const waitText = listed(waits.map((ms) => seconds(ms, 1)));
-      verdicts.hold(
+      results.check(
         'succeeds-again',
         waits.length === 2
           ? undefined
-          : `Server ${ended.at(-1) ?? '?'} was killed, ${lab.up.length} of ${lab.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
+          : `Server ${ended.at(-1) ?? '?'} was killed, ${harness.up.length} of ${harness.servers.length} were left, and no PUT succeeded within ${seconds(CALL_MS)}.`,
         `Calls succeeded again ${waitText} after a leader was killed.`,
       );
-      work.judgeEnds(verdicts);
-      await work.judgeLoss(verdicts, waits.length === 2);
+      work.checkCallsEnded(results);
+      await work.checkNothingLost(results, waits.length === 2);
       if (consistency === 'linearizable')
-        judgeOrder(verdicts, work.history.operations(), (line) => lab.say(line));
+        checkLinearizable(results, work.history.operations(), (line) => harness.addTrace(line));
     },
   };
 }
@@ -74,10 +74,10 @@ class ManyClients {
   private sent = 0;
 
   constructor(
-    private readonly lab: MessagesLab,
+    private readonly harness: MessagesHarness,
     readonly history: HistoryRecorder,
   ) {
-    this.at = lab.leader;
+    this.at = harness.leader;
   }
 
   get leader(): number {
@@ -91,7 +91,7 @@ class ManyClients {
   async run(number: number, prng: Prng): Promise<void> {
     const name = `c${number}`;
     for (let value = 1; !this.isOver; value += 1) {
-      const server = this.lab.servers[this.at];
+      const server = this.harness.servers[this.at];
       if (server === undefined) return;
       const isRead = prng.chance(GET_SHARE);
       const key = `counter${isRead ? prng.between(0, CLIENTS - 1) : number}`;
@@ -110,8 +110,8 @@ class ManyClients {
     return found === true ? performance.now() - since : undefined;
   }
 
-  judgeEnds(verdicts: Verdicts): void {
-    verdicts.hold(
+  checkCallsEnded(results: StepResults): void {
+    results.check(
       'calls-end',
       this.hanging,
       `Each of ${this.sent} calls ended with an answer, or because its server was killed.`,
@@ -119,9 +119,9 @@ class ManyClients {
   }
 
   /** In the end each client's key has the number that was last acknowledged, or a later one. */
-  async judgeLoss(verdicts: Verdicts, hasMajority: boolean): Promise<void> {
+  async checkNothingLost(results: StepResults, hasMajority: boolean): Promise<void> {
     if (!hasMajority) {
-      verdicts.rest(['nothing-lost', 'second-leader'], 'No server accepted calls at the end.');
+      results.notReached(['nothing-lost', 'second-leader'], 'No server accepted calls at the end.');
       return;
     }
     const puts = this.history.operations().filter((each): each is KvPut => each.kind === 'kvPut');
@@ -131,7 +131,7 @@ class ManyClients {
       const last = Math.max(
         ...acknowledged.filter((put) => put.key === key).map(({ value }) => Number(value)),
       );
-      const { reply } = await this.lab.get(key);
+      const { reply } = await this.harness.get(key);
       const found = Number(valueOf(reply));
       // A call with an unknown outcome may still take effect after a later one.
       const isLate = puts.some(
@@ -144,9 +144,9 @@ class ManyClients {
     }
     const figures = `${acknowledged.length} of ${puts.length} PUTs succeeded while two leaders were killed`;
     const problem = problems[0] === undefined ? undefined : `${figures}; ${problems[0]}.`;
-    verdicts.hold('nothing-lost', problem, `${figures}; each key has the last of its values.`);
-    const { reply } = await this.lab.get('first');
-    verdicts.hold(
+    results.check('nothing-lost', problem, `${figures}; each key has the last of its values.`);
+    const { reply } = await this.harness.get('first');
+    results.check(
       'second-leader',
       valueOf(reply) === 'value'
         ? undefined
@@ -184,12 +184,12 @@ class ManyClients {
   private async send(server: MessagesServer, message: Message): Promise<MessageReply> {
     const reply = await server.send(
       message,
-      this.lab.wire ?? { kind: 'lines' },
-      CALL_MS * this.lab.allowance,
+      this.harness.wire ?? { kind: 'lines' },
+      CALL_MS * this.harness.allowance,
       false,
     );
     this.sent += 1;
-    if (reply.kind === 'silent' && this.lab.cluster.process(server.id)?.isRunning === true)
+    if (reply.kind === 'silent' && this.harness.cluster.process(server.id)?.isRunning === true)
       this.hanging ??= `${message.type.toUpperCase()} of "${message.payload.key}" at server ${server.id}, which is running, got no answer: ${reply.text}.`;
     return reply;
   }
@@ -201,7 +201,7 @@ class ManyClients {
     } else if (this.at === server.id && !(isRead && reply.kind === 'fail')) {
       const target = reply.kind === 'redirect' ? reply.target : undefined;
       const next = target === undefined || target === server.id ? server.id + 1 : target;
-      this.at = next % this.lab.servers.length;
+      this.at = next % this.harness.servers.length;
     }
   }
 }

@@ -69,7 +69,7 @@ export class MessagesServer {
   }
 
   /** Sends something that is not a message of the assignment. */
-  async sendNonsense(body: unknown, wire: Wire, timeoutMs: number): Promise<void> {
+  async sendInvalid(body: unknown, wire: Wire, timeoutMs: number): Promise<void> {
     await this.exchange(body, wire, timeoutMs);
   }
 

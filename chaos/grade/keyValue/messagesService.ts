@@ -1,9 +1,9 @@
 import { seconds } from '../../format.js';
 import { ClusterError } from '../../cluster/cluster.js';
-import { StepEnded } from '../steps/lab.js';
-import type { Step, Verdicts } from '../steps/step.js';
+import { StepEnded } from '../steps/rpcHarness.js';
+import type { Step, StepResults } from '../steps/step.js';
 import { until } from '../subject/subject.js';
-import { CALL_MS, valueOf, type MessagesLab } from './messagesLab.js';
+import { CALL_MS, valueOf, type MessagesHarness } from './messagesHarness.js';
 import { messageText, wireText } from './messagesServer.js';
 
 const LATE_MS = 2_000;
@@ -14,21 +14,21 @@ const CALLS = 100;
 const CLIENTS = 4;
 
 /** Five servers are started. */
-export const messagesStart: Step<MessagesLab> = {
+export const messagesStart: Step<MessagesHarness> = {
   title: 'Five servers are started',
-  judges: ['starts'],
-  async perform(lab, verdicts) {
+  assertionIds: ['starts'],
+  async perform(harness, results) {
     try {
-      await lab.startAll();
+      await harness.startAll();
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       const [summary = '', ...tail] = error.message.split('\n');
-      for (const line of tail) lab.say(line);
-      verdicts.fail('starts', `${summary}.`);
+      for (const line of tail) harness.addTrace(line);
+      results.fail('starts', `${summary}.`);
       return;
     }
-    const wire = await lab.findWire();
-    verdicts.hold(
+    const wire = await harness.findWire();
+    results.check(
       'starts',
       wire === undefined
         ? 'Five servers listen, but server 0 does not answer with JSON, either to a line over TCP or to a POST to / or /messages. Give the transport with --wire.'
@@ -39,28 +39,28 @@ export const messagesStart: Step<MessagesLab> = {
 };
 
 /** One client, which follows redirects. */
-export const messagesBasics: Step<MessagesLab> = {
+export const messagesBasics: Step<MessagesHarness> = {
   title: 'One client puts and gets',
-  judges: ['put', 'get', 'get-form', 'put-replaces', 'missing-key', 'values', 'lives-on'],
-  async perform(lab, verdicts) {
-    await lab.ready();
-    const key = lab.newKey();
+  assertionIds: ['put', 'get', 'get-form', 'put-replaces', 'missing-key', 'values', 'lives-on'],
+  async perform(harness, results) {
+    await harness.ready();
+    const key = harness.newKey();
     let seen = '';
-    const isPut = await until(CALL_MS * lab.allowance, async () => {
-      const { reply } = await lab.put(key, 'first');
+    const isPut = await until(CALL_MS * harness.allowance, async () => {
+      const { reply } = await harness.put(key, 'first');
       seen = messageText(reply);
       return reply.kind === 'success' ? true : undefined;
     });
     const problem = isPut === true ? undefined : `The last attempt to PUT "${key}" gave ${seen}`;
-    verdicts.hold(
+    results.check(
       'put',
       problem === undefined ? undefined : `${problem}.`,
-      `PUT gave success at server ${lab.leader}.`,
+      `PUT gave success at server ${harness.leader}.`,
     );
     if (problem !== undefined) throw new StepEnded('No server accepted a PUT.');
-    const { reply } = await lab.get(key);
+    const { reply } = await harness.get(key);
     const value = valueOf(reply);
-    verdicts.hold(
+    results.check(
       'get',
       value === 'first' ? undefined : `"first" was put under "${key}", and GET gave ${messageText(reply)}.`,
       'GET gave the value that was put.',
@@ -70,29 +70,29 @@ export const messagesBasics: Step<MessagesLab> = {
       typeof payload === 'object' && payload !== null && 'key' in payload && 'value' in payload
         ? payload.key === key
         : false;
-    verdicts.hold(
+    results.check(
       'get-form',
       hasForm ? undefined : `GET gave ${messageText(reply)}, without "key" and "value" in its payload.`,
       'The payload has key and value.',
     );
-    await lab.put(key, 'second');
-    const again = await stored(lab, key, 'second');
-    verdicts.hold(
+    await harness.put(key, 'second');
+    const again = await stored(harness, key, 'second');
+    results.check(
       'put-replaces',
       again === undefined ? undefined : `After a second PUT, ${again}.`,
       'A second PUT replaced the value.',
     );
-    await forms(lab, verdicts);
+    await forms(harness, results);
   },
 };
 
-async function forms(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
-  lab.takeTrace();
-  const { reply: missing } = await lab.get('never put');
+async function forms(harness: MessagesHarness, results: StepResults): Promise<void> {
+  harness.takeTrace();
+  const { reply: missing } = await harness.get('never put');
   const isNothing = missing.kind === 'success' && (valueOf(missing) ?? null) === null;
   if (isNothing)
-    verdicts.remark('missing-key', 'GET returned success without a value; the code should be fail.');
-  verdicts.hold(
+    results.remark('missing-key', 'GET returned success without a value; the code should be fail.');
+  results.check(
     'missing-key',
     missing.kind === 'fail' || isNothing
       ? undefined
@@ -101,29 +101,29 @@ async function forms(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
   );
   let problem: string | undefined;
   for (const value of ['two words, "quoted"', 'äöü 木 \\ {}', 'x'.repeat(LONG)]) {
-    const key = lab.newKey();
-    const put = await lab.put(key, value);
-    if (put.reply.kind === 'success') problem ??= await stored(lab, key, value);
+    const key = harness.newKey();
+    const put = await harness.put(key, value);
+    if (put.reply.kind === 'success') problem ??= await stored(harness, key, value);
     else problem ??= `PUT gave ${messageText(put.reply)}`;
   }
-  verdicts.hold(
+  results.check(
     'values',
     problem === undefined ? undefined : `${problem}.`,
     'Spaces, quotes, other alphabets and 10,000 characters came back as they were put.',
   );
-  await livesOn(lab, verdicts);
+  await survivesInvalidMessages(harness, results);
 }
 
-async function livesOn(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
-  lab.takeTrace();
-  const server = lab.servers[lab.leader];
-  const { wire } = lab;
+async function survivesInvalidMessages(harness: MessagesHarness, results: StepResults): Promise<void> {
+  harness.takeTrace();
+  const server = harness.servers[harness.leader];
+  const { wire } = harness;
   if (server === undefined || wire === undefined) return;
   for (const body of [{ type: 'no such type' }, { type: 'put' }, 'no object'])
-    await server.sendNonsense(body, wire, LATE_MS);
-  const isRunning = lab.cluster.process(server.id)?.isRunning === true;
-  const { reply } = await lab.put(lab.newKey(), 'after nonsense');
-  verdicts.hold(
+    await server.sendInvalid(body, wire, LATE_MS);
+  const isRunning = harness.cluster.process(server.id)?.isRunning === true;
+  const { reply } = await harness.put(harness.newKey(), 'after nonsense');
+  results.check(
     'lives-on',
     !isRunning
       ? `The process of server ${server.id} exited after it received invalid messages.`
@@ -136,113 +136,115 @@ async function livesOn(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
 
 /** Waits until a GET returns the value, which may take a moment; otherwise describes what it returned. */
 export async function stored(
-  lab: MessagesLab,
+  harness: MessagesHarness,
   key: string,
   value: string,
   from?: number,
 ): Promise<string | undefined> {
   const isRight = async (): Promise<true | undefined> =>
-    valueOf((await lab.get(key, from)).reply) === value ? true : undefined;
-  if ((await until(LATE_MS * lab.allowance, isRight)) === true) return undefined;
-  const { reply, server } = await lab.get(key, from);
+    valueOf((await harness.get(key, from)).reply) === value ? true : undefined;
+  if ((await until(LATE_MS * harness.allowance, isRight)) === true) return undefined;
+  const { reply, server } = await harness.get(key, from);
   return `GET of "${key}" gave ${messageText(reply)} at server ${server} instead of ${JSON.stringify(value.slice(0, 40))}`;
 }
 
 /** Clients start at different servers, and must not end up in different stores. */
-export const messagesSafety: Step<MessagesLab> = {
+export const messagesSafety: Step<MessagesHarness> = {
   title: 'Clients start at different servers',
-  judges: ['every-server', 'same-answers', 'concurrent-puts', 'all-succeed'],
-  async perform(lab, verdicts) {
-    await lab.ready();
-    await everyServer(lab, verdicts);
-    lab.takeTrace();
-    await sameAnswers(lab, verdicts);
-    lab.takeTrace();
-    await concurrentPuts(lab, verdicts);
-    lab.takeTrace();
-    await allSucceed(lab, verdicts);
+  assertionIds: ['every-server', 'same-answers', 'concurrent-puts', 'all-succeed'],
+  async perform(harness, results) {
+    await harness.ready();
+    await everyServer(harness, results);
+    harness.takeTrace();
+    await sameAnswers(harness, results);
+    harness.takeTrace();
+    await concurrentPuts(harness, results);
+    harness.takeTrace();
+    await allSucceed(harness, results);
   },
 };
 
-async function everyServer(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
+async function everyServer(harness: MessagesHarness, results: StepResults): Promise<void> {
   let problem: string | undefined;
   let direct = 0;
-  for (const { id } of lab.servers) {
-    const key = lab.newKey();
-    const put = await lab.put(key, `from ${id}`, id);
-    const get = await lab.get(key, id);
+  for (const { id } of harness.servers) {
+    const key = harness.newKey();
+    const put = await harness.put(key, `from ${id}`, id);
+    const get = await harness.get(key, id);
     if (put.server === id) direct += 1;
     const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
     if (bad !== undefined)
       problem ??= `A client that started at server ${id} found no server that accepts its call: ${messageText(bad.reply)}`;
   }
-  verdicts.hold(
+  results.check(
     'every-server',
     problem === undefined ? undefined : `${problem}.`,
     direct === 1
       ? 'One server handled the calls, and the others sent clients elsewhere.'
-      : `${direct} of ${lab.servers.length} servers handled the calls themselves.`,
+      : `${direct} of ${harness.servers.length} servers handled the calls themselves.`,
   );
 }
 
-async function sameAnswers(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
-  const key = lab.newKey();
+async function sameAnswers(harness: MessagesHarness, results: StepResults): Promise<void> {
+  const key = harness.newKey();
   let problem: string | undefined;
-  for (const { id: writer } of lab.servers) {
+  for (const { id: writer } of harness.servers) {
     const value = `put from ${writer}`;
-    await lab.put(key, value, writer);
-    for (const { id: reader } of lab.servers) {
-      const wrong = await stored(lab, key, value, reader);
+    await harness.put(key, value, writer);
+    for (const { id: reader } of harness.servers) {
+      const wrong = await stored(harness, key, value, reader);
       if (wrong !== undefined)
         problem ??= `A client put "${value}", starting at server ${writer}; another client started at server ${reader}: ${wrong}`;
     }
     if (problem !== undefined) break;
   }
-  verdicts.hold(
+  results.check(
     'same-answers',
     problem === undefined ? undefined : `${problem}.`,
     'Whichever server clients started at, they got the value that was put last.',
   );
 }
 
-async function concurrentPuts(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
+async function concurrentPuts(harness: MessagesHarness, results: StepResults): Promise<void> {
   let problem: string | undefined;
   for (let round = 0; round < ROUNDS && problem === undefined; round += 1) {
-    const key = lab.newKey();
+    const key = harness.newKey();
     const values = Array.from({ length: AT_ONCE }, (_, client) => `client${client}`);
-    await Promise.all(values.map((value, client) => lab.put(key, value, client % lab.servers.length)));
+    await Promise.all(
+      values.map((value, client) => harness.put(key, value, client % harness.servers.length)),
+    );
     let seen: unknown[] = [];
-    await until(LATE_MS * lab.allowance, async () => {
+    await until(LATE_MS * harness.allowance, async () => {
       seen = [];
-      for (const { id } of lab.servers) seen.push(valueOf((await lab.get(key, id)).reply));
+      for (const { id } of harness.servers) seen.push(valueOf((await harness.get(key, id)).reply));
       return seen.every((value) => value === seen[0]) ? true : undefined;
     });
     if (seen.some((value) => value !== seen[0]) || !values.includes(String(seen[0])))
-      problem = `${AT_ONCE} values were put under "${key}" at the same moment; clients that start at servers 0 to ${lab.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`;
+      problem = `${AT_ONCE} values were put under "${key}" at the same moment; clients that start at servers 0 to ${harness.servers.length - 1} get ${seen.map((value) => JSON.stringify(value)).join(', ')}`;
   }
-  verdicts.hold(
+  results.check(
     'concurrent-puts',
     problem === undefined ? undefined : `${problem}.`,
     `In ${ROUNDS} rounds of ${AT_ONCE} concurrent PUTs, all clients read the same one of the values.`,
   );
 }
 
-async function allSucceed(lab: MessagesLab, verdicts: Verdicts): Promise<void> {
+async function allSucceed(harness: MessagesHarness, results: StepResults): Promise<void> {
   let problem: string | undefined;
   const since = performance.now();
   await Promise.all(
     Array.from({ length: CLIENTS }, async (_, client) => {
-      const key = lab.newKey();
+      const key = harness.newKey();
       for (let call = 0; call < CALLS / CLIENTS / 2; call += 1) {
-        const put = await lab.put(key, String(call));
-        const get = await lab.get(key);
+        const put = await harness.put(key, String(call));
+        const get = await harness.get(key);
         const bad = [put, get].find(({ reply }) => reply.kind !== 'success');
         if (bad !== undefined)
           problem ??= `No fault was injected, but a call of client ${client} gave ${messageText(bad.reply)}`;
       }
     }),
   );
-  verdicts.hold(
+  results.check(
     'all-succeed',
     problem === undefined ? undefined : `${problem}.`,
     `${CALLS} calls of ${CLIENTS} clients succeeded in ${seconds(performance.now() - since, 1)}.`,

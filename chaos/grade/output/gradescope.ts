@@ -39,14 +39,14 @@ export function gradescopeResults(result: GradeResult): GradescopeResults {
 
 function testOf(row: Row, place: number): GradescopeTest {
   const { assertion, status, summary, details, points, pointsMax } = row;
-  const told = status === 'pass' ? [] : [...details, '', `From the assignment: ${assertion.source}`];
+  const evidence = status === 'pass' ? [] : [...details, '', `From the assignment: ${assertion.source}`];
   return {
     name: assertion.title,
     number: String(place + 1),
     score: points,
     max_score: pointsMax,
     status: status === 'pass' || status === 'notMeasured' ? 'passed' : 'failed',
-    output: [`${statusWords[status]}: ${summary}`, ...remarksOf(row), ...told].join('\n'),
+    output: [`${statusWords[status]}: ${summary}`, ...remarksOf(row), ...evidence].join('\n'),
     output_format: 'text',
     visibility: 'visible',
     tags: [assertion.part, assertion.id],

@@ -1,7 +1,7 @@
 import { seconds } from '../../format.js';
 import { coloured, wrapped } from '../../../src/cli/table.js';
 import type { Assertion } from '../assertions/assertion.js';
-import type { ExamListener } from '../examRun.js';
+import type { GradingListener } from '../gradingRun.js';
 import {
   doubtOf,
   durationText,
@@ -12,7 +12,7 @@ import {
   triedText,
   type GradeResult,
 } from '../result.js';
-import type { Judgement, Status } from '../scorecard.js';
+import type { AssertionResult, Status } from '../scorecard.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '✓', fail: '✗', notReached: '·', notMeasured: '-' };
 const colours = { pass: 'green', fail: 'red', notReached: 'yellow', notMeasured: 'gray' } as const;
@@ -20,7 +20,7 @@ const WIDTH = 96;
 const CALLS_MAX = 6;
 
 /** Prints the result of each assertion on stdout as soon as it is known. */
-export class Terminal implements ExamListener {
+export class Terminal implements GradingListener {
   private reason: string | undefined;
 
   constructor(private readonly write: (text: string) => void) {}
@@ -53,8 +53,8 @@ export class Terminal implements ExamListener {
     );
   }
 
-  onJudged({ id, title }: Assertion, judgement: Judgement): void {
-    const { status, summary, details } = judgement;
+  onAssertion({ id, title }: Assertion, result: AssertionResult): void {
+    const { status, summary, details } = result;
     this.line(
       `  ${coloured(colours[status], signs[status])} ${status === 'fail' ? 'must hold: ' : ''}${title}`,
     );
@@ -64,7 +64,7 @@ export class Terminal implements ExamListener {
       for (const line of details.slice(-CALLS_MAX)) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
-    for (const remark of remarksOf(judgement)) this.indented(remark);
+    for (const remark of remarksOf(result)) this.indented(remark);
     if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }
 

@@ -11,10 +11,10 @@ import {
   wholeNumber,
 } from '../subject/reply.js';
 import { type Subject, until } from '../subject/subject.js';
-import { judgeLosses } from './idle.js';
-import { type Lab, StepEnded } from './lab.js';
+import { checkStableLeader } from './idle.js';
+import { type RpcHarness, StepEnded } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { type Step, type Verdicts, notAFault } from './step.js';
+import { type Step, type StepResults, notAFault } from './step.js';
 
 const REPLICATED_MS = 2_000;
 const ROUNDS = 8;
@@ -23,7 +23,7 @@ const AT_ONCE = 6;
 /** One client, one call after the other: files, versions, and the form of each answer. */
 export const basics: Step = {
   title: 'One client reads and writes',
-  judges: [
+  assertionIds: [
     'version-of-missing',
     'followers-refuse',
     'first-update',
@@ -36,41 +36,41 @@ export const basics: Step = {
     'hashes-returned',
     'one-of-concurrent',
   ],
-  async perform(lab, verdicts) {
-    const first = await lab.settle();
-    await missingFile(lab, verdicts);
-    const file = lab.newFile();
-    await followersRefuse(lab, verdicts, first, file);
+  async perform(harness, results) {
+    const first = await harness.settle();
+    await missingFile(harness, results);
+    const file = harness.newFile();
+    await followersRefuse(harness, results, first, file);
     // On a busy machine the leader may have changed by now, and everything that follows needs it.
-    const leader = await lab.settle();
-    await firstUpdate(verdicts, leader, file);
-    lab.takeTrace();
-    await replicated(lab, verdicts, leader, file);
-    lab.takeTrace();
-    await versionsChecked(verdicts, leader, file);
-    lab.takeTrace();
-    await mapOf(lab, verdicts, leader);
-    lab.takeTrace();
-    await oneOfConcurrent(lab, verdicts, leader);
-    lab.takeTrace();
-    const lost = await otherLeader(lab, leader.id, 0);
+    const leader = await harness.settle();
+    await firstUpdate(results, leader, file);
+    harness.takeTrace();
+    await replicated(harness, results, leader, file);
+    harness.takeTrace();
+    await versionsChecked(results, leader, file);
+    harness.takeTrace();
+    await mapOf(harness, results, leader);
+    harness.takeTrace();
+    await oneOfConcurrent(harness, results, leader);
+    harness.takeTrace();
+    const lost = await otherLeader(harness, leader.id, 0);
     if (lost === undefined) return;
-    lab.noteLoss(`server ${leader.id} was the leader while one client read and wrote, and ${lost}`);
-    judgeLosses(lab, verdicts);
+    harness.noteLoss(`server ${leader.id} was the leader while one client read and wrote, and ${lost}`);
+    checkStableLeader(harness, results);
   },
 };
 
-async function missingFile(lab: Lab, verdicts: Verdicts): Promise<void> {
+async function missingFile(harness: RpcHarness, results: StepResults): Promise<void> {
   const replies = await Promise.all(
-    lab.subjects.map((subject) => subject.call('tester_getversion', ['never written.txt'])),
+    harness.subjects.map((subject) => subject.call('tester_getversion', ['never written.txt'])),
   );
   const wrong = replies.findIndex(
     (reply) => reply.kind !== 'value' || (reply.value !== null && reply.value !== 0),
   );
   const reply = replies[wrong];
   if (replies.some((each) => each.kind === 'value' && each.value === null))
-    verdicts.remark('version-of-missing', 'None is accepted here, but other test programs expect 0.');
-  verdicts.hold(
+    results.remark('version-of-missing', 'None is accepted here, but other test programs expect 0.');
+  results.check(
     'version-of-missing',
     reply === undefined
       ? undefined
@@ -79,9 +79,14 @@ async function missingFile(lab: Lab, verdicts: Verdicts): Promise<void> {
   );
 }
 
-async function followersRefuse(lab: Lab, verdicts: Verdicts, leader: Subject, file: string): Promise<void> {
+async function followersRefuse(
+  harness: RpcHarness,
+  results: StepResults,
+  leader: Subject,
+  file: string,
+): Promise<void> {
   const problems: string[] = [];
-  for (const follower of lab.followersOf(leader)) {
+  for (const follower of harness.followersOf(leader)) {
     const name = `at server ${follower.id}, a follower,`;
     problems.push(
       ...[
@@ -90,14 +95,14 @@ async function followersRefuse(lab: Lab, verdicts: Verdicts, leader: Subject, fi
       ].filter((problem) => problem !== undefined),
     );
   }
-  verdicts.hold(
+  results.check(
     'followers-refuse',
     problems[0] === undefined ? undefined : `${problems[0]}.`,
     'Each follower answered updatefile and getfileinfomap with a fault.',
   );
 }
 
-async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): Promise<void> {
+async function firstUpdate(results: StepResults, leader: Subject, file: string): Promise<void> {
   const before = (await leader.version(file)) ?? 0;
   const reply = await leader.update(file, before + 1, ['a1', 'b2']);
   const versionReply = await leader.call('tester_getversion', [file]);
@@ -108,21 +113,21 @@ async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): P
     reply.kind === 'value' && updateSays(reply) !== 'refused' && (moved || updateSays(reply) === 'applied')
       ? undefined
       : `updatefile("${file}", ${before + 1}, ["a1", "b2"]) at the leader, server ${leader.id}, gave ${replyText(reply)}.`;
-  verdicts.hold(
+  results.check(
     'first-update',
     problem,
     `The leader, server ${leader.id}, applied version ${before + 1} in ${Math.round(reply.ms)} ms.`,
   );
   if (reply.kind === 'value' && (reply.value === 1 || reply.value === 0))
-    verdicts.remark('update-form', '1 and 0 are accepted, but the result should be True or False.');
+    results.remark('update-form', '1 and 0 are accepted, but the result should be True or False.');
   const isBoolean =
     reply.kind === 'value' && (typeof reply.value === 'boolean' || reply.value === 1 || reply.value === 0);
-  verdicts.hold(
+  results.check(
     'update-form',
     isBoolean ? undefined : `updatefile gave ${replyText(reply)}, neither True nor False.`,
     `updatefile gave ${replyText(reply)}.`,
   );
-  verdicts.hold(
+  results.check(
     'version-form',
     version === undefined
       ? `tester_getversion gave ${replyText(versionReply)}, not a whole number.`
@@ -130,7 +135,7 @@ async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): P
     `tester_getversion gave ${replyText(versionReply)}.`,
   );
   if (problem !== undefined) throw new StepEnded('The leader did not accept the first version of a file.');
-  verdicts.hold(
+  results.check(
     'versions-count',
     version !== undefined && version !== before + 1
       ? `After updatefile("${file}", ${before + 1}, ...) the leader has version ${version}.`
@@ -139,26 +144,31 @@ async function firstUpdate(verdicts: Verdicts, leader: Subject, file: string): P
   );
 }
 
-async function replicated(lab: Lab, verdicts: Verdicts, leader: Subject, file: string): Promise<void> {
+async function replicated(
+  harness: RpcHarness,
+  results: StepResults,
+  leader: Subject,
+  file: string,
+): Promise<void> {
   const version = ((await leader.version(file)) ?? 0) + 1;
   const reply = await leader.update(file, version, ['c3']);
   const since = performance.now();
   let versions: (number | undefined)[] = [];
-  const all = await until(REPLICATED_MS * lab.allowance, async () => {
-    versions = await Promise.all(lab.subjects.map((subject) => subject.version(file)));
+  const all = await until(REPLICATED_MS * harness.allowance, async () => {
+    versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
     return versions.every((each) => each !== undefined && each >= version) ? true : undefined;
   });
   const seen = versions.map((each) => each ?? '?').join(', ');
-  verdicts.hold(
+  results.check(
     'replicated',
     all === true
       ? undefined
-      : `The update of "${file}" to version ${version} gave ${replyText(reply)}; ${limitText(lab, REPLICATED_MS)} later the servers have versions ${seen}.`,
+      : `The update of "${file}" to version ${version} gave ${replyText(reply)}; ${limitText(harness, REPLICATED_MS)} later the servers have versions ${seen}.`,
     `All servers had version ${version} after ${Math.round(performance.now() - since)} ms.`,
   );
 }
 
-async function versionsChecked(verdicts: Verdicts, leader: Subject, file: string): Promise<void> {
+async function versionsChecked(results: StepResults, leader: Subject, file: string): Promise<void> {
   const version = (await leader.version(file)) ?? 0;
   const wrong = [version, version + 4, Math.max(0, version - 1)];
   // A map that cannot be read is left to the assertions on the form of answers.
@@ -167,7 +177,7 @@ async function versionsChecked(verdicts: Verdicts, leader: Subject, file: string
   for (const each of wrong) {
     const reply = await leader.update(file, each, ['wrong']);
     if (reply.kind === 'fault')
-      verdicts.remark(
+      results.remark(
         'versions-checked',
         `An update with a wrong version gave ${replyText(reply)}; it should return False.`,
       );
@@ -185,38 +195,41 @@ async function versionsChecked(verdicts: Verdicts, leader: Subject, file: string
   const now = await leader.version(file);
   if (now !== version + 1)
     problem ??= `"${file}" had version ${version}; an update to version ${version + 1} gave ${replyText(right)}, and the file has version ${now ?? '?'} now.`;
-  verdicts.hold(
+  results.check(
     'versions-checked',
     problem,
     `With version ${version} stored, versions ${listed(wrong)} were refused and ${version + 1} was applied.`,
   );
 }
 
-async function mapOf(lab: Lab, verdicts: Verdicts, leader: Subject): Promise<void> {
+async function mapOf(harness: RpcHarness, results: StepResults, leader: Subject): Promise<void> {
   const lists = [['e5', 'f6', 'g7'], ['only one'], [1, 2, 3]] as const;
-  const files = lists.map(() => lab.newFile());
+  const files = lists.map(() => harness.newFile());
   for (const [place, list] of lists.entries()) await leader.update(files[place] ?? '', 1, list);
   const reply = await leader.map();
   if (reply.kind === 'silent' || reply.kind === 'fault') {
     const summary = `getfileinfomap at the leader, server ${leader.id}, gave ${replyText(reply)}.`;
-    verdicts.fail('map-form', summary);
-    verdicts.fail('hashes-returned', summary);
+    results.fail('map-form', summary);
+    results.fail('hashes-returned', summary);
     return;
   }
   const form = mapProblem(reply.value);
   const wrong = lists.flatMap((list, place) => wrongEntry(reply, files[place] ?? '', list));
   // A hash list that is not a list is reported as such, not as a problem of the map.
   const isListProblem = form?.includes('as the hash list') === true;
-  verdicts.hold(
+  results.check(
     'map-form',
     form === undefined || isListProblem ? undefined : `The answer of getfileinfomap ${form}.`,
     'getfileinfomap gave name -> [version, hash list].',
   );
   if (form !== undefined && !isListProblem) {
-    verdicts.rest(['hashes-returned'], 'The hash lists cannot be read, because the map has the wrong form.');
+    results.notReached(
+      ['hashes-returned'],
+      'The hash lists cannot be read, because the map has the wrong form.',
+    );
     return;
   }
-  verdicts.hold(
+  results.check(
     'hashes-returned',
     isListProblem ? `The answer of getfileinfomap ${form}.` : wrong[0],
     'Hash lists of strings and of numbers came back as they were written.',
@@ -231,10 +244,10 @@ function wrongEntry(reply: Reply, file: string, list: readonly unknown[]): strin
     : [`"${file}" was written with ${inWords(list)}, and the map has ${inWords(entry.hashList)}.`];
 }
 
-async function oneOfConcurrent(lab: Lab, verdicts: Verdicts, leader: Subject): Promise<void> {
+async function oneOfConcurrent(harness: RpcHarness, results: StepResults, leader: Subject): Promise<void> {
   let problem: string | undefined;
   for (let round = 0; round < ROUNDS && problem === undefined; round += 1) {
-    const file = lab.newFile();
+    const file = harness.newFile();
     const replies = await Promise.all(
       Array.from({ length: AT_ONCE }, (_, client) => leader.update(file, 1, [`client${client}`])),
     );
@@ -250,7 +263,7 @@ async function oneOfConcurrent(lab: Lab, verdicts: Verdicts, leader: Subject): P
     else if (unclear.some(({ kind }) => kind !== 'value'))
       problem = `Of ${AT_ONCE} updates of "${file}" at the same moment, one gave ${replyText(unclear[0] ?? replies[0] ?? { kind: 'silent', text: 'no answer', ms: 0 })}.`;
   }
-  verdicts.hold(
+  results.check(
     'one-of-concurrent',
     problem,
     `In ${ROUNDS} rounds of ${AT_ONCE} updates at the same moment, exactly one was applied each time.`,
@@ -262,17 +275,17 @@ const DYING_MS = 300;
 /** A call to a method that does not exist. */
 export const unknownMethod: Step = {
   title: 'A method that does not exist is called',
-  judges: ['unknown-method'],
-  async perform(lab, verdicts) {
-    await lab.settle();
-    const subject = lab.subject(0);
+  assertionIds: ['unknown-method'],
+  async perform(harness, results) {
+    await harness.settle();
+    const subject = harness.subject(0);
     const reply = await subject.call('noSuchMethod');
     await sleep(DYING_MS);
     const after = await subject.call('isCrashed');
-    const isRunning = lab.cluster.process(0)?.isRunning === true;
+    const isRunning = harness.cluster.process(0)?.isRunning === true;
     if (reply.kind === 'value')
-      verdicts.remark('unknown-method', `The call gave ${replyText(reply)}; it should end in a fault.`);
-    verdicts.hold(
+      results.remark('unknown-method', `The call gave ${replyText(reply)}; it should end in a fault.`);
+    results.check(
       'unknown-method',
       !isRunning
         ? 'The process of server 0 exited after a call of surfstore.noSuchMethod.'

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { asTruth, replyText, updateSays } from '../subject/reply.js';
 import { OWN_CALL_MS, until, type Subject } from '../subject/subject.js';
-import { StepEnded, type Lab } from './lab.js';
+import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import { otherLeader, limitText } from './starts.js';
-import { notAFault, unacknowledgedText, type Step, type Verdicts } from './step.js';
+import { notAFault, unacknowledgedText, type Step, type StepResults } from './step.js';
 
 const CATCH_UP_MS = 2_000;
 const SLOW_MS = 1_000;
@@ -14,12 +14,12 @@ const QUIET_TRIES = 3;
 /** How long one server of five is watched on its own, when it cannot be elected. */
 const ALONE_MS = 700;
 /** The old leader may be re-elected, so only frequent polling reveals a gap without a leader. */
-const QUIET_LOOK_MS = 120;
+const QUIET_POLL_MS = 120;
 
 /** A follower is crashed by its hook, and restored. */
 export const followerCrash: Step = {
   title: 'A follower is crashed and restored',
-  judges: [
+  assertionIds: [
     'hooks-form',
     'crash-state',
     'crashed-refuses',
@@ -28,21 +28,21 @@ export const followerCrash: Step = {
     'catches-up',
     'restored-is-quiet',
   ],
-  async perform(lab, verdicts) {
-    const leader = await lab.settle();
-    const [follower] = lab.followersOf(leader);
+  async perform(harness, results) {
+    const leader = await harness.settle();
+    const [follower] = harness.followersOf(leader);
     if (follower === undefined) throw new StepEnded('There is no follower.');
-    const file = lab.newFile();
+    const file = harness.newFile();
     const first = await leader.update(file, 1, ['before']);
     await until(CATCH_UP_MS, async () => ((await follower.version(file)) === 1 ? true : undefined));
     const before = await follower.version(file);
-    await crashed(verdicts, follower);
-    await refuses(verdicts, follower, file);
+    await crashed(results, follower);
+    await refuses(results, follower, file);
     const written = await leader.update(file, 2, ['meanwhile']);
     await sleep(CRASHED_MS);
     const during = await follower.version(file);
     if (updateSays(written) === 'applied')
-      verdicts.hold(
+      results.check(
         'stands-still',
         during === before
           ? undefined
@@ -50,24 +50,24 @@ export const followerCrash: Step = {
         `Server ${follower.id} kept version ${before ?? '?'} while the others went on to 2.`,
       );
     else
-      verdicts.rest(
+      results.notReached(
         ['stands-still'],
         `This needs an update while server ${follower.id} is crashed, and updatefile("${file}", 2, ["meanwhile"]) at the leader, server ${leader.id}, gave ${replyText(written)}; version 1 before it gave ${replyText(first)}.`,
       );
-    await restored(verdicts, follower);
-    await catchesUp(lab, verdicts, follower, file);
-    await isQuiet(lab, verdicts);
+    await restored(results, follower);
+    await catchesUp(harness, results, follower, file);
+    await isQuiet(harness, results);
   },
 };
 
-async function crashed(verdicts: Verdicts, follower: Subject): Promise<void> {
+async function crashed(results: StepResults, follower: Subject): Promise<void> {
   const form: string[] = [];
   for (const method of ['isLeader', 'isCrashed']) {
     const reply = await follower.call(method);
     if (reply.kind !== 'value' || asTruth(reply) === undefined)
       form.push(`${method} gave ${replyText(reply)}, neither True nor False`);
     else if (typeof reply.value !== 'boolean')
-      verdicts.remark('hooks-form', `${method} gave ${replyText(reply)}; it should return True or False.`);
+      results.remark('hooks-form', `${method} gave ${replyText(reply)}; it should return True or False.`);
   }
   const crash = await follower.call('crash');
   if (crash.kind !== 'value') form.push(`crash gave ${replyText(crash)}`);
@@ -81,12 +81,12 @@ async function crashed(verdicts: Verdicts, follower: Subject): Promise<void> {
   await says('isLeader', false);
   await follower.call('crash');
   await says('isCrashed', true);
-  verdicts.hold(
+  results.check(
     'crash-state',
     problems[0],
     'isCrashed was True and isLeader False, and a second crash changed nothing.',
   );
-  verdicts.hold(
+  results.check(
     'hooks-form',
     form[0] === undefined ? undefined : `${form[0]}.`,
     'isLeader and isCrashed gave True or False, crash and restore answered.',
@@ -94,7 +94,7 @@ async function crashed(verdicts: Verdicts, follower: Subject): Promise<void> {
   if (problems.length > 0) throw new StepEnded(problems[0] ?? '');
 }
 
-async function refuses(verdicts: Verdicts, follower: Subject, file: string): Promise<void> {
+async function refuses(results: StepResults, follower: Subject, file: string): Promise<void> {
   const name = `at server ${follower.id}, which is crashed,`;
   const problem =
     notAFault(await follower.update(file, 2, ['no'], OWN_CALL_MS), `updatefile ${name}`) ??
@@ -103,14 +103,14 @@ async function refuses(verdicts: Verdicts, follower: Subject, file: string): Pro
   const versionProblem =
     version.kind === 'value' ? undefined : `tester_getversion ${name} gave ${replyText(version)}`;
   const wrong = problem ?? versionProblem;
-  verdicts.hold(
+  results.check(
     'crashed-refuses',
     wrong === undefined ? undefined : `${wrong}.`,
     'Updates and reads ended in a fault, and tester_getversion was answered.',
   );
 }
 
-async function restored(verdicts: Verdicts, follower: Subject): Promise<void> {
+async function restored(results: StepResults, follower: Subject): Promise<void> {
   const restore = await follower.call('restore');
   const first = await follower.call('isCrashed');
   const problem =
@@ -119,40 +119,45 @@ async function restored(verdicts: Verdicts, follower: Subject): Promise<void> {
       : asTruth(first) === false
         ? undefined
         : `Server ${follower.id} was restored, and the first call after it, isCrashed, gave ${replyText(first)}.`;
-  verdicts.hold('restored-answers', problem, 'restore answered, and isCrashed was False at once.');
+  results.check('restored-answers', problem, 'restore answered, and isCrashed was False at once.');
 }
 
-async function catchesUp(lab: Lab, verdicts: Verdicts, follower: Subject, file: string): Promise<void> {
+async function catchesUp(
+  harness: RpcHarness,
+  results: StepResults,
+  follower: Subject,
+  file: string,
+): Promise<void> {
   const since = performance.now();
-  const caught = await until(CATCH_UP_MS * lab.allowance, async () =>
+  const caught = await until(CATCH_UP_MS * harness.allowance, async () =>
     (await follower.version(file)) === 2 ? true : undefined,
   );
   const ms = Math.round(performance.now() - since);
-  if (caught === true && ms > SLOW_MS * lab.allowance)
-    verdicts.remark('catches-up', 'Some other test programs wait for only one second.');
+  if (caught === true && ms > SLOW_MS * harness.allowance)
+    results.remark('catches-up', 'Some other test programs wait for only one second.');
   const version = caught === true ? 2 : await follower.version(file);
-  verdicts.hold(
+  results.check(
     'catches-up',
     caught === true
       ? undefined
-      : `Server ${follower.id} was restored ${limitText(lab, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
+      : `Server ${follower.id} was restored ${limitText(harness, CATCH_UP_MS)} ago and has version ${version ?? '?'} of "${file}"; the others have 2.`,
     `The restored server had the latest version after ${ms} ms.`,
   );
 }
 
 /** Up to three times, as an election may be a coincidence. */
-async function isQuiet(lab: Lab, verdicts: Verdicts): Promise<void> {
+async function isQuiet(harness: RpcHarness, results: StepResults): Promise<void> {
   const changes: string[] = [];
   for (let tries = 0; tries < QUIET_TRIES; tries += 1) {
-    const leader = await lab.settle();
-    const follower = lab.followersOf(leader).at(-1);
+    const leader = await harness.settle();
+    const follower = harness.followersOf(leader).at(-1);
     if (follower === undefined) return;
     await follower.call('crash');
     await sleep(CRASHED_MS);
     await follower.call('restore');
-    const change = await otherLeader(lab, leader.id, QUIET_MS, QUIET_LOOK_MS);
+    const change = await otherLeader(harness, leader.id, QUIET_MS, QUIET_POLL_MS);
     if (change === undefined) {
-      verdicts.pass(
+      results.pass(
         'restored-is-quiet',
         `Server ${leader.id} remained the leader when server ${follower.id} came back.`,
       );
@@ -160,7 +165,7 @@ async function isQuiet(lab: Lab, verdicts: Verdicts): Promise<void> {
     }
     changes.push(`server ${leader.id} was the leader, server ${follower.id} came back, and ${change}`);
   }
-  verdicts.fail(
+  results.fail(
     'restored-is-quiet',
     `Each of ${QUIET_TRIES} times that a follower was crashed and restored, the leader was replaced: its term grew or its election timer ran while it was crashed (${changes.join('; ')}).`,
   );
@@ -170,30 +175,30 @@ async function isQuiet(lab: Lab, verdicts: Verdicts): Promise<void> {
 export const leaderCrash: Step = {
   title: 'The leader is crashed and restored',
   // The election of a successor is checked later, when leader after leader is crashed; here only if there is none.
-  judges: ['survives-leader', 'restored-follows'],
-  async perform(lab, verdicts) {
-    const old = await lab.settle();
-    const file = lab.newFile();
+  assertionIds: ['survives-leader', 'restored-follows'],
+  async perform(harness, results) {
+    const old = await harness.settle();
+    const file = harness.newFile();
     const written = await old.update(file, 1, ['acknowledged']);
     await old.call('crash');
-    const next = await lab.leader((id) => id !== old.id);
+    const next = await harness.leader((id) => id !== old.id);
     if (next === undefined) {
-      verdicts.fail(
+      results.fail(
         'next-leader',
-        `The leader, server ${old.id}, was crashed; no other server became the leader within ${limitText(lab)}.`,
+        `The leader, server ${old.id}, was crashed; no other server became the leader within ${limitText(harness)}.`,
       );
       await old.call('restore');
       throw new StepEnded('No new leader was elected after the leader was crashed.');
     }
-    if (updateSays(written) === 'applied') await survives(lab, verdicts, next.leader, file);
-    else verdicts.rest(['survives-leader'], unacknowledgedText(file, old, written));
+    if (updateSays(written) === 'applied') await survives(harness, results, next.leader, file);
+    else results.notReached(['survives-leader'], unacknowledgedText(file, old, written));
     // A restored leader that wrongly carries on stops once it hears of its successor, so the others are crashed first.
-    const others = lab.followersOf(old);
+    const others = harness.followersOf(old);
     for (const other of others) await other.call('crash');
     await old.call('restore');
-    const led = await lab.anyLeaderWithin([old], ALONE_MS);
+    const led = await harness.anyLeaderWithin([old], ALONE_MS);
     const says = await old.call('isLeader');
-    verdicts.hold(
+    results.check(
       'restored-follows',
       led === undefined
         ? undefined
@@ -204,9 +209,14 @@ export const leaderCrash: Step = {
   },
 };
 
-async function survives(lab: Lab, verdicts: Verdicts, next: Subject, file: string): Promise<void> {
+async function survives(
+  harness: RpcHarness,
+  results: StepResults,
+  next: Subject,
+  file: string,
+): Promise<void> {
   // An entry of the old term may only be committed with the first one of the new term.
-  const other = await next.update(lab.newFile(), 1, ['first of the new leader']);
+  const other = await next.update(harness.newFile(), 1, ['first of the new leader']);
   const version = await next.version(file);
   const reply = await next.update(file, 2, ['after the crash']);
   const problem =
@@ -217,7 +227,7 @@ async function survives(lab: Lab, verdicts: Verdicts, next: Subject, file: strin
         : other.kind !== 'value'
           ? `The first update at the next leader, server ${next.id}, gave ${replyText(other)}.`
           : undefined;
-  verdicts.hold(
+  results.check(
     'survives-leader',
     problem,
     `The next leader, server ${next.id}, had version 1 and accepted version 2.`,

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Lab } from './lab.js';
-import { judgeProcessorUse, processorUse, sampleProcessors } from './processorUse.js';
+import type { RpcHarness } from './rpcHarness.js';
+import { checkProcessorUse, processorUse, sampleProcessors } from './processorUse.js';
 import { otherLeader } from './starts.js';
-import type { Step, Verdicts } from './step.js';
+import type { Step, StepResults } from './step.js';
 
 /** Long enough for a leader that forgets its followers every few seconds. */
 const IDLE_MS = 4_500;
-const SECOND_LOOK_MS = 9_000;
+const SECOND_WATCH_MS = 9_000;
 const LINES_MAX = 50;
 
 /** Limits that an instructor may change. */
@@ -19,48 +19,49 @@ export interface IdleLimits {
 export function idle(limits: IdleLimits): Step {
   return {
     title: 'The cluster is idle',
-    judges: ['stable', 'few-rpcs', 'little-cpu', 'little-log'],
-    async perform(lab, verdicts) {
-      const leader = await lab.settle();
+    assertionIds: ['stable', 'few-rpcs', 'little-cpu', 'little-log'],
+    async perform(harness, results) {
+      const leader = await harness.settle();
       await sleep(300);
-      const before = measure(lab);
-      const processors = sampleProcessors(lab);
-      const first = await otherLeader(lab, leader.id, IDLE_MS);
-      const after = measure(lab);
-      const use = processorUse(processors, sampleProcessors(lab));
+      const before = measure(harness);
+      const processors = sampleProcessors(harness);
+      const first = await otherLeader(harness, leader.id, IDLE_MS);
+      const after = measure(harness);
+      const use = processorUse(processors, sampleProcessors(harness));
       if (first !== undefined) {
-        lab.noteLoss(`server ${leader.id} was the leader of the idle cluster, and ${first}`);
+        harness.noteLoss(`server ${leader.id} was the leader of the idle cluster, and ${first}`);
         // A stall of the machine happens once; a bug recurs if it is watched for long enough.
-        const again = await lab.settle();
-        const changed = await otherLeader(lab, again.id, SECOND_LOOK_MS);
+        const again = await harness.settle();
+        const changed = await otherLeader(harness, again.id, SECOND_WATCH_MS);
         if (changed !== undefined)
-          lab.noteLoss(`server ${again.id} was the leader of the idle cluster, and ${changed}`);
+          harness.noteLoss(`server ${again.id} was the leader of the idle cluster, and ${changed}`);
       }
-      judgeLosses(lab, verdicts);
+      checkStableLeader(harness, results);
       const seconds = (after.at - before.at) / 1_000;
       const rates = after.servers.map(({ received, logSize }, id) => {
         const then = before.servers[id];
         return {
           id,
           rpcs: (received - (then?.received ?? 0)) / seconds,
-          lines: lab.cluster.log(id).linesBetween(then?.logSize ?? 0, logSize) / seconds,
+          lines: harness.cluster.log(id).linesBetween(then?.logSize ?? 0, logSize) / seconds,
         };
       });
       const rpcs = most(rates, ({ rpcs: rate }) => rate);
       for (const { id, rpcs: rate } of rates)
-        lab.say(`server ${id} received ${rate.toFixed(1)} calls a second`);
-      verdicts.hold(
+        harness.addTrace(`server ${id} received ${rate.toFixed(1)} calls a second`);
+      results.check(
         'few-rpcs',
         rpcs.value > limits.rpcsPerSecond
           ? `Server ${rpcs.id} received ${rpcs.value.toFixed(1)} calls a second from the others; ${limits.rpcsPerSecond} are allowed.`
           : undefined,
         `At most ${rpcs.value.toFixed(1)} calls a second to one server; ${limits.rpcsPerSecond} are allowed.`,
       );
-      lab.takeTrace();
-      await judgeProcessorUse(lab, verdicts, use);
+      harness.takeTrace();
+      await checkProcessorUse(harness, results, use);
       const lines = most(rates, ({ lines: rate }) => rate);
-      if (lines.value > LINES_MAX) for (const line of lab.cluster.log(lines.id).tail(5)) lab.say(line);
-      verdicts.hold(
+      if (lines.value > LINES_MAX)
+        for (const line of harness.cluster.log(lines.id).tail(5)) harness.addTrace(line);
+      results.check(
         'little-log',
         lines.value > LINES_MAX
           ? `Server ${lines.id} wrote ${Math.round(lines.value)} lines a second to its log while the cluster was idle; ${LINES_MAX} are allowed.`
@@ -72,11 +73,11 @@ export function idle(limits: IdleLimits): Step {
 }
 
 /** Checks `stable`. Later steps call it again: a second unexplained loss of the leader, in any step, fails it. */
-export function judgeLosses(lab: Lab, verdicts: Verdicts): void {
-  const [first, second] = lab.leadersLost;
+export function checkStableLeader(harness: RpcHarness, results: StepResults): void {
+  const [first, second] = harness.leadersLost;
   if (first !== undefined && second === undefined)
-    verdicts.remark('stable', `The leader was lost once, although no fault was injected: ${first}.`);
-  verdicts.hold(
+    results.remark('stable', `The leader was lost once, although no fault was injected: ${first}.`);
+  results.check(
     'stable',
     second === undefined
       ? undefined
@@ -93,11 +94,11 @@ interface TrafficSample {
   }[];
 }
 
-function measure(lab: Lab): TrafficSample {
-  const counts = lab.cluster.messageCounts();
-  const servers = lab.subjects.map(({ id }) => ({
+function measure(harness: RpcHarness): TrafficSample {
+  const counts = harness.cluster.messageCounts();
+  const servers = harness.subjects.map(({ id }) => ({
     received: counts.get(id) ?? 0,
-    logSize: lab.cluster.log(id).size,
+    logSize: harness.cluster.log(id).size,
   }));
   return { at: performance.now(), servers };
 }

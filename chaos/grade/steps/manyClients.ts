@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { createFolder, writeRun } from '../../output/files.js';
 import { runChaos } from '../../run.js';
 import type { CheckResult, VerdictName } from '../../../lab/runRecord.js';
-import type { Step as StoryStep } from '../../scenarios/scenario.js';
+import type { Step as ScenarioStep } from '../../scenarios/scenario.js';
 import type { Consistency } from '../assertions/assertion.js';
-import type { ExamRun } from '../examRun.js';
+import type { GradingRun } from '../gradingRun.js';
 import type { Finding, Step } from './step.js';
 
 const CLIENTS = 6;
@@ -12,7 +12,7 @@ const FILES = 3;
 const DETAILS_MAX = 12;
 
 /** All faults that a server of the assignment must survive, and one that it is not told about: a pause. */
-const story: readonly StoryStep[] = [
+const scenarioSteps: readonly ScenarioStep[] = [
   { wait: 1.5 },
   { crash: 'leader' },
   { wait: 3 },
@@ -53,25 +53,25 @@ const canFail: Partial<Record<VerdictName, string>> = {
 };
 
 /** Many clients under faults, verified by the checks of the chaos monkey. */
-export function manyClients(run: ExamRun): Step {
+export function manyClients(run: GradingRun): Step {
   return {
     title: 'Many clients under faults',
-    judges: Object.values(decides),
-    async perform(lab, verdicts) {
+    assertionIds: Object.values(decides),
+    async perform(harness, results) {
       const { seed, command, interrupted, out, consistency } = run.options;
       // The linked page belongs to the attempt that counts, which is the last one.
       run.concurrent = undefined;
-      for (const { id } of lab.subjects) await lab.cluster.start(id);
-      await lab.leader();
-      const { record } = await runChaos(lab.cluster, {
+      for (const { id } of harness.subjects) await harness.cluster.start(id);
+      await harness.leader();
+      const { record } = await runChaos(harness.cluster, {
         program: 'surfstore grade',
         scenario: 'many clients under faults',
         shows:
           'Clients write and read continuously. The leader, a follower and a majority are crashed and restored, the leader is ' +
           'paused for three seconds, and all servers are crashed at once.',
-        steps: story,
+        steps: scenarioSteps,
         repeats: false,
-        breaksOff: false,
+        stopsOnTime: false,
         seed,
         durationMs: 60_000,
         clients: CLIENTS,
@@ -90,8 +90,8 @@ export function manyClients(run: ExamRun): Step {
       createFolder(folder);
       writeRun(folder, record);
       run.concurrent = record;
-      const lastWords = lab.cluster.lastWords();
-      verdicts.judgeTogether(
+      const lastWords = harness.cluster.lastWords();
+      results.recordTogether(
         new Map(record.checks.flatMap((check) => findingsOf(check, consistency, lastWords))),
       );
     },

@@ -2,13 +2,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { entryOf, mapProblem, replyText, updateSays, type Reply } from '../subject/reply.js';
 import type { Subject } from '../subject/subject.js';
-import { ELECTION_MS, StepEnded, type Lab } from './lab.js';
+import { ELECTION_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
-import type { Step, Verdicts } from './step.js';
+import type { Step, StepResults } from './step.js';
 
 /** Some servers give up waiting after a few seconds and report success. */
 const WAIT_MS = 5_500;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** A call that must block. */
 interface BlockedCall {
@@ -22,12 +22,12 @@ interface BlockedCall {
 /** The leader is left without a majority, and is called. */
 export const noMajority: Step = {
   title: 'The leader has no majority',
-  judges: ['update-waits', 'map-waits', 'refusal-waits', 'others-served', 'waiting-ends'],
-  async perform(lab, verdicts) {
-    const leader = await lab.settle();
-    const [file, stored] = [lab.newFile(), lab.newFile()];
+  assertionIds: ['update-waits', 'map-waits', 'refusal-waits', 'others-served', 'waiting-ends'],
+  async perform(harness, results) {
+    const leader = await harness.settle();
+    const [file, stored] = [harness.newFile(), harness.newFile()];
     await leader.update(stored, 1, ['stored']);
-    const down = lab.followersOf(leader).slice(0, lab.subjects.length - lab.majority + 1);
+    const down = harness.followersOf(leader).slice(0, harness.subjects.length - harness.majority + 1);
     for (const follower of down) {
       const crash = await follower.call('crash');
       if (crash.kind !== 'value')
@@ -38,26 +38,26 @@ export const noMajority: Step = {
       wait(
         'update-waits',
         `updatefile("${file}", 1, ["waits"])`,
-        leader.update(file, 1, ['waits'], PATIENCE_MS),
+        leader.update(file, 1, ['waits'], TIMEOUT_MS),
       ),
-      wait('map-waits', 'getfileinfomap()', leader.map(PATIENCE_MS)),
+      wait('map-waits', 'getfileinfomap()', leader.map(TIMEOUT_MS)),
       wait(
         'refusal-waits',
         `updatefile("${stored}", 7, ["wrong"])`,
-        leader.update(stored, 7, ['wrong'], PATIENCE_MS),
+        leader.update(stored, 7, ['wrong'], TIMEOUT_MS),
       ),
     ];
-    await othersServed(verdicts, { leader, down, file });
+    await othersServed(results, { leader, down, file });
     await sleep(WAIT_MS / 2);
     for (const { id, name, reply } of calls) {
-      const early = reply === undefined ? undefined : earlyText(lab, leader, down, name, reply);
-      verdicts.hold(
+      const early = reply === undefined ? undefined : earlyText(harness, leader, down, name, reply);
+      results.check(
         id,
         early,
-        `${name} still waited after ${seconds(WAIT_MS)} with ${lab.subjects.length - down.length} of ${lab.subjects.length} servers up.`,
+        `${name} still waited after ${seconds(WAIT_MS)} with ${harness.subjects.length - down.length} of ${harness.subjects.length} servers up.`,
       );
     }
-    await ending(lab, verdicts, { leader, back: down[0], calls, file, stored });
+    await ending(harness, results, { leader, back: down[0], calls, file, stored });
   },
 };
 
@@ -67,13 +67,19 @@ function wait(id: string, name: string, promise: Promise<Reply>): BlockedCall {
   return waiting;
 }
 
-function earlyText(lab: Lab, leader: Subject, down: readonly Subject[], name: string, reply: Reply): string {
-  const up = lab.subjects.length - down.length;
-  return `${name} at the leader, server ${leader.id}, gave ${replyText(reply)} after ${seconds(reply.ms, 1)}, with ${up} of ${lab.subjects.length} servers up: it has to wait for a majority.`;
+function earlyText(
+  harness: RpcHarness,
+  leader: Subject,
+  down: readonly Subject[],
+  name: string,
+  reply: Reply,
+): string {
+  const up = harness.subjects.length - down.length;
+  return `${name} at the leader, server ${leader.id}, gave ${replyText(reply)} after ${seconds(reply.ms, 1)}, with ${up} of ${harness.subjects.length} servers up: it has to wait for a majority.`;
 }
 
 async function othersServed(
-  verdicts: Verdicts,
+  results: StepResults,
   { leader, down, file }: { leader: Subject; down: readonly Subject[]; file: string },
 ): Promise<void> {
   await sleep(300);
@@ -95,7 +101,7 @@ async function othersServed(
       : (early ?? 0) > 0
         ? `Server ${leader.id} reports version ${early ?? 0} of "${file}", which no majority has: tester_getversion must return the committed version.`
         : undefined;
-  verdicts.hold(
+  results.check(
     'others-served',
     problem,
     `isLeader, isCrashed and tester_getversion were answered while calls waited.`,
@@ -111,13 +117,13 @@ interface BlockedState {
 }
 
 async function ending(
-  lab: Lab,
-  verdicts: Verdicts,
+  harness: RpcHarness,
+  results: StepResults,
   { leader, back, calls, file, stored }: BlockedState,
 ): Promise<void> {
   const waiting = calls.filter(({ reply }) => reply === undefined);
   if (waiting.length === 0) {
-    verdicts.rest(
+    results.notReached(
       ['waiting-ends'],
       'This needs a call that waits for a majority, and all were answered without one.',
     );
@@ -125,19 +131,19 @@ async function ending(
   }
   await back?.call('restore');
   const since = performance.now();
-  const limitMs = ELECTION_MS * lab.allowance;
+  const limitMs = ELECTION_MS * harness.allowance;
   await Promise.race([Promise.all(waiting.map(({ promise }) => promise)), sleep(limitMs)]);
   const ms = Math.round(performance.now() - since);
-  const [later = leader.id] = await lab.leaders();
+  const [later = leader.id] = await harness.leaders();
   const problem = waiting
-    .map((call) => endProblem(lab, call, { file, stored, hasSameLeader: later === leader.id }))
+    .map((call) => endProblem(harness, call, { file, stored, hasSameLeader: later === leader.id }))
     .find((each) => each !== undefined);
   if (later !== leader.id)
-    verdicts.remark(
+    results.remark(
       'waiting-ends',
       `Server ${later} became the leader meanwhile, so the waiting calls are allowed to end in a fault.`,
     );
-  verdicts.hold(
+  results.check(
     'waiting-ends',
     problem,
     `The calls that waited were answered ${ms} ms after a majority was back.`,
@@ -145,11 +151,12 @@ async function ending(
 }
 
 function endProblem(
-  lab: Lab,
+  harness: RpcHarness,
   { id, name, reply }: BlockedCall,
   { file, stored, hasSameLeader }: { file: string; stored: string; hasSameLeader: boolean },
 ): string | undefined {
-  if (reply === undefined) return `${name} still had no answer ${limitText(lab)} after a majority was back.`;
+  if (reply === undefined)
+    return `${name} still had no answer ${limitText(harness)} after a majority was back.`;
   if (reply.kind !== 'value') return hasSameLeader ? `${name} ended in ${replyText(reply)}.` : undefined;
   // An answer that is neither True nor False, or is not a map, is left to the assertions on the form of answers.
   if (id === 'update-waits' && updateSays(reply) === 'refused')

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { listed } from '../../../src/util/format.js';
 import type { Subject } from '../subject/subject.js';
-import { StepEnded, type Lab } from './lab.js';
+import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import type { Step } from './step.js';
 
 /** The time for an uncommittable entry to reach the servers that it can: two heartbeats of half a second. */
 const SPREAD_MS = 1_100;
 const SETTLE_MS = 1_500;
-const PATIENCE_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 
 /**
  * Figure 8 of the paper, brought about by six crashes. In the log of each server, `a` of term 1 and `b` of term 2:
@@ -25,59 +25,59 @@ const PATIENCE_MS = 20_000;
  */
 export const oldTerms: Step = {
   title: 'Figure 8 of the paper',
-  judges: ['old-terms'],
-  async perform(lab, verdicts) {
-    const first = await lab.settle();
-    const [second, ...others] = lab.followersOf(first);
+  assertionIds: ['old-terms'],
+  async perform(harness, results) {
+    const first = await harness.settle();
+    const [second, ...others] = harness.followersOf(first);
     if (second === undefined || others.length !== 3) throw new StepEnded('Figure 8 needs five servers.');
-    const [fileA, fileB] = [lab.newFile(), lab.newFile()];
+    const [fileA, fileB] = [harness.newFile(), harness.newFile()];
 
-    lab.say('1. the first leader reaches one other server only');
+    harness.addTrace('1. the first leader reaches one other server only');
     await crash(others);
     // The answer is not awaited: the call ends when its server is crashed.
-    void first.update(fileA, 1, ['a'], PATIENCE_MS);
+    void first.update(fileA, 1, ['a'], TIMEOUT_MS);
     await sleep(SPREAD_MS);
     await crash([first, second]);
 
-    lab.say('2. one of the others becomes the leader, and its entry reaches no other server');
+    harness.addTrace('2. one of the others becomes the leader, and its entry reaches no other server');
     await restore(others);
-    const third = (await lab.leader((id) => others.some((other) => other.id === id)))?.leader;
-    if (third === undefined) throw noneLed(lab, others);
+    const third = (await harness.leader((id) => others.some((other) => other.id === id)))?.leader;
+    if (third === undefined) throw noneLed(harness, others);
     const [fourth, fifth] = others.filter(({ id }) => id !== third.id);
     if (fourth === undefined || fifth === undefined) throw new StepEnded('Figure 8 needs five servers.');
     await sleep(300);
     await crash([fourth, fifth]);
-    void third.update(fileB, 1, ['b'], PATIENCE_MS);
+    void third.update(fileB, 1, ['b'], TIMEOUT_MS);
     await sleep(300);
     await crash([third]);
 
-    lab.say(
+    harness.addTrace(
       '3. a server with the entry of the first leader becomes the leader, and the entry reaches a majority',
     );
     await restore([first, second, fourth]);
-    const again = await lab.leader((id) => [first.id, second.id, fourth.id].includes(id));
-    if (again === undefined) throw noneLed(lab, [first, second, fourth]);
+    const again = await harness.leader((id) => [first.id, second.id, fourth.id].includes(id));
+    if (again === undefined) throw noneLed(harness, [first, second, fourth]);
     await sleep(SETTLE_MS);
-    const holders = await withVersion(lab, fileA);
+    const holders = await withVersion(harness, fileA);
     if (holders.length === 0) {
-      verdicts.pass(
+      results.pass(
         'old-terms',
         'An entry of an earlier term reached a majority, and was not committed for that reason alone.',
       );
       return;
     }
 
-    lab.say(
+    harness.addTrace(
       '4. the servers with that entry are crashed, and the server with the later term becomes the leader',
     );
     await crash([first, second, fourth]);
     await restore([third, fourth, fifth]);
-    const last = await lab.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
-    if (last === undefined) throw noneLed(lab, [third, fourth, fifth]);
-    await last.leader.update(lab.newFile(), 1, ['c']);
+    const last = await harness.leader((id) => [third.id, fourth.id, fifth.id].includes(id));
+    if (last === undefined) throw noneLed(harness, [third, fourth, fifth]);
+    await last.leader.update(harness.newFile(), 1, ['c']);
     await sleep(SETTLE_MS);
     const version = await last.leader.version(fileA);
-    verdicts.hold(
+    results.check(
       'old-terms',
       version === 1
         ? undefined
@@ -87,10 +87,10 @@ export const oldTerms: Step = {
   },
 };
 
-function noneLed(lab: Lab, restored: readonly Subject[]): StepEnded {
+function noneLed(harness: RpcHarness, restored: readonly Subject[]): StepEnded {
   const ids = restored.map(({ id }) => id).sort();
   return new StepEnded(
-    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them became the leader within ${limitText(lab)}.`,
+    `Servers ${listed(ids)} were restored while the other two stayed crashed, and none of them became the leader within ${limitText(harness)}.`,
   );
 }
 
@@ -102,7 +102,7 @@ async function restore(subjects: readonly Subject[]): Promise<void> {
   for (const subject of subjects) await subject.call('restore');
 }
 
-async function withVersion(lab: Lab, file: string): Promise<number[]> {
-  const versions = await Promise.all(lab.subjects.map((subject) => subject.version(file)));
+async function withVersion(harness: RpcHarness, file: string): Promise<number[]> {
+  const versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
   return versions.flatMap((version, id) => (version === 1 ? [id] : []));
 }

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { processorShare } from '../machine.js';
 import type { ProcessorTime } from '../subject/subjectProcess.js';
-import type { Lab } from './lab.js';
-import type { Verdicts } from './step.js';
+import type { RpcHarness } from './rpcHarness.js';
+import type { StepResults } from './step.js';
 
 /** The largest share of one processor that each server may use. */
 const SHARE_MAX = 0.2;
@@ -11,8 +11,8 @@ const OF_BUSY_SHARE_MAX = 0.5;
 /** If a busy loop gets less than this, threads that wait cannot be told from those that spin. */
 const BUSY_SHARE_MIN = 0.1;
 /** A runtime that warms up is busy for a few seconds; a spinning loop is busy forever. */
-const LATER_LOOKS = 2;
-const LOOK_MS = 3_000;
+const LATER_SAMPLES = 2;
+const SAMPLE_MS = 3_000;
 /** The just-in-time compilers of HotSpot, Graal, OpenJ9 and .NET, as Linux names their threads. */
 const COMPILER_THREAD = /^(?:C[12] Compiler|JVMCI|JIT Comp|\.NET Tiered)/;
 
@@ -29,8 +29,8 @@ interface Use {
   readonly busiestThread: number;
 }
 
-export function sampleProcessors(lab: Lab): ProcessorSample {
-  const servers = lab.subjects.map(({ id }) => lab.cluster.process(id)?.processorTime());
+export function sampleProcessors(harness: RpcHarness): ProcessorSample {
+  const servers = harness.subjects.map(({ id }) => harness.cluster.process(id)?.processorTime());
   return { at: performance.now(), servers };
 }
 
@@ -65,29 +65,29 @@ export function processorProblem(uses: readonly Use[], busyShare: number): strin
 }
 
 /** Checks `little-cpu` by the use that was observed; if that is too much, by later samples. */
-export async function judgeProcessorUse(
-  lab: Lab,
-  verdicts: Verdicts,
+export async function checkProcessorUse(
+  harness: RpcHarness,
+  results: StepResults,
   first: readonly Use[] | undefined,
 ): Promise<void> {
   let uses = first;
-  for (let look = 0; uses !== undefined; look += 1) {
+  for (let sample = 0; uses !== undefined; sample += 1) {
     const busyShare = processorShare();
     if (busyShare < BUSY_SHARE_MIN) {
-      verdicts.notMeasured('little-cpu', 'This machine is too busy to measure CPU use.');
+      results.notMeasured('little-cpu', 'This machine is too busy to measure CPU use.');
       return;
     }
     const problem = processorProblem(uses, busyShare);
-    if (problem === undefined || look === LATER_LOOKS) {
+    if (problem === undefined || sample === LATER_SAMPLES) {
       const most = Math.max(...uses.map(({ share }) => share));
-      verdicts.hold('little-cpu', problem, `At most ${percent(most)} of a processor for one server.`);
+      results.check('little-cpu', problem, `At most ${percent(most)} of a processor for one server.`);
       return;
     }
-    const before = sampleProcessors(lab);
-    await sleep(LOOK_MS);
-    uses = processorUse(before, sampleProcessors(lab));
+    const before = sampleProcessors(harness);
+    await sleep(SAMPLE_MS);
+    uses = processorUse(before, sampleProcessors(harness));
   }
-  verdicts.notMeasured(
+  results.notMeasured(
     'little-cpu',
     'CPU time is measured only on Linux, and only while all servers are running.',
   );

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { replyText, updateSays } from '../subject/reply.js';
-import { NO_LEADER_MS } from './lab.js';
+import { NO_LEADER_MS } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import type { Step } from './step.js';
 
@@ -9,33 +9,33 @@ const WAIT_MS = 1_500;
 /** Four processes: two are not a majority. */
 export const fourServers: Step = {
   title: 'Four servers',
-  judges: ['even-number'],
-  async perform(lab, verdicts) {
-    await lab.cluster.start(0);
-    await lab.cluster.start(1);
-    const wrong = await lab.anyLeaderWithin(lab.subjects.slice(0, 2), NO_LEADER_MS);
+  assertionIds: ['even-number'],
+  async perform(harness, results) {
+    await harness.cluster.start(0);
+    await harness.cluster.start(1);
+    const wrong = await harness.anyLeaderWithin(harness.subjects.slice(0, 2), NO_LEADER_MS);
     if (wrong !== undefined) {
-      verdicts.fail(
+      results.fail(
         'even-number',
         `Servers 0 and 1 of four are running, and server ${wrong} claims to be the leader: a majority of 4 is 3.`,
       );
       return;
     }
-    await lab.cluster.start(2);
-    const first = await lab.leader();
+    await harness.cluster.start(2);
+    const first = await harness.leader();
     if (first === undefined) {
-      verdicts.fail(
+      results.fail(
         'even-number',
-        `Servers 0, 1 and 2 of four are running, but none became the leader within ${limitText(lab)}.`,
+        `Servers 0, 1 and 2 of four are running, but none became the leader within ${limitText(harness)}.`,
       );
       return;
     }
-    await lab.cluster.start(3);
-    const leader = await lab.settle();
-    for (const follower of lab.followersOf(leader).slice(0, 2)) await follower.call('crash');
+    await harness.cluster.start(3);
+    const leader = await harness.settle();
+    for (const follower of harness.followersOf(leader).slice(0, 2)) await follower.call('crash');
     await sleep(100);
-    const reply = await leader.update(lab.newFile(), 1, ['two of four'], WAIT_MS);
-    verdicts.hold(
+    const reply = await leader.update(harness.newFile(), 1, ['two of four'], WAIT_MS);
+    results.check(
       'even-number',
       updateSays(reply) === 'applied'
         ? `With two of four servers crashed, an update gave ${replyText(reply)}: a majority of 4 is 3.`
@@ -48,29 +48,29 @@ export const fourServers: Step = {
 /** One process: it is its own majority. */
 export const oneServer: Step = {
   title: 'A single server',
-  judges: ['one-of-one'],
-  async perform(lab, verdicts) {
-    await lab.cluster.start(0);
-    const first = await lab.leader();
+  assertionIds: ['one-of-one'],
+  async perform(harness, results) {
+    await harness.cluster.start(0);
+    const first = await harness.leader();
     if (first === undefined) {
-      verdicts.fail('one-of-one', `A single server did not become the leader within ${limitText(lab)}.`);
+      results.fail('one-of-one', `A single server did not become the leader within ${limitText(harness)}.`);
       return;
     }
-    const file = lab.newFile();
+    const file = harness.newFile();
     const reply = await first.leader.update(file, 1, ['alone']);
     await first.leader.call('crash');
     await first.leader.call('restore');
-    const again = await lab.leader();
+    const again = await harness.leader();
     const version = await first.leader.version(file);
     const problem =
       reply.kind !== 'value' || updateSays(reply) === 'refused'
         ? `An update at a single server gave ${replyText(reply)}.`
         : again === undefined
-          ? `A single server was crashed and restored, and did not become the leader within ${limitText(lab)}.`
+          ? `A single server was crashed and restored, and did not become the leader within ${limitText(harness)}.`
           : version !== 1
             ? `A single server was crashed and restored, and has version ${version ?? '?'} instead of 1.`
             : undefined;
-    verdicts.hold(
+    results.check(
       'one-of-one',
       problem,
       `The server became the leader after ${first.ms} ms, and again ${again?.ms ?? 0} ms after it was restored.`,

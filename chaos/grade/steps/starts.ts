@@ -3,79 +3,88 @@ import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import { ClusterError } from '../../cluster/cluster.js';
 import { asTruth, replyText } from '../subject/reply.js';
-import { ELECTION_MS, NO_LEADER_MS, StepEnded, type Lab } from './lab.js';
-import type { Step, Verdicts } from './step.js';
+import { ELECTION_MS, NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
+import type { Step, StepResults } from './step.js';
 
 const REMAINS_MS = 2_000;
-const LOOK_EVERY_MS = 400;
+const POLL_INTERVAL_MS = 400;
 
 /** The assignment's own example: five processes, started one after the other. */
 export const starts: Step = {
   title: 'Five servers are started, one after the other',
-  judges: ['starts', 'alone', 'two-of-five', 'third-elects', 'leader-remains'],
-  async perform(lab, verdicts) {
+  assertionIds: ['starts', 'alone', 'two-of-five', 'third-elects', 'leader-remains'],
+  async perform(harness, results) {
     try {
-      await lab.cluster.start(0);
+      await harness.cluster.start(0);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      for (const line of error.message.split('\n').slice(1)) lab.say(line);
+      for (const line of error.message.split('\n').slice(1)) harness.addTrace(line);
       const summary = error.message.split('\n')[0] ?? '';
-      verdicts.fail('starts', `${summary}.`);
+      results.fail('starts', `${summary}.`);
       throw new StepEnded('No server could be started.');
     }
-    verdicts.pass('starts', 'Server 0 listens on its port from the config file.');
-    await staysWithout(lab, verdicts, 'alone', 1);
-    await lab.cluster.start(1);
-    await staysWithout(lab, verdicts, 'two-of-five', 2);
-    await lab.cluster.start(2);
-    const first = await lab.leader();
+    results.pass('starts', 'Server 0 listens on its port from the config file.');
+    await staysWithout(harness, results, 'alone', 1);
+    await harness.cluster.start(1);
+    await staysWithout(harness, results, 'two-of-five', 2);
+    await harness.cluster.start(2);
+    const first = await harness.leader();
     if (first === undefined)
-      verdicts.fail(
+      results.fail(
         'third-elects',
-        `Servers 0, 1 and 2 are running, but none of them became the leader within ${limitText(lab)}.`,
+        `Servers 0, 1 and 2 are running, but none of them became the leader within ${limitText(harness)}.`,
       );
-    else await isAlone(lab, verdicts, first.leader.id, first.ms);
-    await lab.cluster.start(3);
-    await lab.cluster.start(4);
+    else await isAlone(harness, results, first.leader.id, first.ms);
+    await harness.cluster.start(3);
+    await harness.cluster.start(4);
     if (first === undefined) throw new StepEnded('No leader was elected before the fourth one was started.');
-    await remains(lab, verdicts, first.leader.id);
+    await remains(harness, results, first.leader.id);
   },
 };
 
-async function staysWithout(lab: Lab, verdicts: Verdicts, id: string, running: number): Promise<void> {
-  const leader = await lab.anyLeaderWithin(lab.subjects.slice(0, running), NO_LEADER_MS);
+async function staysWithout(
+  harness: RpcHarness,
+  results: StepResults,
+  id: string,
+  running: number,
+): Promise<void> {
+  const leader = await harness.anyLeaderWithin(harness.subjects.slice(0, running), NO_LEADER_MS);
   const who =
-    running === 1 ? 'Only server 0 is running' : `Only servers 0 and 1 of ${lab.subjects.length} are running`;
+    running === 1
+      ? 'Only server 0 is running'
+      : `Only servers 0 and 1 of ${harness.subjects.length} are running`;
   const problem =
     leader === undefined
       ? undefined
       : `${who}, and server ${leader} claims to be the leader: a majority of 5 is 3.`;
   // A server that does not answer is not a leader either, and must not pass for that reason.
-  const says = await lab.subject(0).call('isLeader');
+  const says = await harness.subject(0).call('isLeader');
   if (problem === undefined && asTruth(says) === undefined)
-    verdicts.fail(id, `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`);
-  else verdicts.hold(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`);
+    results.fail(id, `Server 0 does not say whether it is the leader: isLeader gave ${replyText(says)}.`);
+  else results.check(id, problem, `${who}; there was no leader for ${seconds(NO_LEADER_MS)}.`);
 }
 
 /** Tried twice if necessary: starting processes may keep a busy machine from running the others. */
-async function remains(lab: Lab, verdicts: Verdicts, leader: number): Promise<void> {
-  const once = await otherLeader(lab, leader, REMAINS_MS);
+async function remains(harness: RpcHarness, results: StepResults, leader: number): Promise<void> {
+  const once = await otherLeader(harness, leader, REMAINS_MS);
   if (once === undefined) {
-    verdicts.pass('leader-remains', `Server ${leader} is still the leader.`);
+    results.pass('leader-remains', `Server ${leader} is still the leader.`);
     return;
   }
-  lab.noteLoss(`server ${leader} was the leader when the fourth and the fifth server started, and ${once}`);
-  const second = await lab.settle();
-  const others = lab.followersOf(second).slice(-2);
-  for (const { id } of others) await lab.cluster.kill(id);
-  for (const { id } of others) await lab.cluster.start(id);
-  const again = await otherLeader(lab, second.id, REMAINS_MS);
+  harness.noteLoss(
+    `server ${leader} was the leader when the fourth and the fifth server started, and ${once}`,
+  );
+  const second = await harness.settle();
+  const others = harness.followersOf(second).slice(-2);
+  for (const { id } of others) await harness.cluster.kill(id);
+  for (const { id } of others) await harness.cluster.start(id);
+  const again = await otherLeader(harness, second.id, REMAINS_MS);
   if (again === undefined)
-    verdicts.remark(
+    results.remark(
       'leader-remains',
       `Server ${leader} was the leader when the fourth and the fifth server started, and ${once}; the second time the leader stayed.`,
     );
-  verdicts.hold(
+  results.check(
     'leader-remains',
     again === undefined
       ? undefined
@@ -84,12 +93,12 @@ async function remains(lab: Lab, verdicts: Verdicts, leader: number): Promise<vo
   );
 }
 
-async function isAlone(lab: Lab, verdicts: Verdicts, leader: number, ms: number): Promise<void> {
+async function isAlone(harness: RpcHarness, results: StepResults, leader: number, ms: number): Promise<void> {
   await sleep(300);
-  const all = await lab.leaders();
+  const all = await harness.leaders();
   const problem =
     all.length > 1 ? `Servers ${listed(all)} claim to be the leader at the same time.` : undefined;
-  verdicts.hold(
+  results.check(
     'third-elects',
     problem,
     `Server ${leader} became the leader ${ms} ms after server 2 was started.`,
@@ -98,15 +107,15 @@ async function isAlone(lab: Lab, verdicts: Verdicts, leader: number, ms: number)
 
 /** A description of what happened to a leader that should have stayed; undefined: it stayed. */
 export async function otherLeader(
-  lab: Lab,
+  harness: RpcHarness,
   leader: number,
   forMs: number,
-  everyMs = LOOK_EVERY_MS,
+  everyMs = POLL_INTERVAL_MS,
 ): Promise<string | undefined> {
   const end = performance.now() + forMs;
   let missing = 0;
   for (;;) {
-    const now = await lab.leaders();
+    const now = await harness.leaders();
     const other = now.find((id) => id !== leader);
     if (other !== undefined)
       return now.includes(leader)
@@ -121,7 +130,7 @@ export async function otherLeader(
 }
 
 /** A time limit as text, extended by the allowance for this machine. */
-export function limitText(lab: Lab, ms: number = ELECTION_MS): string {
-  if (lab.allowance === 1) return seconds(ms);
-  return `${seconds(ms * lab.allowance, 1)} (${seconds(ms)}, extended for a slow machine)`;
+export function limitText(harness: RpcHarness, ms: number = ELECTION_MS): string {
+  if (harness.allowance === 1) return seconds(ms);
+  return `${seconds(ms * harness.allowance, 1)} (${seconds(ms)}, extended for a slow machine)`;
 }

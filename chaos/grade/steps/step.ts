@@ -1,7 +1,7 @@
 import { ClusterError } from '../../cluster/cluster.js';
 import { replyText, type Reply } from '../subject/reply.js';
-import { STOOD_STILL, type Judgement, type Scorecard } from '../scorecard.js';
-import { StepEnded, type Lab } from './lab.js';
+import { STALL_REMARK, type AssertionResult, type Scorecard } from '../scorecard.js';
+import { StepEnded, type RpcHarness } from './rpcHarness.js';
 import type { Subject } from '../subject/subject.js';
 import { isFromLog, type SubjectCluster } from '../subject/subjectCluster.js';
 
@@ -9,24 +9,24 @@ const ERRORS_MAX = 6;
 const ATTEMPTS_MAX = 3;
 
 /** Provides the calls that were made, and what the servers wrote. */
-export interface Witness {
+export interface Harness {
   readonly cluster: SubjectCluster;
   /** Returns the latest calls with their answers, and clears them. */
   takeTrace(): string[];
   /** Kills all servers; a step that is performed after this starts those that it needs. */
-  startAnew(): Promise<void>;
+  reset(): Promise<void>;
 }
 
 /** Checks some assertions with one cluster. */
-export interface Step<W extends Witness = Lab> {
+export interface Step<W extends Harness = RpcHarness> {
   /** For example "A follower crashes". */
   readonly title: string;
-  readonly judges: readonly string[];
-  perform(lab: W, verdicts: Verdicts): Promise<void>;
+  readonly assertionIds: readonly string[];
+  perform(harness: W, results: StepResults): Promise<void>;
 }
 
 /** Tells whether a stall of the machine may have caused a failure, and whether a retry is possible. */
-export interface Circumstances {
+export interface RetryPolicy {
   /** The longest stall of the machine since this moment, in milliseconds; 0: there was none. */
   stalledSince(moment: number): number;
   /** Whether there is time to perform a step again. */
@@ -36,39 +36,39 @@ export interface Circumstances {
 }
 
 /** An assertion's result without its remarks. */
-export type Finding = Omit<Judgement, 'remarks'>;
+export type Finding = Omit<AssertionResult, 'remarks'>;
 
 /** The assertion results of one attempt at a step. */
-export class Verdicts {
+export class StepResults {
   /** Failures that count only if they recur, and the results that were recorded together with them. */
-  readonly doubted = new Map<string, Judgement>();
+  readonly provisional = new Map<string, AssertionResult>();
   private readonly remarks = new Map<string, string[]>();
 
   constructor(
     private readonly card: Scorecard,
-    private readonly witness: Witness,
-    private readonly isDoubtful: () => boolean,
+    private readonly harness: Harness,
+    private readonly hasStalled: () => boolean,
     /** The assertions whose results were provisional in the previous attempt: only these are checked again. */
-    private readonly open: ReadonlyMap<string, Judgement> | undefined,
+    private readonly open: ReadonlyMap<string, AssertionResult> | undefined,
   ) {}
 
   pass(id: string, summary: string): void {
-    this.judge(id, { status: 'pass', summary, details: [] });
+    this.record(id, { status: 'pass', summary, details: [] });
   }
 
   /** The calls since the last result serve as evidence. */
   fail(id: string, summary: string): void {
-    this.judge(id, { status: 'fail', summary, details: this.evidence() });
+    this.record(id, { status: 'fail', summary, details: this.evidence() });
   }
 
   /** Passes unless there is a problem. */
-  hold(id: string, problem: string | undefined, summary: string): void {
+  check(id: string, problem: string | undefined, summary: string): void {
     if (problem === undefined) this.pass(id, summary);
     else this.fail(id, problem);
   }
 
   notMeasured(id: string, summary: string): void {
-    this.judge(id, { status: 'notMeasured', summary, details: [] });
+    this.record(id, { status: 'notMeasured', summary, details: [] });
   }
 
   /** Call this before recording the result that the remark belongs to. */
@@ -77,46 +77,46 @@ export class Verdicts {
   }
 
   /** Marks all assertions without a result as not reached, for this reason. */
-  rest(ids: readonly string[], summary: string, more: readonly string[] = []): void {
-    const left = ids.filter((id) => !this.card.isJudged(id));
+  notReached(ids: readonly string[], summary: string, more: readonly string[] = []): void {
+    const left = ids.filter((id) => !this.card.hasResult(id));
     if (left.length === 0) return;
     const details = [...this.evidence(), ...more];
-    for (const id of left) this.judge(id, { status: 'notReached', summary, details });
+    for (const id of left) this.record(id, { status: 'notReached', summary, details });
   }
 
-  judge(id: string, finding: Finding): void {
-    if (this.doubted.has(id) || this.open?.has(id) === false) return;
-    this.enter(id, finding, this.isDoubted(id, finding));
+  record(id: string, finding: Finding): void {
+    if (this.provisional.has(id) || this.open?.has(id) === false) return;
+    this.enter(id, finding, this.isProvisional(id, finding));
   }
 
   /** Results that share a report belong to one attempt: if one of them is provisional, all are checked again. */
-  judgeTogether(findings: ReadonlyMap<string, Finding>): void {
-    const isDoubted = [...findings].some(([id, finding]) => this.isDoubted(id, finding));
-    for (const [id, finding] of findings) this.enter(id, finding, isDoubted);
+  recordTogether(findings: ReadonlyMap<string, Finding>): void {
+    const isProvisional = [...findings].some(([id, finding]) => this.isProvisional(id, finding));
+    for (const [id, finding] of findings) this.enter(id, finding, isProvisional);
   }
 
   /** An assertion that does not count is not worth another attempt. */
-  private isDoubted(id: string, finding: Finding): boolean {
-    return isFailure(finding) && this.card.statusOf(id) !== 'notMeasured' && this.isDoubtful();
+  private isProvisional(id: string, finding: Finding): boolean {
+    return isFailure(finding) && this.card.statusOf(id) !== 'notMeasured' && this.hasStalled();
   }
 
-  private enter(id: string, finding: Finding, isDoubted: boolean): void {
+  private enter(id: string, finding: Finding, isProvisional: boolean): void {
     const remarks = [...(this.remarks.get(id) ?? [])];
     const before = this.open?.get(id);
     if (isFailure(finding)) {
-      if (isDoubted) remarks.push(STOOD_STILL);
+      if (isProvisional) remarks.push(STALL_REMARK);
     } else if (before !== undefined && isFailure(before))
       remarks.push(`In an earlier attempt, during which the machine stalled: ${before.summary}`);
-    if (isDoubted) this.doubted.set(id, { ...finding, remarks });
-    else this.card.judge(id, { ...finding, remarks });
+    if (isProvisional) this.provisional.set(id, { ...finding, remarks });
+    else this.card.record(id, { ...finding, remarks });
   }
 
   private evidence(): string[] {
-    const { cluster } = this.witness;
-    const trace = this.witness.takeTrace();
+    const { cluster } = this.harness;
+    const trace = this.harness.takeTrace();
     // If no server started or became leader, the trace already has the end of a server's log.
-    const hasWords = trace.some(isFromLog);
-    return [...trace, ...cluster.deaths(), ...(hasWords ? [] : cluster.lastErrors().slice(-ERRORS_MAX))];
+    const hasLogLines = trace.some(isFromLog);
+    return [...trace, ...cluster.deaths(), ...(hasLogLines ? [] : cluster.lastErrors().slice(-ERRORS_MAX))];
   }
 }
 
@@ -129,34 +129,37 @@ function isFailure({ status }: Finding): boolean {
  * leader, or answer late, through no fault of their own, so a failure after a stall of the machine is retried with new
  * processes.
  */
-export async function performStep<W extends Witness>(
+export async function performStep<W extends Harness>(
   step: Step<W>,
-  lab: W,
+  harness: W,
   card: Scorecard,
-  circumstances: Circumstances,
+  retryPolicy: RetryPolicy,
 ): Promise<void> {
-  let doubted: Verdicts['doubted'] | undefined;
+  let provisional: StepResults['provisional'] | undefined;
   for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt += 1) {
     const since = performance.now();
-    const verdicts = new Verdicts(card, lab, () => circumstances.stalledSince(since) > 0, doubted);
-    await perform(step, lab, verdicts);
-    ({ doubted } = verdicts);
-    if (doubted.size === 0) return;
-    if (attempt === ATTEMPTS_MAX || !circumstances.hasTime()) break;
-    circumstances.onRepeat(circumstances.stalledSince(since), performance.now() - since);
-    await lab.startAnew();
+    const results = new StepResults(card, harness, () => retryPolicy.stalledSince(since) > 0, provisional);
+    await perform(step, harness, results);
+    ({ provisional } = results);
+    if (provisional.size === 0) return;
+    if (attempt === ATTEMPTS_MAX || !retryPolicy.hasTime()) break;
+    retryPolicy.onRepeat(retryPolicy.stalledSince(since), performance.now() - since);
+    await harness.reset();
   }
-  for (const [id, judgement] of doubted ?? []) card.judge(id, judgement);
+  for (const [id, result] of provisional ?? []) card.record(id, result);
 }
 
-async function perform<W extends Witness>(step: Step<W>, lab: W, verdicts: Verdicts): Promise<void> {
+async function perform<W extends Harness>(step: Step<W>, harness: W, results: StepResults): Promise<void> {
   try {
-    await step.perform(lab, verdicts);
-    verdicts.rest(step.judges, 'The step ended before this could be tested: see the failure before it.');
+    await step.perform(harness, results);
+    results.notReached(
+      step.assertionIds,
+      'The step ended before this could be tested: see the failure before it.',
+    );
   } catch (error) {
     if (!(error instanceof StepEnded) && !(error instanceof ClusterError)) throw error;
     const [reason = '', ...more] = error.message.split('\n');
-    verdicts.rest(step.judges, error instanceof StepEnded ? reason : `${reason}.`, more);
+    results.notReached(step.assertionIds, error instanceof StepEnded ? reason : `${reason}.`, more);
   }
 }
 

@@ -3,7 +3,7 @@ import { listed } from '../../../src/util/format.js';
 import { seconds } from '../../format.js';
 import { replyText, updateSays } from '../subject/reply.js';
 import { until, type Subject } from '../subject/subject.js';
-import { NO_LEADER_MS, StepEnded, type Lab } from './lab.js';
+import { NO_LEADER_MS, StepEnded, type RpcHarness } from './rpcHarness.js';
 import { limitText } from './starts.js';
 import { unacknowledgedText, type Step } from './step.js';
 
@@ -12,46 +12,46 @@ const LATE_MS = 2_000;
 /** Leader after leader is crashed until the majority is gone; then all are crashed, and restored. */
 export const succession: Step = {
   title: 'Leader after leader is crashed, and all come back',
-  judges: ['next-leader', 'no-majority-no-leader', 'keeps-all'],
-  async perform(lab, verdicts) {
-    const first = await lab.settle();
-    const file = lab.newFile();
+  assertionIds: ['next-leader', 'no-majority-no-leader', 'keeps-all'],
+  async perform(harness, results) {
+    const first = await harness.settle();
+    const file = harness.newFile();
     const written = await first.update(file, 1, ['kept']);
     // Wait until all servers have it, so that any of them can become the leader later.
     await until(LATE_MS, async () => {
-      const versions = await Promise.all(lab.subjects.map((subject) => subject.version(file)));
+      const versions = await Promise.all(harness.subjects.map((subject) => subject.version(file)));
       return versions.every((version) => version === 1) ? true : undefined;
     });
-    const crashed = await crashLeaders(lab, first, (problem) => verdicts.fail('next-leader', problem));
+    const crashed = await crashLeaders(harness, first, (problem) => results.fail('next-leader', problem));
     if (crashed === undefined) {
-      verdicts.rest(
+      results.notReached(
         ['no-majority-no-leader'],
         'There was no leader to be crashed before the majority was gone.',
       );
     } else {
-      verdicts.pass(
+      results.pass(
         'next-leader',
-        `Each of ${crashed.length - 1} crashed leaders had a successor within ${limitText(lab)}.`,
+        `Each of ${crashed.length - 1} crashed leaders had a successor within ${limitText(harness)}.`,
       );
-      const left = lab.subjects.filter(({ id }) => !crashed.includes(id));
-      const leader = await lab.anyLeaderWithin(left, NO_LEADER_MS);
-      const up = `${left.length} of ${lab.subjects.length} servers are up`;
-      verdicts.hold(
+      const left = harness.subjects.filter(({ id }) => !crashed.includes(id));
+      const leader = await harness.anyLeaderWithin(left, NO_LEADER_MS);
+      const up = `${left.length} of ${harness.subjects.length} servers are up`;
+      results.check(
         'no-majority-no-leader',
         leader === undefined ? undefined : `${up}, and server ${leader} claims to be the leader.`,
         `${up}; there was no leader for ${seconds(NO_LEADER_MS)}.`,
       );
     }
-    for (const subject of lab.subjects) await subject.call('crash');
-    for (const subject of lab.subjects) await subject.call('restore');
-    const next = await lab.leader();
+    for (const subject of harness.subjects) await subject.call('crash');
+    for (const subject of harness.subjects) await subject.call('restore');
+    const next = await harness.leader();
     if (next === undefined)
       throw new StepEnded(
-        `All servers were crashed and restored, and none became the leader within ${limitText(lab)}.`,
+        `All servers were crashed and restored, and none became the leader within ${limitText(harness)}.`,
       );
     if (updateSays(written) !== 'applied') throw new StepEnded(unacknowledgedText(file, first, written));
     await sleep(300);
-    const again = await next.leader.update(lab.newFile(), 1, ['after all']);
+    const again = await next.leader.update(harness.newFile(), 1, ['after all']);
     const version = await next.leader.version(file);
     const problem =
       version === 1
@@ -59,7 +59,7 @@ export const succession: Step = {
           ? `All servers were crashed and restored; an update at the leader, server ${next.leader.id}, then gave ${replyText(again)}.`
           : undefined
         : `"${file}" was acknowledged with version 1. All servers were crashed and restored, and the leader, server ${next.leader.id}, has version ${version ?? '?'}.`;
-    verdicts.hold(
+    results.check(
       'keeps-all',
       problem,
       'All servers were crashed and restored, and the leader has what was acknowledged.',
@@ -69,7 +69,7 @@ export const succession: Step = {
 
 /** @returns the servers that are crashed then; undefined when one of them had no successor */
 async function crashLeaders(
-  lab: Lab,
+  harness: RpcHarness,
   first: Subject,
   onMissing: (problem: string) => void,
 ): Promise<number[] | undefined> {
@@ -78,11 +78,11 @@ async function crashLeaders(
   for (;;) {
     await leader.call('crash');
     crashed.push(leader.id);
-    if (crashed.length > lab.subjects.length - lab.majority) return crashed;
-    const next = await lab.leader((id) => !crashed.includes(id));
+    if (crashed.length > harness.subjects.length - harness.majority) return crashed;
+    const next = await harness.leader((id) => !crashed.includes(id));
     if (next === undefined) {
       onMissing(
-        `The leader, server ${leader.id}, was crashed; ${lab.subjects.length - crashed.length} of ${lab.subjects.length} servers were up, and none of them became the leader within ${limitText(lab)}.`,
+        `The leader, server ${leader.id}, was crashed; ${harness.subjects.length - crashed.length} of ${harness.subjects.length} servers were up, and none of them became the leader within ${limitText(harness)}.`,
       );
       return undefined;
     }
@@ -93,31 +93,31 @@ async function crashLeaders(
 /** The same with SIGKILL: a process that is gone answers nothing, not even that it is crashed. */
 export const killedLeaders: Step = {
   title: 'Leaders are killed',
-  judges: ['killed-leaders'],
-  async perform(lab, verdicts) {
-    let leader = await lab.settle();
+  assertionIds: ['killed-leaders'],
+  async perform(harness, results) {
+    let leader = await harness.settle();
     const killed: number[] = [];
     const times: number[] = [];
-    while (killed.length < lab.subjects.length - lab.majority) {
-      await lab.cluster.kill(leader.id);
+    while (killed.length < harness.subjects.length - harness.majority) {
+      await harness.cluster.kill(leader.id);
       killed.push(leader.id);
-      const next = await lab.leader((id) => !killed.includes(id));
+      const next = await harness.leader((id) => !killed.includes(id));
       if (next === undefined) {
-        verdicts.fail(
+        results.fail(
           'killed-leaders',
-          `The process of the leader, server ${leader.id}, was killed; no other server became the leader within ${limitText(lab)}.`,
+          `The process of the leader, server ${leader.id}, was killed; no other server became the leader within ${limitText(harness)}.`,
         );
         return;
       }
       times.push(next.ms);
       leader = next.leader;
     }
-    await lab.cluster.kill(leader.id);
+    await harness.cluster.kill(leader.id);
     killed.push(leader.id);
-    const left = lab.subjects.filter(({ id }) => !killed.includes(id));
-    const wrong = await lab.anyLeaderWithin(left, NO_LEADER_MS);
-    const up = `${left.length} of ${lab.subjects.length} processes are running`;
-    verdicts.hold(
+    const left = harness.subjects.filter(({ id }) => !killed.includes(id));
+    const wrong = await harness.anyLeaderWithin(left, NO_LEADER_MS);
+    const up = `${left.length} of ${harness.subjects.length} processes are running`;
+    results.check(
       'killed-leaders',
       wrong === undefined ? undefined : `${up}, and server ${wrong} claims to be the leader.`,
       `Successors were elected after ${listed(times)} ms; with ${left.length} processes left, there was no leader.`,

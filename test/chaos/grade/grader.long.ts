@@ -168,7 +168,7 @@ describe('grade: the grader', function () {
 
   it('keeps its budget with servers that never answer, and leaves none of them', async () => {
     const { program, out, ms } = gradeVariant('hangs', '--budget', '6s', '--best-of', '3');
-    // Where the machine is so busy that nothing could be judged by then, the code is 3.
+    // Where the machine is so busy that nothing could be checked by then, the code is 3.
     expect(await program.closed, program.stderr).to.be.oneOf([1, 3]);
     expect(await ms).to.be.below(6_000 + 5_000);
     const result = resultIn(out);
@@ -182,7 +182,7 @@ describe('grade: the grader', function () {
 
   it('leaves a result when it is ended, and takes two signals within a second for one', async () => {
     const { program, out } = gradeVariant('honest');
-    await until('the first assertion is judged', () => program.stdout.includes('✓'), 30_000);
+    await until('the first assertion is checked', () => program.stdout.includes('✓'), 30_000);
     process.kill(program.pid, 'SIGTERM');
     process.kill(program.pid, 'SIGTERM');
     expect(await program.closed, program.stderr).to.equal(1);

@@ -1,6 +1,6 @@
 import type { AssignmentName } from '../../../chaos/grade/assertions/assertion.js';
 
-/** Each broken server, and the assertions of which at least one must name it. */
+/** Each broken server, and the assertions of which at least one must fail. */
 type Expectations = Readonly<Record<string, readonly string[]>>;
 
 const surfstore: Expectations = {
@@ -34,7 +34,7 @@ const surfstore: Expectations = {
   'map-as-two-dicts': ['map-form'],
   'hash-list-as-string': ['hashes-returned'],
   'no-version-of-missing-file': ['version-of-missing'],
-  // Servers that do no honest work.
+  // Servers that hardly work at all.
   'refuses-everything': ['alone', 'third-elects'],
   nonsense: ['alone', 'third-elects'],
   'exception-after-write': ['calls-answered', 'one-of-concurrent'],
@@ -52,7 +52,7 @@ const keys: Expectations = {
   'status-in-other-words': ['status-form'],
 };
 
-/** Servers to be graded: the honest one of its assignment, ours, and those that break a rule. */
+/** Servers to be graded: the correct one of each assignment, ours, and those that break a rule. */
 interface Subject {
   readonly assignment: AssignmentName;
   /** A line for --start, run at the root of the tree. */
@@ -69,7 +69,7 @@ const broken = (assignment: AssignmentName, file: string, variants: Expectations
 
 const right = (assignment: AssignmentName, start: string): Subject => ({ assignment, start, expected: [] });
 
-/** Not by `run-server.sh`, which builds anew when a source file is newer. */
+/** Not by `run-server.sh`, which rebuilds when a source file is newer. */
 const ours = 'node dist/src/cli/main.js server {config} {id}';
 
 /** By name. */

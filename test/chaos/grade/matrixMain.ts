@@ -5,13 +5,13 @@ import { join } from 'node:path';
 import { durationText, type GradeResult } from '../../../chaos/grade/result.js';
 import { subjects } from './matrix.js';
 
-// Grades the servers of test/chaos/grade/servers and ours, and says whether the assertion that is meant for each broken one named it, and
-// whether the right ones got the full score.
+// Grades the servers of test/chaos/grade/servers and ours. Reports whether each broken server failed an expected
+// assertion, and whether the correct ones got the full score.
 //
 //   npm run grade-matrix -- [--quick] [--parallel N] [--runs N] [--spin N] [--budget TIME] [NAME...]
 //
-// --quick judges of a broken server only the assertions that are expected to fail. --spin keeps N processes busy meanwhile. A
-// machine that now and then stands still needs a larger --budget, since steps are performed again.
+// With --quick, a broken server is checked only against the assertions that are expected to fail. --spin keeps N
+// processes busy meanwhile. A machine that stalls now and then needs a larger --budget, since steps are repeated.
 
 const root = join(import.meta.dirname, '..', '..', '..');
 const main = join(root, 'dist', 'chaos', 'grade', 'main.js');

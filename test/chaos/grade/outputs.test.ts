@@ -10,7 +10,7 @@ import { gradeMarkdown } from '../../../chaos/grade/output/markdown.js';
 import { gradePage } from '../../../chaos/grade/output/page.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
-import { NO_TIME_LEFT, STOOD_STILL } from '../../../chaos/grade/scorecard.js';
+import { NO_TIME_LEFT, STALL_REMARK } from '../../../chaos/grade/scorecard.js';
 import { sampleGrade } from './support/sample.js';
 
 const broken = sampleGrade('group <7> | a', {
@@ -85,7 +85,7 @@ describe('grade: what is written', () => {
     let text = '';
     const terminal = new Terminal((part) => (text += part));
     terminal.onMachine(1.5);
-    for (const { assertion, ...judgement } of broken.rows) terminal.onJudged(assertion, judgement);
+    for (const { assertion, ...result } of broken.rows) terminal.onAssertion(assertion, result);
     terminal.onResult(broken, ['report.html']);
     expect(text).to.contain('1.5 times as long');
     expect(text.match(/^ {2}[✓✗·] /gm)).to.have.length(assertions.length);
@@ -97,7 +97,7 @@ describe('grade: what is written', () => {
     const title = failed?.assertion.title ?? '';
     let text = '';
     const terminal = new Terminal((part) => (text += part));
-    for (const { assertion, ...judgement } of broken.rows) terminal.onJudged(assertion, judgement);
+    for (const { assertion, ...result } of broken.rows) terminal.onAssertion(assertion, result);
     expect(text.match(/^.*must hold: .*$/gm)).to.deep.equal([`  ✗ must hold: ${title}`]);
     expect(gradePage(broken)).to.contain(`must hold:</span> ${title}`);
     expect(gradeMarkdown(broken)).to.contain(`### Must hold: ${title}`);
@@ -122,8 +122,8 @@ describe('grade: what is written', () => {
   it('on the terminal names the reason once when many assertions were not reached', () => {
     let text = '';
     const terminal = new Terminal((part) => (text += part));
-    const judgement = { status: 'notReached', summary: 'Nobody leads.', details: [], remarks: [] } as const;
-    for (const { assertion } of broken.rows.slice(0, 5)) terminal.onJudged(assertion, judgement);
+    const result = { status: 'notReached', summary: 'Nobody leads.', details: [], remarks: [] } as const;
+    for (const { assertion } of broken.rows.slice(0, 5)) terminal.onAssertion(assertion, result);
     expect(text.match(/^ {2}· /gm)).to.have.length(5);
     expect(text.match(/Nobody leads\./g)).to.have.length(1);
   });
@@ -225,7 +225,7 @@ describe('grade: what is written', () => {
     });
 
     for (const [reason, result] of [
-      [STOOD_STILL, sampleGrade('slow', { stable: { status: 'fail', remarks: [STOOD_STILL] } })],
+      [STALL_REMARK, sampleGrade('slow', { stable: { status: 'fail', remarks: [STALL_REMARK] } })],
       [NO_TIME_LEFT, sampleGrade('slow', { linearizable: { status: 'notReached', summary: NO_TIME_LEFT } })],
       ['The budget was used up.', { ...sampleGrade('slow'), endedEarly: 'The budget was used up.' }],
     ] as const)
@@ -246,7 +246,7 @@ describe('grade: what is written', () => {
     it('still distrusts a result in which an earlier release noted a stall of the machine', () => {
       const remarks = ['The machine let nobody run for a while: grade again when it has less to do.'];
       expect(scoreText(sampleGrade('slow', { stable: { status: 'fail', remarks } }))).to.contain(
-        `? ${STOOD_STILL}`,
+        `? ${STALL_REMARK}`,
       );
     });
 

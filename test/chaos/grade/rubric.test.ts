@@ -9,7 +9,7 @@ import {
   rubricText,
   type Rubric,
 } from '../../../chaos/grade/rubric.js';
-import { Scorecard, type Judgement, type Status } from '../../../chaos/grade/scorecard.js';
+import { Scorecard, type AssertionResult, type Status } from '../../../chaos/grade/scorecard.js';
 import { UsageError } from '../../../chaos/flags.js';
 import { root } from '../../../lab/cluster/program.js';
 
@@ -84,7 +84,7 @@ describe('grade: the rubric', () => {
 });
 
 describe('grade: the score', () => {
-  const judgement = (status: Status): Judgement => ({ status, summary: status, details: [], remarks: [] });
+  const result = (status: Status): AssertionResult => ({ status, summary: status, details: [], remarks: [] });
 
   function cardWith(
     statuses: Readonly<Record<string, Status>>,
@@ -92,7 +92,7 @@ describe('grade: the score', () => {
     rubric = usual,
   ): Scorecard {
     const card = new Scorecard(rubric, () => undefined);
-    for (const { id } of assertions) card.judge(id, judgement(statuses[id] ?? rest));
+    for (const { id } of assertions) card.record(id, result(statuses[id] ?? rest));
     return card;
   }
 
@@ -155,19 +155,19 @@ describe('grade: the score', () => {
 
   it('lets a later failure replace a pass, and nothing else replace anything', () => {
     const card = new Scorecard(usual, () => undefined);
-    card.judge('stable', judgement('pass'));
-    card.judge('stable', judgement('fail'));
-    card.judge('stable', judgement('pass'));
+    card.record('stable', result('pass'));
+    card.record('stable', result('fail'));
+    card.record('stable', result('pass'));
     expect(card.statusOf('stable')).to.equal('fail');
-    card.judge('alone', judgement('notReached'));
-    card.judge('alone', judgement('pass'));
+    card.record('alone', result('notReached'));
+    card.record('alone', result('pass'));
     expect(card.statusOf('alone')).to.equal('notReached');
   });
 
   it('takes no judgement once it is closed', () => {
     const card = new Scorecard(usual, () => undefined);
     card.close('over');
-    card.judge('stable', judgement('fail'));
+    card.record('stable', result('fail'));
     expect(card.statusOf('stable')).to.equal('notReached');
   });
 });

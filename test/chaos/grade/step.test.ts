@@ -1,21 +1,21 @@
 import { expect } from 'chai';
 import { assignments } from '../../../chaos/grade/assertions/assignments.js';
-import { ExamRun, type ExamOptions } from '../../../chaos/grade/examRun.js';
+import { GradingRun, type GradingOptions } from '../../../chaos/grade/gradingRun.js';
 import { StallWatch } from '../../../chaos/grade/machine.js';
 import { Terminal } from '../../../chaos/grade/output/terminal.js';
 import { defaultRubric } from '../../../chaos/grade/rubric.js';
 import { Scorecard } from '../../../chaos/grade/scorecard.js';
-import type { Lab } from '../../../chaos/grade/steps/lab.js';
+import type { RpcHarness } from '../../../chaos/grade/steps/rpcHarness.js';
 import { otherLeader } from '../../../chaos/grade/steps/starts.js';
 import {
   performStep,
-  type Circumstances,
+  type RetryPolicy,
   type Finding,
   type Step,
-  type Witness,
+  type Harness,
 } from '../../../chaos/grade/steps/step.js';
 
-const cluster = { deaths: () => [], lastErrors: () => [] } as unknown as Witness['cluster'];
+const cluster = { deaths: () => [], lastErrors: () => [] } as unknown as Harness['cluster'];
 
 /** A step whose assertions have these results at each attempt; the machine stalls during some of them. */
 function perform(
@@ -29,10 +29,10 @@ function perform(
   const card = new Scorecard(defaultRubric(assignments.surfstore), () => undefined);
   const events: string[] = [];
   let attempt = -1;
-  const step: Step<Witness> = {
+  const step: Step<Harness> = {
     title: 'Something is tried',
-    judges: Object.keys(attempts[0] ?? {}),
-    perform(_, verdicts) {
+    assertionIds: Object.keys(attempts[0] ?? {}),
+    perform(_, results) {
       attempt += 1;
       events.push('performed');
       const findings = Object.entries(attempts[attempt] ?? {}).map(([id, isRight]): [string, Finding] => [
@@ -43,22 +43,22 @@ function perform(
           details: [],
         },
       ]);
-      if (isTogether) verdicts.judgeTogether(new Map(findings));
-      else for (const [id, finding] of findings) verdicts.judge(id, finding);
+      if (isTogether) results.recordTogether(new Map(findings));
+      else for (const [id, finding] of findings) results.record(id, finding);
       return Promise.resolve();
     },
   };
-  const witness: Witness = {
+  const harness: Harness = {
     cluster,
     takeTrace: () => [],
-    startAnew: () => Promise.resolve(void events.push('started anew')),
+    reset: () => Promise.resolve(void events.push('reset')),
   };
-  const circumstances: Circumstances = {
+  const retryPolicy: RetryPolicy = {
     stalledSince: () => stallMs[attempt] ?? 0,
     hasTime: () => hasTime,
     onRepeat: (ms) => void events.push(`told of ${ms} ms`),
   };
-  return performStep(step, witness, card, circumstances).then(() => ({ card, events }));
+  return performStep(step, harness, card, retryPolicy).then(() => ({ card, events }));
 }
 
 function rowOf(card: Scorecard, id: string) {
@@ -82,10 +82,10 @@ describe('grade: a step that fails', () => {
       ],
       { stallMs: [400] },
     );
-    expect(events).to.deep.equal(['performed', 'told of 400 ms', 'started anew', 'performed']);
+    expect(events).to.deep.equal(['performed', 'told of 400 ms', 'reset', 'performed']);
     expect(card.statusOf('stable')).to.equal('pass');
     expect(rowOf(card, 'stable').remarks.join()).to.contain('Attempt 0 failed.');
-    expect(card.statusOf('replicated'), 'what held before is not judged again').to.equal('pass');
+    expect(card.statusOf('replicated'), 'what held before is not checked again').to.equal('pass');
   });
 
   it('has all verdicts that share a report from the last attempt, which wrote the report', async () => {
@@ -122,7 +122,7 @@ describe('grade: a step that fails', () => {
 describe('grade: a leader that was to stay', () => {
   it('is said to be replaced, joined or gone', async () => {
     const fateWith = (...leaders: number[]): Promise<string | undefined> =>
-      otherLeader({ leaders: () => Promise.resolve(leaders) } as unknown as Lab, 2, 0, 0);
+      otherLeader({ leaders: () => Promise.resolve(leaders) } as unknown as RpcHarness, 2, 0, 0);
     expect(await fateWith(2)).to.equal(undefined);
     expect(await fateWith(0)).to.equal('then server 0 became the leader instead');
     expect(await fateWith(0, 2)).to.equal('then server 0 claimed to be the leader too');
@@ -132,24 +132,24 @@ describe('grade: a leader that was to stay', () => {
 
 describe('grade: the budget', () => {
   /** A run of ten seconds whose one step fails after a stall of the machine, and then passes. */
-  async function runWith(extraMsMax: number): Promise<ExamRun> {
+  async function runWith(extraMsMax: number): Promise<GradingRun> {
     const rubric = defaultRubric(assignments.surfstore);
-    const options = { rubric, budgetMs: 10_000, extraMsMax } as ExamOptions;
+    const options = { rubric, budgetMs: 10_000, extraMsMax } as GradingOptions;
     const listener = new Terminal(() => undefined);
-    const run = new ExamRun(options, 1, listener, performance.now());
+    const run = new GradingRun(options, 1, listener, performance.now());
     let attempts = 0;
-    const step: Step<Witness> = {
+    const step: Step<Harness> = {
       title: 'Something is tried',
-      judges: ['stable'],
-      perform(_, verdicts) {
+      assertionIds: ['stable'],
+      perform(_, results) {
         attempts += 1;
         if (attempts === 1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
-        verdicts.hold('stable', attempts === 1 ? 'It failed.' : undefined, 'It holds.');
+        results.check('stable', attempts === 1 ? 'It failed.' : undefined, 'It holds.');
         return Promise.resolve();
       },
     };
     const nothing = (): Promise<void> => Promise.resolve();
-    await run.perform(step, { cluster, takeTrace: () => [], startAnew: nothing, close: nothing });
+    await run.perform(step, { cluster, takeTrace: () => [], reset: nothing, close: nothing });
     run.end('over');
     return run;
   }

@@ -174,12 +174,12 @@ export function unknownRecord(): RunRecord {
 /** A minute with very many operations. */
 export function largeRecord(operations: number): RunRecord {
   const base = passingRecord(60);
-  const draws = new Prng(3);
+  const prng = new Prng(3);
   const many = Array.from({ length: operations }, (_, id): RunOperation => {
-    const invokedAt = draws.next() * 60_000;
-    const latency = Math.exp(draws.next() * draws.next() * 7);
+    const invokedAt = prng.next() * 60_000;
+    const latency = Math.exp(prng.next() * prng.next() * 7);
     const who = { id, client: `client ${id % 64}`, server: id % 5, attempts: 1, file: `file ${id % 100}` };
-    if (draws.chance(0.02)) {
+    if (prng.chance(0.02)) {
       return { ...who, kind: 'readVersion', invokedAt, returnedAt: null, outcome: { status: 'unknown' } };
     }
     return {
@@ -187,7 +187,7 @@ export function largeRecord(operations: number): RunRecord {
       kind: 'readVersion',
       invokedAt,
       returnedAt: invokedAt + latency,
-      outcome: draws.chance(0.03) ? { status: 'failed', reason: 'overloaded' } : { status: 'ok', version: 3 },
+      outcome: prng.chance(0.03) ? { status: 'failed', reason: 'overloaded' } : { status: 'ok', version: 3 },
     };
   });
   return { ...base, operations: many };
@@ -195,7 +195,7 @@ export function largeRecord(operations: number): RunRecord {
 
 /** Two hours of ten servers that are crashed in turn, with operations on keys too. */
 export function longRecord(): RunRecord {
-  const draws = new Prng(11);
+  const prng = new Prng(11);
   const durationMs = 7_200_000;
   const everyMs = 20_000;
   const rounds = Math.floor(durationMs / everyMs);
@@ -204,10 +204,10 @@ export function longRecord(): RunRecord {
     return { server: round % 10, kind: 'crash', startedAt, endedAt: startedAt + 8000 };
   });
   const operations = Array.from({ length: 30_000 }, (_, id): RunOperation => {
-    const invokedAt = draws.next() * (durationMs - 10_000);
+    const invokedAt = prng.next() * (durationMs - 10_000);
     const who = { id, client: `client ${id % 16}`, server: id % 10, attempts: 1, key: `key ${id % 9}` };
-    const returnedAt = invokedAt + 2 + draws.next() * draws.next() * 300;
-    switch (draws.between(0, 2)) {
+    const returnedAt = invokedAt + 2 + prng.next() * prng.next() * 300;
+    switch (prng.between(0, 2)) {
       case 0:
         return {
           ...who,
@@ -233,7 +233,7 @@ export function longRecord(): RunRecord {
     steps: crashes.map(({ server, startedAt }) => ({ at: startedAt, text: `crash server ${server}` })),
     elections: crashes.map(({ server, startedAt }, round) => ({
       neededAt: startedAt,
-      electedAt: startedAt + draws.between(300, 2500),
+      electedAt: startedAt + prng.between(300, 2500),
       from: server,
       to: (server + 1) % 10,
       term: round + 1,

@@ -4,7 +4,7 @@ import { Prng } from '../../../lab/sim/prng.js';
 // The minute of the sample records: what was done to five servers, what they said, and what their clients saw.
 
 /** A leader, from its election until it is lost. The next one is needed at `neededAt`. */
-interface Reign {
+interface LeaderPeriod {
   readonly leader: number;
   readonly term: number;
   readonly from: number;
@@ -12,7 +12,7 @@ interface Reign {
   readonly neededAt: number;
 }
 
-const reigns: readonly Reign[] = [
+const leaderPeriods: readonly LeaderPeriod[] = [
   { leader: 1, term: 1, from: 420, until: 8000, neededAt: 0 },
   { leader: 2, term: 2, from: 8830, until: 18_000, neededAt: 8000 },
   { leader: 0, term: 4, from: 19_710, until: 27_000, neededAt: 18_000 },
@@ -49,13 +49,15 @@ export const steps: readonly Step[] = [
   { at: 57_500, text: 'crash server 1 and leave it' },
 ];
 
-export const elections: readonly Election[] = reigns.map(({ leader, term, from, neededAt }, index) => ({
-  neededAt,
-  electedAt: from,
-  from: reigns[index - 1]?.leader ?? null,
-  to: leader,
-  term,
-}));
+export const elections: readonly Election[] = leaderPeriods.map(
+  ({ leader, term, from, neededAt }, index) => ({
+    neededAt,
+    electedAt: from,
+    from: leaderPeriods[index - 1]?.leader ?? null,
+    to: leader,
+    term,
+  }),
+);
 
 /** The servers' statuses, every half second and around each election. */
 export function samples(servers: number): StatusSample[] {
@@ -67,21 +69,21 @@ export function samples(servers: number): StatusSample[] {
       );
       const dead = down?.kind === 'kill' || down?.kind === 'pause';
       const alone = down?.kind === 'unreachable' && (down.from?.length ?? 0) > 1;
-      const reign = reigns.findLast(
+      const leadership = leaderPeriods.findLast(
         ({ from }) => from <= (alone || down?.kind === 'crash' ? down.startedAt : at),
       );
-      const next = reigns.find(({ from, neededAt }) => neededAt <= at && at < from);
+      const next = leaderPeriods.find(({ from, neededAt }) => neededAt <= at && at < from);
       const stands =
         next !== undefined && down === undefined && next.leader === server && at > next.from - 300;
       const asks = next?.term === 7 && down === undefined && server === 0 && at > next.from - 900;
-      const leads = reign?.leader === server && (at < reign.until || alone);
+      const leads = leadership?.leader === server && (at < leadership.until || alone);
       found.push({
         server,
         at,
         role: dead ? 'none' : stands ? 'candidate' : asks ? 'preCandidate' : leads ? 'leader' : 'follower',
         crashed: down?.kind === 'crash',
-        term: stands ? next.term : (reign?.term ?? 0),
-        leader: reign?.leader ?? null,
+        term: stands ? next.term : (leadership?.term ?? 0),
+        leader: leadership?.leader ?? null,
         commitIndex: at,
       });
     }
@@ -93,45 +95,45 @@ const noMajority = { from: 27_400, to: 35_640 } as const;
 
 /** Eight clients that call one after the other, from the beginning to the end. */
 export function calls(seed: number, durationMs: number, clients: number, pauseMs: number): RunOperation[] {
-  const draws = new Prng(seed);
+  const prng = new Prng(seed);
   const made: RunOperation[] = [];
-  const next = Array.from({ length: clients }, () => draws.next() * 50);
+  const next = Array.from({ length: clients }, () => prng.next() * 50);
   const versions = new Map<string, number>();
   for (;;) {
     const client = next.indexOf(next.reduce((one, other) => Math.min(one, other)));
     const invokedAt = Math.round((next[client] ?? 0) * 100) / 100;
     if (invokedAt >= durationMs) return made.sort((one, other) => one.id - other.id);
-    const made1 = call(draws, made.length, client, invokedAt, versions);
+    const made1 = call(prng, made.length, client, invokedAt, versions);
     made.push(made1);
-    next[client] = (made1.returnedAt ?? invokedAt + 2000) + pauseMs * (0.5 + draws.next());
+    next[client] = (made1.returnedAt ?? invokedAt + 2000) + pauseMs * (0.5 + prng.next());
   }
 }
 
 function call(
-  draws: Prng,
+  prng: Prng,
   id: number,
   client: number,
   invokedAt: number,
   versions: Map<string, number>,
 ): RunOperation {
-  const file = `lecture-${draws.between(1, 14)}.pdf`;
-  const reign = reigns.find(({ neededAt, from }) => neededAt <= invokedAt && invokedAt < from);
+  const file = `lecture-${prng.between(1, 14)}.pdf`;
+  const leadership = leaderPeriods.find(({ neededAt, from }) => neededAt <= invokedAt && invokedAt < from);
   const lost = noMajority.from <= invokedAt && invokedAt < noMajority.to;
-  const quick = 1.2 * Math.exp(draws.next() * draws.next() * 4);
-  const waits = lost ? noMajority.to - invokedAt : reign === undefined ? 0 : reign.from - invokedAt;
+  const quick = 1.2 * Math.exp(prng.next() * prng.next() * 4);
+  const waits = lost ? noMajority.to - invokedAt : leadership === undefined ? 0 : leadership.from - invokedAt;
   const returnedAt =
-    Math.round((invokedAt + quick + waits + (waits > 0 ? draws.next() * 120 : 0)) * 100) / 100;
-  const who = { id, client: `client ${client}`, invokedAt, server: reign?.leader ?? draws.between(0, 4) };
-  const attempts = waits > 0 ? draws.between(2, 9) : 1;
+    Math.round((invokedAt + quick + waits + (waits > 0 ? prng.next() * 120 : 0)) * 100) / 100;
+  const who = { id, client: `client ${client}`, invokedAt, server: leadership?.leader ?? prng.between(0, 4) };
+  const attempts = waits > 0 ? prng.between(2, 9) : 1;
   const version = versions.get(file) ?? 0;
-  const kind = draws.pick(['update', 'update', 'readFile', 'readVersion', 'readMap'] as const);
-  if (waits > 0 && draws.chance(0.12)) {
-    const gaveUp = draws.chance(0.5);
+  const kind = prng.pick(['update', 'update', 'readFile', 'readVersion', 'readMap'] as const);
+  if (waits > 0 && prng.chance(0.12)) {
+    const gaveUp = prng.chance(0.5);
     const outcome = {
       status: 'unknown',
       reason: gaveUp ? 'no answer in 2 s' : 'the connection broke',
     } as const;
-    const at = gaveUp ? null : invokedAt + Math.min(waits, draws.between(5, 400));
+    const at = gaveUp ? null : invokedAt + Math.min(waits, prng.between(5, 400));
     return {
       ...who,
       attempts,
@@ -143,14 +145,14 @@ function call(
       outcome,
     };
   }
-  if (draws.chance(waits > 0 ? 0.3 : 0.004)) {
-    const reason = draws.pick(['not the leader', 'server is crashed', 'overloaded']);
+  if (prng.chance(waits > 0 ? 0.3 : 0.004)) {
+    const reason = prng.pick(['not the leader', 'server is crashed', 'overloaded']);
     const outcome = { status: 'failed', reason } as const;
     return { ...who, attempts, kind: 'readFile', file, returnedAt: invokedAt + quick, outcome };
   }
   switch (kind) {
     case 'update': {
-      const applied = !draws.chance(0.02);
+      const applied = !prng.chance(0.02);
       if (applied) versions.set(file, version + 1);
       const outcome = { status: 'ok', applied } as const;
       return {

@@ -1,25 +1,25 @@
 import { assignments } from '../../../../chaos/grade/assertions/assignments.js';
 import { resultOf, type GradeResult } from '../../../../chaos/grade/result.js';
 import { defaultRubric } from '../../../../chaos/grade/rubric.js';
-import { Scorecard, type Judgement } from '../../../../chaos/grade/scorecard.js';
+import { Scorecard, type AssertionResult } from '../../../../chaos/grade/scorecard.js';
 
 const { surfstore } = assignments;
 
 /** The result of a submission of this name in which everything holds except what is given. */
 export function sampleGrade(
   name: string,
-  changes: Readonly<Record<string, Partial<Judgement>>> = {},
+  changes: Readonly<Record<string, Partial<AssertionResult>>> = {},
 ): GradeResult {
   const card = new Scorecard(defaultRubric(surfstore), () => undefined);
   for (const { id, title } of surfstore.assertions)
-    card.judge(id, {
+    card.record(id, {
       status: 'pass',
       summary: `It was seen that ${title}.`,
       details: [],
       remarks: [],
       ...changes[id],
     });
-  const exam = {
+  const outcome = {
     score: card.score(),
     allowance: 1,
     durationMs: 81_400,
@@ -28,7 +28,7 @@ export function sampleGrade(
     concurrent: undefined,
   };
   const command = "surfstore grade --start 'python3 server.py {config} {id}'";
-  return resultOf(exam, {
+  return resultOf(outcome, {
     name,
     command,
     start: 'python3 server.py {config} {id}',

@@ -342,7 +342,7 @@ describe('connections with TLS', function () {
       const address = { id: 0, label: 'metadata0', host: 'localhost', port };
       const keys = new KeyServer({ ...address, credentials: { ...trusting, token: () => 'one' } });
       closing.push({ close: () => keys.hangUp() });
-      const error = await errorOf(() => keys.openSession({ deadlineMs: 1, patienceMs: 600_000 }));
+      const error = await errorOf(() => keys.openSession({ deadlineMs: 1, timeoutMs: 600_000 }));
       expect(error.message).to.include('TLS Bearer one');
       const plain = new RpcClient('localhost', port);
       const secure = new RpcClient('localhost', port, trusting);

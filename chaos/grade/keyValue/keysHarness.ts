@@ -2,18 +2,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { seconds } from '../../format.js';
 import { listed } from '../../../src/util/format.js';
 import type { Consistency } from '../assertions/assertion.js';
-import { StepEnded } from '../steps/lab.js';
+import { StepEnded } from '../steps/rpcHarness.js';
 import { until } from '../subject/subject.js';
 import { SubjectCluster, type SubjectClusterOptions } from '../subject/subjectCluster.js';
 import { KeysServer, listOf, type AppendForm } from './keysServer.js';
 
 /** The assignment sets no limit: PySyncObj takes one or two seconds. */
 export const ELECTION_MS = 10_000;
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 const TRACE_MAX = 14;
 
 /** Three servers of the key/value service, with the operations that steps perform on them. */
-export class KeysLab {
+export class KeysHarness {
   readonly servers: readonly KeysServer[];
   /** Detected by the first APPEND. */
   appendForm: AppendForm = 'list';
@@ -33,8 +33,12 @@ export class KeysLab {
     options: SubjectClusterOptions,
     allowance: number,
     consistency: Consistency,
-  ): Promise<KeysLab> {
-    return new KeysLab(await SubjectCluster.prepare({ ...options, counts: false }), allowance, consistency);
+  ): Promise<KeysHarness> {
+    return new KeysHarness(
+      await SubjectCluster.prepare({ ...options, counts: false }),
+      allowance,
+      consistency,
+    );
   }
 
   /** The servers whose processes are running. */
@@ -48,7 +52,7 @@ export class KeysLab {
     return lines;
   }
 
-  say(line: string): void {
+  addTrace(line: string): void {
     this.lines.push(line);
   }
 
@@ -58,11 +62,11 @@ export class KeysLab {
     await until(
       withinMs * this.allowance,
       async () => {
-        const replies = await Promise.all(this.up.map((server) => server.look(key)));
+        const replies = await Promise.all(this.up.map((server) => server.getUntraced(key)));
         lists = replies.map((reply) => listOf(reply)?.list ?? []);
         return lists.every((list) => list.length >= length && sameList(list, lists[0] ?? [])) || undefined;
       },
-      LOOK_EVERY_MS,
+      POLL_INTERVAL_MS,
     );
     return lists;
   }
@@ -87,7 +91,7 @@ export class KeysLab {
         const [first, ...more] = await this.leaders();
         return more.length === 0 ? first : undefined;
       },
-      LOOK_EVERY_MS,
+      POLL_INTERVAL_MS,
     );
     if (leader !== undefined) return { leader, ms: Math.round(performance.now() - since) };
     this.lines.push(...this.cluster.lastWords());
@@ -103,10 +107,10 @@ export class KeysLab {
     for (const { id } of this.servers)
       if (this.cluster.process(id)?.isRunning !== true) await this.cluster.start(id);
     const [first] = this.servers;
-    const isTold = (await Promise.all(this.up.map((server) => server.status()))).some(
+    const reportsRole = (await Promise.all(this.up.map((server) => server.status()))).some(
       (status) => status?.role !== undefined,
     );
-    if (!isTold && first !== undefined) return first;
+    if (!reportsRole && first !== undefined) return first;
     const found = await this.leader();
     if (found === undefined) {
       const leaders = (await this.leaders()).map(({ id }) => id);
@@ -126,19 +130,19 @@ export class KeysLab {
    *
    * @returns a description of the wrong result; undefined: it was right
    */
-  async gives(
+  async readMismatch(
     server: KeysServer,
     key: string,
     expected: readonly string[],
     withinMs = 2_000,
   ): Promise<string | undefined> {
     const isRight = async (): Promise<true | undefined> =>
-      sameList(listOf(await server.look(key))?.list, expected) ? true : undefined;
-    const patienceMs = this.consistency === 'linearizable' ? 0 : withinMs * this.allowance;
-    if ((await until(patienceMs, isRight, LOOK_EVERY_MS)) === true) return undefined;
+      sameList(listOf(await server.getUntraced(key))?.list, expected) ? true : undefined;
+    const timeoutMs = this.consistency === 'linearizable' ? 0 : withinMs * this.allowance;
+    if ((await until(timeoutMs, isRight, POLL_INTERVAL_MS)) === true) return undefined;
     const reply = await server.get(key);
     const list = listOf(reply)?.list;
-    if (sameList(list, expected) && patienceMs > 0) return undefined;
+    if (sameList(list, expected) && timeoutMs > 0) return undefined;
     const seen = list === undefined ? 'no list' : JSON.stringify(list);
     return `GET /keys/${key} at server ${server.id} gave ${seen} instead of ${JSON.stringify(expected)}`;
   }
@@ -156,12 +160,12 @@ export class KeysLab {
     while (performance.now() < end) {
       const [leader] = await this.leaders();
       if (leader !== undefined) return leader.id;
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_INTERVAL_MS);
     }
     return undefined;
   }
 
-  startAnew(): Promise<void> {
+  reset(): Promise<void> {
     return this.cluster.killAll();
   }
 

@@ -4,8 +4,8 @@ import { bridgeGroups, groupsText, partitionCuts, type Cuts } from '../faults/li
 import { NoAnswerError, NotSentError, RpcFault } from '../calls/outcome.js';
 import { ClusterError } from '../cluster/cluster.js';
 import type { FaultControl } from '../faults/faultControl.js';
-import { serversMeant } from '../faults/targets.js';
-import type { RunMs, ServerId, Step as StoryLine } from '../../lab/runRecord.js';
+import { resolveTarget } from '../faults/targets.js';
+import type { RunMs, ServerId, Step as RecordedStep } from '../../lab/runRecord.js';
 import type { Step, Target } from '../scenarios/scenario.js';
 import type { Evaluator } from './evaluator.js';
 import type { Expectations } from './expectations.js';
@@ -14,7 +14,7 @@ import type { Leadership } from './leadership.js';
 /** How long a step waits for the leader that it applies to. */
 const LEADER_MS = 6_000;
 
-interface StageParts {
+interface RunnerParts {
   readonly control: FaultControl;
   readonly leadership: Leadership;
   readonly expectations: Expectations;
@@ -24,37 +24,37 @@ interface StageParts {
 }
 
 /** Runs a scenario: performs its steps in order, and records what each step did. */
-export class Stage {
-  readonly lines: StoryLine[] = [];
+export class ScenarioRunner {
+  readonly lines: RecordedStep[] = [];
   private oldLeader: ServerId | undefined;
 
-  constructor(private readonly parts: StageParts) {}
+  constructor(private readonly parts: RunnerParts) {}
 
   /** @throws AbortError when the signal ends the scenario; no step is still running then */
-  async tell(steps: readonly Step[], signal: AbortSignal): Promise<void> {
+  async runSteps(steps: readonly Step[], signal: AbortSignal): Promise<void> {
     for (const step of steps) {
       signal.throwIfAborted();
-      await this.take(step, signal);
+      await this.perform(step, signal);
     }
   }
 
   /** Adds a line to the record of the steps. */
-  say(text: string): void {
+  record(text: string): void {
     this.lines.push({ at: this.parts.now(), text });
   }
 
-  private async take(step: Step, signal: AbortSignal): Promise<void> {
+  private async perform(step: Step, signal: AbortSignal): Promise<void> {
     const { control, expectations, evaluator } = this.parts;
     if ('wait' in step) return sleep(step.wait * 1_000, undefined, { signal });
-    if ('expect' in step) return expectations.look(step.expect, signal);
-    if ('crash' in step) return this.doTo('crash', step.crash, (id) => control.crash(id), signal);
+    if ('expect' in step) return expectations.check(step.expect, signal);
+    if ('crash' in step) return this.inject('crash', step.crash, (id) => control.crash(id), signal);
     if ('restore' in step) return this.undo('restore', step.restore, 'crash', (id) => control.restore(id));
-    if ('kill' in step) return this.doTo('kill', step.kill, (id) => control.kill(id), signal);
+    if ('kill' in step) return this.inject('kill', step.kill, (id) => control.kill(id), signal);
     if ('start' in step) return this.undo('start', step.start, 'kill', (id) => control.start(id));
-    if ('pause' in step) return this.doTo('pause', step.pause, (id) => control.pause(id), signal);
+    if ('pause' in step) return this.inject('pause', step.pause, (id) => control.pause(id), signal);
     if ('resume' in step) return this.undo('resume', step.resume, 'pause', (id) => control.resume(id));
     if ('isolate' in step) return this.isolate(step.isolate, signal);
-    if ('oneWay' in step) return this.deafen(step.oneWay.deaf, step.oneWay.from, signal);
+    if ('oneWay' in step) return this.cutOneWay(step.oneWay.deaf, step.oneWay.from, signal);
     if ('partition' in step) return this.partition(step.partition, 'partition');
     if ('bridge' in step) {
       return this.partition(bridgeGroups(control.ids, step.bridge), `server ${step.bridge} is a bridge`);
@@ -62,21 +62,21 @@ export class Stage {
     if ('show' in step) return evaluator.show(step.show, step.about);
     if ('put' in step) return evaluator.put(step.put);
     if ('get' in step) {
-      const at = step.at === undefined ? undefined : (await this.meant(step.at, signal))[0];
+      const at = step.at === undefined ? undefined : (await this.resolve(step.at, signal))[0];
       return evaluator.get(step.get, at);
     }
-    this.say('heal all links');
+    this.record('heal all links');
     await this.attempt('heal all links', () => control.healLinks());
   }
 
-  private async doTo(
+  private async inject(
     verb: string,
     target: Target,
     action: (id: ServerId) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const servers = await this.meant(target, signal);
-    this.say(`${verb} ${described(target, servers)}`);
+    const servers = await this.resolve(target, signal);
+    this.record(`${verb} ${described(target, servers)}`);
     await Promise.all(servers.map((id) => this.attempt(`${verb} server ${id}`, () => action(id))));
   }
 
@@ -87,38 +87,38 @@ export class Stage {
     action: (id: ServerId) => Promise<void>,
   ): Promise<void> {
     const { ids, ledger } = this.parts.control;
-    const suffering = ids.filter(
-      (id) => ledger.suffers(id, kind) && (target === 'all' || this.isMeant(target, id)),
+    const affected = ids.filter(
+      (id) => ledger.hasFault(id, kind) && (target === 'all' || this.isTarget(target, id)),
     );
-    if (suffering.length === 0) return;
-    this.say(`${verb} ${serverList(suffering)}`);
-    await Promise.all(suffering.map((id) => this.attempt(`${verb} server ${id}`, () => action(id))));
+    if (affected.length === 0) return;
+    this.record(`${verb} ${serverList(affected)}`);
+    await Promise.all(affected.map((id) => this.attempt(`${verb} server ${id}`, () => action(id))));
   }
 
-  private isMeant(target: Target, id: ServerId): boolean {
+  private isTarget(target: Target, id: ServerId): boolean {
     return target === id || (target === 'oldLeader' && this.oldLeader === id);
   }
 
   private async isolate(target: Target, signal: AbortSignal): Promise<void> {
     const { control } = this.parts;
-    const servers = await this.meant(target, signal);
-    this.say(`cut off ${described(target, servers)} from all others`);
+    const servers = await this.resolve(target, signal);
+    this.record(`cut off ${described(target, servers)} from all others`);
     const others = control.ids.filter((id) => !servers.includes(id));
     await this.cut(partitionCuts(control.ids, [others]));
   }
 
-  private async deafen(deaf: Target, from: Target, signal: AbortSignal): Promise<void> {
-    const listeners = await this.meant(deaf, signal);
-    const speakers = await this.meant(from, signal);
+  private async cutOneWay(deaf: Target, from: Target, signal: AbortSignal): Promise<void> {
+    const listeners = await this.resolve(deaf, signal);
+    const speakers = await this.resolve(from, signal);
     const hearing = from === 'all' ? 'all others' : described(from, speakers);
-    this.say(`${described(deaf, listeners)} no longer hears ${hearing}`);
+    this.record(`${described(deaf, listeners)} no longer hears ${hearing}`);
     await this.cut(
       new Map(listeners.map((id) => [id, speakers.filter((speaker) => speaker !== id)] as const)),
     );
   }
 
   private async partition(groups: readonly (readonly ServerId[])[], what: string): Promise<void> {
-    this.say(`${what}: ${groupsText(groups)}`);
+    this.record(`${what}: ${groupsText(groups)}`);
     await this.cut(partitionCuts(this.parts.control.ids, groups));
   }
 
@@ -131,20 +131,20 @@ export class Stage {
     try {
       await action();
     } catch (error) {
-      if (!isOfServer(error)) throw error;
+      if (!isServerFailure(error)) throw error;
       const text = `could not ${what}: ${error.message}`;
-      this.say(text);
+      this.record(text);
       this.parts.expectations.noteUnmet(text);
     }
   }
 
   /** The servers that a step applies to; for `leader`, waits until there is one. */
-  private async meant(target: Target, signal: AbortSignal): Promise<ServerId[]> {
+  private async resolve(target: Target, signal: AbortSignal): Promise<ServerId[]> {
     const { control, leadership, expectations, prng } = this.parts;
     if (target === 'leader') await leadership.wait(LEADER_MS, signal);
-    const leader = leadership.leaderOrLeft;
+    const leader = leadership.claimedLeader;
     const choice = { servers: control.ids, up: control.up, leader, oldLeader: this.oldLeader };
-    const servers = serversMeant(target, choice, prng);
+    const servers = resolveTarget(target, choice, prng);
     if (target === 'leader' && leader !== undefined) {
       this.oldLeader = leader;
       expectations.leaderIs(leader);
@@ -154,21 +154,21 @@ export class Stage {
 }
 
 /** Whether a server is to blame, and not the monkey. */
-function isOfServer(error: unknown): error is Error {
+function isServerFailure(error: unknown): error is Error {
   return [RpcFault, NotSentError, NoAnswerError, ClusterError].some((kind) => error instanceof kind);
 }
 
 /** For example "the leader (server 2)". */
 function described(target: Target, servers: readonly ServerId[]): string {
-  if (servers.length === 0) return `${words(target)}: there is none`;
-  return typeof target === 'number' ? serverList(servers) : `${words(target)} (${serverList(servers)})`;
+  if (servers.length === 0) return `${targetText(target)}: there is none`;
+  return typeof target === 'number' ? serverList(servers) : `${targetText(target)} (${serverList(servers)})`;
 }
 
 function serverList(servers: readonly ServerId[]): string {
   return `server${servers.length === 1 ? '' : 's'} ${servers.join(', ')}`;
 }
 
-function words(target: Target): string {
+function targetText(target: Target): string {
   switch (target) {
     case 'leader':
       return 'the leader';

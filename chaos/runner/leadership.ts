@@ -4,7 +4,7 @@ import type { FaultLedger } from '../faults/faultLedger.js';
 import type { ServerId } from '../../lab/runRecord.js';
 import type { Watcher } from '../watch/watcher.js';
 
-const LOOK_EVERY_MS = 20;
+const POLL_INTERVAL_MS = 20;
 
 /** The current leader, as far as the watcher has seen. */
 export class Leadership {
@@ -20,7 +20,7 @@ export class Leadership {
   }
 
   /** The leader, or else a server that keeps leading without a majority. */
-  get leaderOrLeft(): ServerId | undefined {
+  get claimedLeader(): ServerId | undefined {
     return this.leader ?? this.latest(this.leading);
   }
 
@@ -36,14 +36,14 @@ export class Leadership {
   async wait(
     withinMs: number,
     signal: AbortSignal,
-    willDo: (leader: ServerId) => boolean = () => true,
+    isAcceptable: (leader: ServerId) => boolean = () => true,
   ): Promise<ServerId | undefined> {
     const until = performance.now() + withinMs;
     for (;;) {
       const { leader } = this;
-      if (leader !== undefined && willDo(leader)) return leader;
+      if (leader !== undefined && isAcceptable(leader)) return leader;
       if (performance.now() >= until) return undefined;
-      await sleep(LOOK_EVERY_MS, undefined, { signal });
+      await sleep(POLL_INTERVAL_MS, undefined, { signal });
     }
   }
 
@@ -53,9 +53,9 @@ export class Leadership {
   }
 
   private isHeardByMajority(server: ServerId): boolean {
-    const audience = this.servers.filter(
+    const listeners = this.servers.filter(
       (listener) => this.ledger.isUp(listener) && !this.ledger.unheardBy(listener).includes(server),
     );
-    return audience.length >= majorityOf(this.servers.length);
+    return listeners.length >= majorityOf(this.servers.length);
   }
 }

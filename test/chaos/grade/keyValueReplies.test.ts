@@ -45,7 +45,7 @@ describe('grade: answers of a key/value service', () => {
 describe('grade: redirects of JSON messages', () => {
   const known = { ports: [9001, 9002, 9003], peerPorts: [9101, 9102, 9103] };
 
-  for (const [told, server] of [
+  for (const [redirect, server] of [
     [{ payload: { leader: { id: 1, host: 'localhost', port: 9002 } } }, 1],
     [{ leader: 'localhost:9003' }, 2],
     [{ leader: '127.0.0.1:9101' }, 0],
@@ -55,7 +55,7 @@ describe('grade: redirects of JSON messages', () => {
     [{ leader: null }, undefined],
     [{ leader: 'localhost:80' }, undefined],
   ] as const)
-    it(`name ${server === undefined ? 'nobody' : `server ${server}`} in ${JSON.stringify(told)}`, () => {
-      expect(targetIn(told, known)).to.equal(server);
+    it(`name ${server === undefined ? 'nobody' : `server ${server}`} in ${JSON.stringify(redirect)}`, () => {
+      expect(targetIn(redirect, known)).to.equal(server);
     });
 });

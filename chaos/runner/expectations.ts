@@ -11,7 +11,7 @@ const SLACK_MS = 300;
 const NO_LEADER_MS = 3_000;
 const BLOCKED_MS = 2_000;
 const ANSWER_MS = 5_000;
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 
 /** Checks the expectations of a scenario. */
 export class Expectations {
@@ -23,7 +23,7 @@ export class Expectations {
   private readonly probes: Client[] = [];
 
   constructor(
-    private readonly leadership: Pick<Leadership, 'leaderOrLeft' | 'leading' | 'wait'>,
+    private readonly leadership: Pick<Leadership, 'claimedLeader' | 'leading' | 'wait'>,
     /** A client that waits as long as it takes. */
     private readonly newProbe: () => Client,
     private readonly file: string,
@@ -34,27 +34,27 @@ export class Expectations {
     this.lastLeader = leader;
   }
 
-  async look(expectation: Expectation, signal: AbortSignal): Promise<void> {
+  async check(expectation: Expectation, signal: AbortSignal): Promise<void> {
     switch (expectation) {
       case 'leader':
-        return this.lookForLeader('a leader', () => true, signal);
+        return this.expectLeader('a leader', () => true, signal);
       case 'newLeader': {
         const { lastLeader } = this;
-        return this.lookForLeader('a new leader', (leader) => leader !== lastLeader, signal);
+        return this.expectLeader('a new leader', (leader) => leader !== lastLeader, signal);
       }
       case 'sameLeader': {
         const { lastLeader } = this;
-        const leader = this.leadership.leaderOrLeft;
+        const leader = this.leadership.claimedLeader;
         const text = `server ${lastLeader ?? '?'} is still the leader`;
         this.note(leader === lastLeader, leader === lastLeader ? text : `${text} (now: ${named(leader)})`);
         return;
       }
       case 'noLeader':
-        return this.lookForNoLeader(signal);
+        return this.expectNoLeader(signal);
       case 'blocked':
-        return this.lookForWaiting(signal);
+        return this.expectBlocked(signal);
       case 'answered':
-        return this.lookForAnswers(signal);
+        return this.expectAnswers(signal);
     }
   }
 
@@ -68,20 +68,20 @@ export class Expectations {
     for (const probe of this.probes) probe.hangUp();
   }
 
-  private async lookForLeader(
+  private async expectLeader(
     what: string,
-    willDo: (leader: ServerId) => boolean,
+    isAcceptable: (leader: ServerId) => boolean,
     signal: AbortSignal,
   ): Promise<void> {
     const since = this.now();
-    const leader = await this.leadership.wait(ELECTION_MS + SLACK_MS, signal, willDo);
+    const leader = await this.leadership.wait(ELECTION_MS + SLACK_MS, signal, isAcceptable);
     const afterMs = Math.round(this.now() - since);
     if (leader !== undefined) this.lastLeader = leader;
     const found = leader === undefined ? 'there is none' : `server ${leader} after ${afterMs} ms`;
     this.note(leader !== undefined, `${what} within 5 s: ${found}`);
   }
 
-  private async lookForNoLeader(signal: AbortSignal): Promise<void> {
+  private async expectNoLeader(signal: AbortSignal): Promise<void> {
     const until = performance.now() + NO_LEADER_MS;
     while (performance.now() < until) {
       const [leader] = this.leadership.leading;
@@ -89,20 +89,20 @@ export class Expectations {
         this.note(false, `no leader for 3 s: server ${leader} is the leader`);
         return;
       }
-      await sleep(LOOK_EVERY_MS, undefined, { signal });
+      await sleep(POLL_INTERVAL_MS, undefined, { signal });
     }
     this.note(true, 'no leader for 3 s');
   }
 
-  private async lookForWaiting(signal: AbortSignal): Promise<void> {
-    const leader = this.leadership.leaderOrLeft;
+  private async expectBlocked(signal: AbortSignal): Promise<void> {
+    const leader = this.leadership.claimedLeader;
     if (leader === undefined) {
       this.note(false, 'an update waits at the leader: there is no leader');
       return;
     }
     const probe = this.newProbe();
     this.probes.push(probe);
-    probe.turnTo(leader);
+    probe.startAt(leader);
     const answer = probe.update(this.file).finally(() => this.waiting.delete(answer));
     this.waiting.add(answer);
     await Promise.race([answer, sleep(BLOCKED_MS, undefined, { signal })]);
@@ -117,7 +117,7 @@ export class Expectations {
     this.note(isWaiting, `an update waits at server ${leader}: ${found}`);
   }
 
-  private async lookForAnswers(signal: AbortSignal): Promise<void> {
+  private async expectAnswers(signal: AbortSignal): Promise<void> {
     const since = this.now();
     const until = performance.now() + ANSWER_MS + SLACK_MS;
     if (this.waiting.size === 0) {
@@ -128,7 +128,7 @@ export class Expectations {
       return;
     }
     while (this.waiting.size > 0 && performance.now() < until) {
-      await sleep(LOOK_EVERY_MS, undefined, { signal });
+      await sleep(POLL_INTERVAL_MS, undefined, { signal });
     }
     const left = this.waiting.size;
     const found = left === 0 ? `after ${Math.round(this.now() - since)} ms` : `${left} still wait`;

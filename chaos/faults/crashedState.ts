@@ -12,7 +12,7 @@ export interface FrozenState {
 }
 
 /** A crashed server right after the crash and right before it was restored. */
-export interface Standstill {
+export interface CrashObservation {
   readonly server: ServerId;
   readonly crashedAt: RunMs;
   readonly restoredAt: RunMs;

@@ -5,8 +5,8 @@ import type { FaultControl } from '../faults/faultControl.js';
 import type { Note } from '../notes.js';
 import type { RunMs, ServerId } from '../../lab/runRecord.js';
 
-const PATIENCE = { patienceMs: 3_000, retryMs: 2_000 };
-const ONE_TRY = { patienceMs: 3_000, retryMs: 0 };
+const WITH_RETRIES = { timeoutMs: 3_000, retryMs: 2_000 };
+const ONE_TRY = { timeoutMs: 3_000, retryMs: 0 };
 
 /** Records statuses, and makes individual calls and records their outcomes. */
 export class Evaluator {
@@ -22,7 +22,7 @@ export class Evaluator {
     private readonly files: readonly string[],
     private readonly now: () => RunMs,
   ) {
-    this.client = new Client('evaluation', cluster, log, PATIENCE);
+    this.client = new Client('evaluation', cluster, log, WITH_RETRIES);
   }
 
   async show(title: string, about: string): Promise<void> {

@@ -15,16 +15,16 @@ import type { ServerId } from '../lab/runRecord.js';
 const EQUAL_MS = 10_000;
 /** The time that replicas get to converge before the last read. Slower ones are checked after all reads. */
 const SPREAD_MS = 3_000;
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 const IDLE_MS = 3_000;
-const READ_OPTIONS = { patienceMs: 5_000, retryMs: 7_000 };
+const READ_OPTIONS = { timeoutMs: 5_000, retryMs: 7_000 };
 
 /**
  * The map as the leader returns it; part of the history. Undefined: no server returned it.
  *
  * @param findLeader needed for other implementations, whose followers may answer with whatever they happen to have
  */
-export async function lastRead(
+export async function finalRead(
   cluster: Cluster,
   log: ClientLog,
   files: readonly string[],
@@ -33,7 +33,7 @@ export async function lastRead(
   const { dialect } = cluster;
   let { servers } = cluster;
   if (dialect !== 'own') {
-    await lastReplicas(cluster, files, [], SPREAD_MS);
+    await finalReplicas(cluster, files, [], SPREAD_MS);
     const leader = await findLeader();
     if (leader === undefined) return undefined;
     servers = servers.filter(({ id }) => id === leader);
@@ -45,11 +45,15 @@ export async function lastRead(
 }
 
 /** Reads every key at every server, which must answer just like the leader; part of the history. */
-export async function lastKeyReads(cluster: Cluster, log: ClientLog, keys: readonly string[]): Promise<void> {
+export async function finalKeyReads(
+  cluster: Cluster,
+  log: ClientLog,
+  keys: readonly string[],
+): Promise<void> {
   await Promise.all(
     cluster.servers.map(async (address) => {
       const client = new KeyClient(LAST_READER, [address], log, {
-        ...{ deadlineMs: 3_000, patienceMs: 5_000, retryMs: 2_000 },
+        ...{ deadlineMs: 3_000, timeoutMs: 5_000, retryMs: 2_000 },
         ...{ leader: () => undefined, prng: new Prng(0) },
       });
       for (const key of keys) if (!(await client.get(key))) break;
@@ -62,36 +66,36 @@ export async function lastKeyReads(cluster: Cluster, log: ClientLog, keys: reado
  * Polls the applied state of all servers until it is the same, or the time is up. Servers that have died are not waited
  * for.
  */
-export async function lastReplicas(
+export async function finalReplicas(
   cluster: Cluster,
   files: readonly string[],
   keys: readonly string[],
   withinMs = EQUAL_MS,
 ): Promise<Replicas> {
-  const looks = cluster.servers.map((address) => new ReplicaLook(address, cluster.dialect));
+  const readers = cluster.servers.map((address) => new ReplicaReader(address, cluster.dialect));
   const since = performance.now();
   for (;;) {
-    const states = await Promise.all(looks.map((look) => look.state(files).catch(() => undefined)));
+    const states = await Promise.all(readers.map((reader) => reader.state(files).catch(() => undefined)));
     const afterMs = performance.now() - since;
-    const there = states.filter((state) => state !== undefined);
-    const isLastLook = afterMs >= withinMs;
-    if (areEqual(there) || isLastLook) {
+    const answered = states.filter((state) => state !== undefined);
+    const isLastPoll = afterMs >= withinMs;
+    if (areEqual(answered) || isLastPoll) {
       const replicas = await Promise.all(
-        looks.map((look, server) => look.withLists(states[server], keys).catch(() => undefined)),
+        readers.map((reader, server) => reader.withLists(states[server], keys).catch(() => undefined)),
       );
       const answering = replicas.filter((replica) => replica !== undefined);
       const someEnded = (cluster.processes?.deaths().length ?? 0) > 0;
       const areAllEqual = areEqual(someEnded ? answering : replicas);
-      if (areAllEqual || isLastLook) {
-        for (const look of looks) look.hangUp();
+      if (areAllEqual || isLastPoll) {
+        for (const reader of readers) reader.hangUp();
         return { afterMs, replicas };
       }
     }
-    await sleep(LOOK_EVERY_MS);
+    await sleep(POLL_INTERVAL_MS);
   }
 }
 
-class ReplicaLook {
+class ReplicaReader {
   private readonly server: Server;
   private readonly keyServer: KeyServer;
 

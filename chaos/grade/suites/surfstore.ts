@@ -1,9 +1,9 @@
-import type { ExamRun } from '../examRun.js';
+import type { GradingRun } from '../gradingRun.js';
 import { NO_TIME_LEFT } from '../scorecard.js';
 import { basics, unknownMethod } from '../steps/basics.js';
 import { followerCrash, leaderCrash } from '../steps/crashes.js';
 import { idle } from '../steps/idle.js';
-import { Lab } from '../steps/lab.js';
+import { RpcHarness } from '../steps/rpcHarness.js';
 import { manyClients } from '../steps/manyClients.js';
 import { noMajority } from '../steps/noMajority.js';
 import { oldTerms } from '../steps/oldTerms.js';
@@ -27,33 +27,40 @@ const served: readonly Step[] = [
 ];
 
 /** First one client and one assertion after the other, then many clients. */
-export async function surfstoreProgram(run: ExamRun): Promise<void> {
+export async function surfstoreSuite(run: GradingRun): Promise<void> {
   const steps = [starts, idle(run.options.limits), ...served];
-  await run.within(labOf(run, 5, 'five'), async (lab) => {
+  await run.withHarness(harnessOf(run, 5, 'five'), async (harness) => {
     for (const step of steps) {
       if (step !== starts && run.hasFailed('starts')) break;
-      await run.perform(step, lab);
+      await run.perform(step, harness);
     }
   });
   if (run.hasFailed('starts')) return;
-  await Promise.all([apart(run, 4, 'of-4', fourServers), apart(run, 1, 'of-1', oneServer)]);
+  await Promise.all([
+    performSeparately(run, 4, 'of-4', fourServers),
+    performSeparately(run, 1, 'of-1', oneServer),
+  ]);
   run.oneClientMs = run.elapsedMs;
   await concurrently(run);
 }
 
-function labOf(run: ExamRun, size: number, name: string): Promise<Lab> {
-  return Lab.prepare(run.clusterOptions(size, name), run.allowance);
+function harnessOf(run: GradingRun, size: number, name: string): Promise<RpcHarness> {
+  return RpcHarness.prepare(run.clusterOptions(size, name), run.allowance);
 }
 
 /** Performs one step with servers of its own. */
-async function apart(run: ExamRun, size: number, name: string, step: Step): Promise<void> {
-  if (run.isWanted(step.judges)) await run.within(labOf(run, size, name), (lab) => run.perform(step, lab));
+async function performSeparately(run: GradingRun, size: number, name: string, step: Step): Promise<void> {
+  if (run.isWanted(step.assertionIds))
+    await run.withHarness(harnessOf(run, size, name), (harness) => run.perform(step, harness));
 }
 
-async function concurrently(run: ExamRun): Promise<void> {
+async function concurrently(run: GradingRun): Promise<void> {
   const step = manyClients(run);
   if (run.hasFailed('first-update'))
-    run.notReached(step.judges, 'This is not tested until a single client can write a file (first-update).');
-  else if (run.timeLeftMs < CONCURRENT_MS) run.notReached(step.judges, NO_TIME_LEFT);
-  else await apart(run, 3, 'many-clients', step);
+    run.notReached(
+      step.assertionIds,
+      'This is not tested until a single client can write a file (first-update).',
+    );
+  else if (run.timeLeftMs < CONCURRENT_MS) run.notReached(step.assertionIds, NO_TIME_LEFT);
+  else await performSeparately(run, 3, 'many-clients', step);
 }

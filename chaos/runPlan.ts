@@ -7,16 +7,16 @@ import {
   processFaults,
   randomFaults,
   type RandomFault,
-  drawPlan,
+  generateSteps,
 } from './random/plan.js';
 import type { RunSettings } from './run.js';
 import { scenarios } from './scenarios/index.js';
 import { serversText, type Scenario, type Step } from './scenarios/scenario.js';
 
 /** A scenario to run, and the settings that it needs. */
-export interface Story extends Pick<
+export interface RunPlan extends Pick<
   RunSettings,
-  'scenario' | 'shows' | 'steps' | 'repeats' | 'breaksOff' | 'needsHooks'
+  'scenario' | 'shows' | 'steps' | 'repeats' | 'stopsOnTime' | 'needsHooks'
 > {
   /** Whether it needs servers with disks, because it kills a majority. */
   readonly needsDisk: boolean;
@@ -29,24 +29,24 @@ const RANDOM = 'random';
  *
  * @throws UsageError
  */
-export function storyFrom(flags: Flags, servers: number, seed: number, dialect: Dialect): Story {
+export function planFrom(flags: Flags, servers: number, seed: number, dialect: Dialect): RunPlan {
   const name = flags.scenario ?? (flags.writeEvaluation === undefined ? RANDOM : 'evaluation');
   if (flags.writeEvaluation !== undefined && name !== 'evaluation')
     throw new UsageError('--write-evaluation requires --scenario evaluation');
-  if (name === RANDOM) return randomStory(flags, servers, seed, dialect);
+  if (name === RANDOM) return randomPlan(flags, servers, seed, dialect);
   if (flags.faults !== undefined || flags.atMostDown !== undefined)
     throw new UsageError('--faults and --at-most-down cannot be combined with --scenario');
   const scenario = scenarios.find((known) => known.name === name);
   if (scenario === undefined) throw new UsageError(`there is no scenario ${name}: see --list`);
-  const story = storyOf(scenario, flags, servers);
-  if (dialect !== 'own' && story.steps.some(cutsLinks))
+  const plan = scenarioPlan(scenario, flags, servers);
+  if (dialect !== 'own' && plan.steps.some(cutsLinks))
     throw new UsageError(
       `scenario ${name} cuts links, but the servers have no surfstore.makeUnreachableFrom`,
     );
-  return story;
+  return plan;
 }
 
-function storyOf(scenario: Scenario, flags: Flags, servers: number): Story {
+function scenarioPlan(scenario: Scenario, flags: Flags, servers: number): RunPlan {
   const {
     name,
     shows,
@@ -66,13 +66,13 @@ function storyOf(scenario: Scenario, flags: Flags, servers: number): Story {
     shows,
     steps,
     repeats,
-    breaksOff: false,
+    stopsOnTime: false,
     needsHooks: steps.some(usesHooks),
     needsDisk,
   };
 }
 
-function randomStory(flags: Flags, servers: number, seed: number, dialect: Dialect): Story {
+function randomPlan(flags: Flags, servers: number, seed: number, dialect: Dialect): RunPlan {
   const named = faultsFrom(flags);
   const faults = dialect === 'own' ? named : named.filter((fault) => !linkFaults.includes(fault));
   if (faults.length === 0)
@@ -81,7 +81,7 @@ function randomStory(flags: Flags, servers: number, seed: number, dialect: Diale
     );
   if (flags.atMostDown !== undefined && flags.atMostDown > servers)
     throw new UsageError(`--at-most-down: there are only ${servers} servers`);
-  const steps = drawPlan(new Prng(seed).fork(0), {
+  const steps = generateSteps(new Prng(seed).fork(0), {
     servers,
     seconds: flags.duration,
     faults,
@@ -92,7 +92,7 @@ function randomStory(flags: Flags, servers: number, seed: number, dialect: Diale
     shows: `One random fault after another, generated from seed ${seed}: ${faults.join(', ')}.`,
     steps: [...steps, { wait: flags.duration }],
     repeats: false,
-    breaksOff: true,
+    stopsOnTime: true,
     needsHooks: steps.some(usesHooks),
     needsDisk: false,
   };

@@ -1,19 +1,19 @@
 import { checkKeyValues, type Operation } from '../../../lab/linearizability/index.js';
 import { operationText } from '../../checks/linearizable.js';
 import { sentence } from '../../format.js';
-import type { Verdicts } from '../steps/step.js';
+import type { StepResults } from '../steps/step.js';
 
 /** Whether a single server that handles the calls one at a time could have given the same answers. */
-export function judgeOrder(
-  verdicts: Verdicts,
+export function checkLinearizable(
+  results: StepResults,
   operations: readonly Operation[],
   say: (line: string) => void,
 ): void {
   const verdict = checkKeyValues(operations);
   if (verdict.ok === true) {
-    verdicts.pass('linearizable', `One sequential order explains the answers to ${operations.length} calls.`);
+    results.pass('linearizable', `One sequential order explains the answers to ${operations.length} calls.`);
   } else if (verdict.ok === false) {
     for (const operation of verdict.operations) say(operationText(operation));
-    verdicts.fail('linearizable', sentence(verdict.reason));
-  } else verdicts.notMeasured('linearizable', `Not decided: ${verdict.reason}.`);
+    results.fail('linearizable', sentence(verdict.reason));
+  } else results.notMeasured('linearizable', `Not decided: ${verdict.reason}.`);
 }

@@ -2,20 +2,20 @@ import { counted } from '../../src/util/format.js';
 import { count, type Quantiles, rounded, scaledDuration, utcText } from '../format.js';
 import type { RunRecord, CheckResult } from '../../lab/runRecord.js';
 import { electionLimitMs } from './tables.js';
-import { type Stretch, overallVerdict, type OverallVerdict, type Summary } from './summary.js';
+import { type Period, overallResult, type OverallResult, type Summary } from './summary.js';
 import { markup, type Markup } from './markup.js';
 import { clock } from './words.js';
 import type { TimeAxis } from './chart.js';
 
-const verdictSigns: Readonly<Record<OverallVerdict, string>> = { pass: '✓', fail: '✗', unknown: '?' };
+const resultSigns: Readonly<Record<OverallResult, string>> = { pass: '✓', fail: '✗', unknown: '?' };
 
 /** The head of the page: the result of the run. */
-export function verdictHead(record: RunRecord): Markup {
-  const verdict = overallVerdict(record.checks);
-  const [word = '', ...others] = verdictWord(record).split(' ');
+export function resultHeader(record: RunRecord): Markup {
+  const verdict = overallResult(record.checks);
+  const [word = '', ...others] = resultWord(record).split(' ');
   const rest = others.join(' ');
   return markup`<header class="verdict ${verdict}">
-<p class="word"><span class="sign" aria-hidden="true">${verdictSigns[verdict]}</span> <strong>${word}</strong>${rest === '' ? undefined : markup` <small>${rest}</small>`}</p>
+<p class="word"><span class="sign" aria-hidden="true">${resultSigns[verdict]}</span> <strong>${word}</strong>${rest === '' ? undefined : markup` <small>${rest}</small>`}</p>
 <div class="what"><h1>${record.scenario}</h1>
 <p class="shows">${record.shows}</p>
 <p class="tally">${tally(record)}</p></div>
@@ -47,8 +47,8 @@ function commandWords(command: string): Markup {
 }
 
 /** In one word or two, as in the title of the page. */
-export function verdictWord({ checks }: RunRecord): string {
-  const verdict = overallVerdict(checks);
+export function resultWord({ checks }: RunRecord): string {
+  const verdict = overallResult(checks);
   if (verdict !== 'unknown') return verdict.toUpperCase();
   const unknown = checks.filter((check) => check.verdict === 'unknown').length;
   return checks.length > unknown ? `PASS with ${counted(unknown, 'unknown')}` : 'UNKNOWN';
@@ -56,7 +56,7 @@ export function verdictWord({ checks }: RunRecord): string {
 
 function tally({ checks }: RunRecord): string {
   if (checks.length === 0) return 'Nothing was checked.';
-  const of = (verdict: OverallVerdict): number => checks.filter((check) => check.verdict === verdict).length;
+  const of = (verdict: OverallResult): number => checks.filter((check) => check.verdict === verdict).length;
   const parts = [
     `${of('pass')} of ${counted(checks.length, 'check')} passed`,
     of('fail') > 0 ? `${of('fail')} failed` : '',
@@ -70,7 +70,7 @@ export function figures(
   record: RunRecord,
   axis: TimeAxis,
   summary: Summary,
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
 ): Markup {
   const { counts, updatesPerSecond, withoutService, latencies, elections } = summary;
   const late = elections !== undefined && elections.max > electionLimitMs;
@@ -93,7 +93,7 @@ function quantileNote(latencies: Quantiles | undefined): Markup {
   return markup`p95 ${scaledDuration(latencies.p95)} · max ${scaledDuration(latencies.max)}`;
 }
 
-function outageNote(outage: Stretch | undefined, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
+function outageNote(outage: Period | undefined, axis: TimeAxis, noMajority: readonly Period[]): Markup {
   if (outage === undefined) return markup`no update was sent`;
   const excused = noMajority.reduce(
     (sum, { from, to }) => sum + Math.max(0, Math.min(to, outage.to) - Math.max(from, outage.from)),
@@ -103,7 +103,7 @@ function outageNote(outage: Stretch | undefined, axis: TimeAxis, noMajority: rea
   return markup`${when}${excused > 0 ? `; no majority for ${scaledDuration(excused)} of it` : ''}`;
 }
 
-const verdictOrder: Readonly<Record<CheckResult['verdict'], number>> = { fail: 0, unknown: 1, pass: 2 };
+const resultOrder: Readonly<Record<CheckResult['verdict'], number>> = { fail: 0, unknown: 1, pass: 2 };
 
 /** A failure with more details than this has them folded, or it would push all else out of sight. */
 const openDetailsMax = 5;
@@ -111,7 +111,7 @@ const openDetailsMax = 5;
 /** A row for each check, what went wrong first. */
 export function checkList({ checks }: RunRecord): Markup {
   if (checks.length === 0) return markup`<p class="empty">Nothing was checked.</p>`;
-  const rows = [...checks].sort((one, other) => verdictOrder[one.verdict] - verdictOrder[other.verdict]);
+  const rows = [...checks].sort((one, other) => resultOrder[one.verdict] - resultOrder[other.verdict]);
   return markup`<ul class="checks">${rows.map(checkRow)}</ul>`;
 }
 
@@ -127,6 +127,6 @@ function checkRow(check: CheckResult): Markup {
     details.length === 0
       ? undefined
       : markup`<details${isOpen ? markup` open` : undefined}><summary>${counted(details.length, 'detail')}</summary><ul>${details.map((line) => markup`<li>${line}</li>`)}</ul></details>`;
-  return markup`<li class="${verdict}"><span class="badge ${verdict}"><span aria-hidden="true">${verdictSigns[verdict]}</span> ${verdict.toUpperCase()}</span><div><h3>${name}</h3><p>${summary}${history}</p>${list}</div></li>
+  return markup`<li class="${verdict}"><span class="badge ${verdict}"><span aria-hidden="true">${resultSigns[verdict]}</span> ${verdict.toUpperCase()}</span><div><h3>${name}</h3><p>${summary}${history}</p>${list}</div></li>
 `;
 }

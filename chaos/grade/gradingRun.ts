@@ -2,9 +2,9 @@ import type { RunRecord } from '../../lab/runRecord.js';
 import type { Assertion, Consistency } from './assertions/assertion.js';
 import { StallWatch } from './machine.js';
 import type { Rubric } from './rubric.js';
-import { NOT_ASKED, Scorecard, type Judgement } from './scorecard.js';
+import { NOT_ASKED, Scorecard, type AssertionResult } from './scorecard.js';
 import type { IdleLimits } from './steps/idle.js';
-import { performStep, type Step, type Witness } from './steps/step.js';
+import { performStep, type Step, type Harness } from './steps/step.js';
 import { ServerLog } from './subject/serverLog.js';
 import type { SubjectClusterOptions } from './subject/subjectCluster.js';
 import type { Submission } from './subject/template.js';
@@ -14,7 +14,7 @@ const START_MS = 15_000;
 /** A step is repeated only if this much of the budget is left: the other steps need their time too. */
 const REPEAT_MS = 100_000;
 
-export interface ExamOptions {
+export interface GradingOptions {
   readonly submission: Submission;
   readonly rubric: Rubric;
   readonly budgetMs: number;
@@ -35,7 +35,7 @@ export interface ExamOptions {
 }
 
 /** Receives the progress of a grading run. */
-export interface ExamListener {
+export interface GradingListener {
   onMachine(allowance: number): void;
   onRun(number: number, of: number): void;
   /** No server started, so everything is tried again in this folder, which encloses the whole submission. */
@@ -43,21 +43,21 @@ export interface ExamListener {
   onStep(title: string): void;
   /** The step is repeated, because the machine stalled for this long while something failed. */
   onRepeat(stallMs: number): void;
-  onJudged(assertion: Assertion, judgement: Judgement): void;
+  onAssertion(assertion: Assertion, result: AssertionResult): void;
 }
 
 /** A cluster of the submission, with what a step needs to know about it. */
-interface Room extends Witness {
+interface ClosableHarness extends Harness {
   close(): Promise<void>;
 }
 
 /** One grading run in progress: its scorecard, its clusters, and the remaining time. */
-export class ExamRun {
+export class GradingRun {
   readonly card: Scorecard;
   concurrent: RunRecord | undefined;
   /** How long the part with one client took; undefined: it has not ended, or there is no such part. */
   oneClientMs: number | undefined;
-  private readonly rooms = new Set<Room>();
+  private readonly harnesses = new Set<ClosableHarness>();
   private readonly stalls = new StallWatch();
   private readonly logFiles = new Set<string>();
   /** The time spent on discarded attempts, without the stalls in them. */
@@ -65,16 +65,14 @@ export class ExamRun {
   private isOver = false;
 
   constructor(
-    readonly options: ExamOptions,
+    readonly options: GradingOptions,
     /** The factor by which all time limits are stretched on this machine. */
     readonly allowance: number,
-    readonly listener: ExamListener,
+    readonly listener: GradingListener,
     /** When the budget began to run, by `performance.now()`. */
     private readonly since: number,
   ) {
-    this.card = new Scorecard(options.rubric, (assertion, judgement) =>
-      listener.onJudged(assertion, judgement),
-    );
+    this.card = new Scorecard(options.rubric, (assertion, result) => listener.onAssertion(assertion, result));
     this.leaveOut();
   }
 
@@ -110,11 +108,11 @@ export class ExamRun {
   }
 
   notReached(ids: readonly string[], summary: string): void {
-    for (const id of ids) this.card.judge(id, { status: 'notReached', summary, details: [], remarks: [] });
+    for (const id of ids) this.card.record(id, { status: 'notReached', summary, details: [], remarks: [] });
   }
 
   notMeasured(ids: readonly string[], summary: string): void {
-    for (const id of ids) this.card.judge(id, { status: 'notMeasured', summary, details: [], remarks: [] });
+    for (const id of ids) this.card.record(id, { status: 'notMeasured', summary, details: [], remarks: [] });
   }
 
   /** The options of a cluster whose logs get a folder of this name. */
@@ -124,21 +122,24 @@ export class ExamRun {
   }
 
   /** Closes a harness after its use, however that ends, and immediately when the time is up. */
-  async within<R extends Room>(entering: Promise<R>, use: (room: R) => Promise<void>): Promise<void> {
-    const room = await entering;
-    if (this.isOver) return room.close();
-    this.rooms.add(room);
-    for (const { id } of room.cluster.servers) this.logFiles.add(room.cluster.log(id).file);
-    await use(room);
-    await room.close();
-    this.rooms.delete(room);
+  async withHarness<R extends ClosableHarness>(
+    preparing: Promise<R>,
+    use: (harness: R) => Promise<void>,
+  ): Promise<void> {
+    const harness = await preparing;
+    if (this.isOver) return harness.close();
+    this.harnesses.add(harness);
+    for (const { id } of harness.cluster.servers) this.logFiles.add(harness.cluster.log(id).file);
+    await use(harness);
+    await harness.close();
+    this.harnesses.delete(harness);
   }
 
-  async perform<R extends Room>(step: Step<R>, room: R): Promise<void> {
-    if (this.isOver || !this.isWanted(step.judges)) return;
+  async perform<R extends ClosableHarness>(step: Step<R>, harness: R): Promise<void> {
+    if (this.isOver || !this.isWanted(step.assertionIds)) return;
     this.listener.onStep(step.title);
     let stalledBefore = this.stalls.totalMs;
-    await performStep(step, room, this.card, {
+    await performStep(step, harness, this.card, {
       stalledSince: (moment) => this.stalls.longestSince(moment),
       hasTime: () => !this.isOver && this.timeLeftMs + this.options.extraMsMax - this.extraMs > REPEAT_MS,
       onRepeat: (stallMs, lostMs) => {
@@ -155,7 +156,7 @@ export class ExamRun {
     this.isOver = true;
     this.stalls.close();
     this.card.close(reason);
-    for (const { cluster } of this.rooms) cluster.killNow();
+    for (const { cluster } of this.harnesses) cluster.killNow();
   }
 
   private leaveOut(): void {

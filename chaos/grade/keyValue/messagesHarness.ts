@@ -24,13 +24,13 @@ interface CallOutcome {
 }
 
 /** Servers of JSON messages, and clients that follow redirects. */
-export class MessagesLab {
+export class MessagesHarness {
   readonly servers: readonly MessagesServer[];
   wire: Wire | undefined;
   private lines: string[] = [];
   private keys = 0;
   /** The server at which a call last succeeded. */
-  private favourite = 0;
+  private presumedLeader = 0;
 
   private constructor(
     readonly cluster: SubjectCluster,
@@ -47,8 +47,8 @@ export class MessagesLab {
     options: SubjectClusterOptions,
     allowance: number,
     wire: Wire | undefined,
-  ): Promise<MessagesLab> {
-    return new MessagesLab(await SubjectCluster.prepare({ ...options, counts: false }), allowance, wire);
+  ): Promise<MessagesHarness> {
+    return new MessagesHarness(await SubjectCluster.prepare({ ...options, counts: false }), allowance, wire);
   }
 
   get up(): readonly MessagesServer[] {
@@ -57,7 +57,7 @@ export class MessagesLab {
 
   /** The server at which a call last succeeded: most likely the leader. */
   get leader(): number {
-    return this.favourite;
+    return this.presumedLeader;
   }
 
   /** Starts the servers if none is running. Otherwise those that were killed stay down. */
@@ -97,7 +97,7 @@ export class MessagesLab {
    */
   async call(
     message: Message,
-    { from = this.favourite, withinMs = CALL_MS * this.allowance, isTraced = true }: CallOptions = {},
+    { from = this.presumedLeader, withinMs = CALL_MS * this.allowance, isTraced = true }: CallOptions = {},
   ): Promise<CallOutcome> {
     const wire = this.wire ?? { kind: 'lines' };
     const since = performance.now();
@@ -110,7 +110,7 @@ export class MessagesLab {
       const reply = await server.send(message, wire, Math.max(100, Math.min(ATTEMPT_MS, left)), isTraced);
       const outcome = { reply, server: server.id, isAmbiguous, ms: performance.now() - since };
       if (reply.kind === 'success') {
-        this.favourite = server.id;
+        this.presumedLeader = server.id;
         return outcome;
       }
       // While some servers are down, a failure may mean that there is no leader yet.
@@ -129,7 +129,7 @@ export class MessagesLab {
     return lines;
   }
 
-  say(line: string): void {
+  addTrace(line: string): void {
     this.lines.push(line);
   }
 
@@ -138,7 +138,7 @@ export class MessagesLab {
     return `key${this.keys}`;
   }
 
-  startAnew(): Promise<void> {
+  reset(): Promise<void> {
     return this.cluster.killAll();
   }
 

@@ -1,6 +1,6 @@
-import type { ExamRun } from '../examRun.js';
+import type { GradingRun } from '../gradingRun.js';
 import { keysLeaderDown, keysMinority } from '../keyValue/keysFailures.js';
-import { KeysLab } from '../keyValue/keysLab.js';
+import { KeysHarness } from '../keyValue/keysHarness.js';
 import { keysMany } from '../keyValue/keysMany.js';
 import { keysBasics, keysConcurrent, keysStart } from '../keyValue/keysService.js';
 
@@ -9,16 +9,16 @@ const SERVERS = 3;
 const forLinearizable = ['linearizable', 'minority-no-reads'];
 
 /** The key/value service over HTTP: first one client, then servers are shut down and started again. */
-export async function keysProgram(run: ExamRun): Promise<void> {
+export async function keysSuite(run: GradingRun): Promise<void> {
   const { consistency, seed } = run.options;
   if (consistency === 'eventual') run.notMeasured(forLinearizable, 'Not asked for: --consistency eventual.');
-  const entering = KeysLab.prepare(run.clusterOptions(SERVERS, 'servers'), run.allowance, consistency);
-  await run.within(entering, async (lab) => {
-    await run.perform(keysStart, lab);
+  const preparing = KeysHarness.prepare(run.clusterOptions(SERVERS, 'servers'), run.allowance, consistency);
+  await run.withHarness(preparing, async (harness) => {
+    await run.perform(keysStart, harness);
     if (run.hasFailed('starts')) return;
-    await run.perform(keysBasics, lab);
+    await run.perform(keysBasics, harness);
     if (run.hasFailed('put')) return;
     for (const step of [keysConcurrent, keysLeaderDown, keysMany(seed), keysMinority])
-      await run.perform(step, lab);
+      await run.perform(step, harness);
   });
 }

@@ -1,33 +1,33 @@
 import { counted } from '../../src/util/format.js';
-import type { FrozenState, Standstill } from '../faults/standstill.js';
+import type { FrozenState, CrashObservation } from '../faults/crashedState.js';
 import type { CheckResult } from '../../lab/runRecord.js';
 import type { RunFacts } from './facts.js';
 import { duration } from '../format.js';
 
 /** Whether a server's state stayed the same from right after `crash` to right before `restore`. */
-export function standStill({ standstills }: RunFacts): CheckResult {
+export function crashedStateUnchanged({ crashObservations }: RunFacts): CheckResult {
   const name = 'crashed servers stand still';
-  if (standstills.length === 0)
+  if (crashObservations.length === 0)
     return {
       name,
       verdict: 'unknown',
       summary: 'No server was crashed and restored through its hooks.',
       details: [],
     };
-  const moves = standstills.flatMap((standstill) =>
-    differences(standstill).map((difference) => `${whenText(standstill)}: ${difference}`),
+  const changes = crashObservations.flatMap((observation) =>
+    differences(observation).map((difference) => `${whenText(observation)}: ${difference}`),
   );
-  const count = counted(standstills.length, 'crash', 'crashes');
-  if (moves.length > 0) {
-    const summary = `${counted(moves.length, 'value')} changed during ${count}: ${moves[0] ?? ''}.`;
-    return { name, verdict: 'fail', summary, details: moves };
+  const count = counted(crashObservations.length, 'crash', 'crashes');
+  if (changes.length > 0) {
+    const summary = `${counted(changes.length, 'value')} changed during ${count}: ${changes[0] ?? ''}.`;
+    return { name, verdict: 'fail', summary, details: changes };
   }
-  const longest = Math.max(...standstills.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
+  const longest = Math.max(...crashObservations.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
   const summary = `No version, term, vote or index changed during ${count} of up to ${duration(longest)}.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
-function differences({ before, after }: Standstill): string[] {
+function differences({ before, after }: CrashObservation): string[] {
   const names = [
     'term',
     'votedFor',
@@ -35,7 +35,7 @@ function differences({ before, after }: Standstill): string[] {
     'lastApplied',
     'lastIndex',
   ] as const satisfies readonly Exclude<keyof FrozenState, 'versions'>[];
-  const moved = names
+  const changed = names
     .filter((name) => before[name] !== after[name])
     .map((name) => `${name} went from ${before[name]} to ${after[name]}`);
   const versions = Object.keys(before.versions)
@@ -44,9 +44,9 @@ function differences({ before, after }: Standstill): string[] {
       (file) =>
         `version of "${file}" went from ${before.versions[file] ?? '?'} to ${after.versions[file] ?? '?'}`,
     );
-  return [...versions, ...moved];
+  return [...versions, ...changed];
 }
 
-function whenText({ server, crashedAt, restoredAt }: Standstill): string {
+function whenText({ server, crashedAt, restoredAt }: CrashObservation): string {
   return `server ${server}, crashed at ${duration(crashedAt)}, restored at ${duration(restoredAt)}`;
 }

@@ -1,14 +1,14 @@
 import { seconds } from '../format.js';
 import type { RunRecord } from '../../lab/runRecord.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import { ExamRun, type ExamListener, type ExamOptions } from './examRun.js';
+import { GradingRun, type GradingListener, type GradingOptions } from './gradingRun.js';
 import { measureAllowance } from './machine.js';
-import { keysProgram } from './programs/keys.js';
-import { messagesProgram } from './programs/messages.js';
-import { surfstoreProgram } from './programs/surfstore.js';
+import { keysSuite } from './suites/keys.js';
+import { messagesSuite } from './suites/messages.js';
+import { surfstoreSuite } from './suites/surfstore.js';
 import type { Score } from './scorecard.js';
 
-export interface ExamResult {
+export interface GradingOutcome {
   readonly score: Score;
   readonly allowance: number;
   readonly durationMs: number;
@@ -24,20 +24,23 @@ export interface ExamResult {
   readonly concurrent: RunRecord | undefined;
 }
 
-const programs: Readonly<Record<AssignmentName, (run: ExamRun) => Promise<void>>> = {
-  surfstore: surfstoreProgram,
-  keys: keysProgram,
-  messages: messagesProgram,
+const suites: Readonly<Record<AssignmentName, (run: GradingRun) => Promise<void>>> = {
+  surfstore: surfstoreSuite,
+  keys: keysSuite,
+  messages: messagesSuite,
 };
 
 /** Grades a submission once. There is a result within the budget, whatever the servers do. */
-export async function examine(options: ExamOptions, listener: ExamListener): Promise<ExamResult> {
+export async function runGrading(
+  options: GradingOptions,
+  listener: GradingListener,
+): Promise<GradingOutcome> {
   const since = performance.now();
   const { budgetMs, interrupted, rubric } = options;
   const allowance = await measureAllowance();
   listener.onMachine(allowance);
-  const run = new ExamRun(options, allowance, listener, since);
-  const program = programs[rubric.assignment.name];
+  const run = new GradingRun(options, allowance, listener, since);
+  const suite = suites[rubric.assignment.name];
   const ended = new AbortController();
   let timer: NodeJS.Timeout | undefined;
   const timeUp = new Promise<string>((resolve) => {
@@ -54,7 +57,7 @@ export async function examine(options: ExamOptions, listener: ExamListener): Pro
   });
   let endedEarly: string | undefined;
   try {
-    endedEarly = await Promise.race([whole(program, run), timeUp]);
+    endedEarly = await Promise.race([runToEnd(suite, run), timeUp]);
   } finally {
     clearTimeout(timer);
     ended.abort();
@@ -72,9 +75,9 @@ export async function examine(options: ExamOptions, listener: ExamListener): Pro
   };
 }
 
-async function whole(program: (run: ExamRun) => Promise<void>, run: ExamRun): Promise<undefined> {
+async function runToEnd(suite: (run: GradingRun) => Promise<void>, run: GradingRun): Promise<undefined> {
   try {
-    await program(run);
+    await suite(run);
   } catch (error) {
     if (!run.hasEnded) throw error;
   }

@@ -11,7 +11,7 @@ export const ELECTION_MS = 5_000;
  * An election timeout is a few hundred milliseconds, so a server that wrongly becomes leader does so within this time.
  */
 export const NO_LEADER_MS = 2_500;
-const LOOK_EVERY_MS = 80;
+const POLL_INTERVAL_MS = 80;
 const SETTLED_MS = 150;
 const TRACE_MAX = 14;
 
@@ -24,13 +24,13 @@ export class StepEnded extends Error {
  * A cluster of the submission, with the operations that steps perform on it: one call at a time, and finding the
  * leader.
  */
-export class Lab {
+export class RpcHarness {
   readonly subjects: readonly Subject[];
   private lines: string[] = [];
   private files = 0;
   private losses: string[] = [];
   /** Why there was no leader even after all servers were restarted; once set, no leader is waited for again. */
-  private hopeless: string | undefined;
+  private noLeaderReason: string | undefined;
 
   private constructor(
     readonly cluster: SubjectCluster,
@@ -41,8 +41,8 @@ export class Lab {
     this.subjects = cluster.servers.map((address) => new Subject(address, trace));
   }
 
-  static async prepare(options: SubjectClusterOptions, allowance: number): Promise<Lab> {
-    return new Lab(await SubjectCluster.prepare(options), allowance);
+  static async prepare(options: SubjectClusterOptions, allowance: number): Promise<RpcHarness> {
+    return new RpcHarness(await SubjectCluster.prepare(options), allowance);
   }
 
   get majority(): number {
@@ -62,7 +62,7 @@ export class Lab {
     return lines;
   }
 
-  say(line: string): void {
+  addTrace(line: string): void {
     this.lines.push(line);
   }
 
@@ -98,13 +98,13 @@ export class Lab {
     withinMs = ELECTION_MS * this.allowance,
   ): Promise<{ readonly leader: Subject; readonly ms: number } | undefined> {
     const since = performance.now();
-    const id = await until(withinMs, async () => (await this.leaders()).find(isAcceptable), LOOK_EVERY_MS);
+    const id = await until(withinMs, async () => (await this.leaders()).find(isAcceptable), POLL_INTERVAL_MS);
     if (id === undefined) {
       this.lines.push(...this.cluster.lastWords());
       return undefined;
     }
     const ms = Math.round(performance.now() - since);
-    this.say(`server ${id} is the leader after ${ms} ms`);
+    this.addTrace(`server ${id} is the leader after ${ms} ms`);
     return { leader: this.subject(id), ms };
   }
 
@@ -114,7 +114,7 @@ export class Lab {
     while (performance.now() < end) {
       const [leader] = await this.leaders(among);
       if (leader !== undefined) return leader;
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_INTERVAL_MS);
     }
     return undefined;
   }
@@ -125,7 +125,7 @@ export class Lab {
    * @throws StepEnded when there is still no leader
    */
   async settle(): Promise<Subject> {
-    if (this.hopeless !== undefined) throw this.withoutLeader(this.hopeless);
+    if (this.noLeaderReason !== undefined) throw this.withoutLeader(this.noLeaderReason);
     if (!(await this.allBack())) {
       await this.cluster.killAll();
       for (const { id } of this.subjects) await this.cluster.start(id);
@@ -133,14 +133,14 @@ export class Lab {
     const found = (await this.oneLeader()) ?? (await this.afterRestart());
     this.takeTrace();
     if (found !== undefined) return found;
-    this.hopeless = `This needs one leader. With all ${this.subjects.length} servers restarted, ${await this.leadershipText()}.`;
-    throw this.withoutLeader(this.hopeless);
+    this.noLeaderReason = `This needs one leader. With all ${this.subjects.length} servers restarted, ${await this.leadershipText()}.`;
+    throw this.withoutLeader(this.noLeaderReason);
   }
 
   /** Kills all servers; leaders that were lost so far no longer count. */
-  async startAnew(): Promise<void> {
+  async reset(): Promise<void> {
     this.losses = [];
-    this.hopeless = undefined;
+    this.noLeaderReason = undefined;
     await this.cluster.killAll();
   }
 
