@@ -6,7 +6,7 @@ import type { Attempt } from '../../chaos/clients/attempts.js';
 import type { FaultSpan } from '../../lab/runRecord.js';
 import { facts, follows, leads } from './support/facts.js';
 
-describe('chaos: verdicts on what is answered', () => {
+describe('chaos: the checks of answers and leaders', () => {
   const attempt = (sentAt: number, result: 'value' | 'fault', changes: Partial<Attempt> = {}): Attempt => ({
     ...{ operation: 1, server: 0, sentAt, endedAt: sentAt + 10, answered: true },
     ...{ gaveResult: result === 'value', ...(result === 'fault' ? { reason: 'Exception: KeyError' } : {}) },
@@ -18,7 +18,7 @@ describe('chaos: verdicts on what is answered', () => {
   describe('calls are answered', () => {
     const samples = [leads(0, 1, 1_000)];
 
-    it('passes when the leader gives results', () => {
+    it('passes when the leader returns results', () => {
       expect(callsAnswered(facts({ samples, attempts: many(['value', 'value']) })).verdict).to.equal('pass');
     });
 
@@ -35,14 +35,14 @@ describe('chaos: verdicts on what is answered', () => {
       expect(result.summary).to.contain('5 of 50 calls').and.contain('Exception: KeyError');
     });
 
-    it('fails when servers refuse everything all the time, though nobody is seen to lead', () => {
+    it('fails when servers refuse every call, even if no leader is observed', () => {
       const attempts = many(['fault', 'fault', 'fault']);
       const result = callsAnswered(facts({ attempts }));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain('None of 3 calls returned a result');
     });
 
-    it('does not judge refusals of a server that stops leading, or that leads too shortly', () => {
+    it('ignores refusals by a server that loses its leadership, or holds it only briefly', () => {
       const wavering = [leads(0, 1, 1_000), follows(0, 2, 5_500)];
       expect(
         callsAnswered(facts({ samples: wavering, attempts: [attempt(5_000, 'fault')] })).verdict,
@@ -51,14 +51,14 @@ describe('chaos: verdicts on what is answered', () => {
       expect(callsAnswered(facts({ samples: wavering, attempts: mixed })).summary).to.contain('1 of 1 call');
     });
 
-    it('says why no call can be judged, though calls came to a result', () => {
+    it('says why no call can be checked, although calls returned results', () => {
       const brief = [leads(0, 1, 4_900), follows(0, 2, 5_500)];
       expect(callsAnswered(facts({ samples: brief, attempts: many(['value', 'value']) })).summary).to.match(
         /^2 of 2 calls returned a result, but none can be checked: a call counts only if its server is the leader, with a majority up, from 1.00 s before/,
       );
     });
 
-    it('does not judge calls that were made while there was no majority', () => {
+    it('ignores calls that were made while there was no majority', () => {
       const faults: FaultSpan[] = [1, 2].map((server) => ({
         ...{ server, kind: 'crash', startedAt: 4_000, endedAt: 30_000 },
       }));
@@ -77,11 +77,11 @@ describe('chaos: verdicts on what is answered', () => {
       expect(checked(attempt(12_000, 'value', { endedAt: 20_300 })).verdict).to.equal('pass');
     });
 
-    it('passes when they end in a fault', () => {
+    it('passes when calls end in a fault', () => {
       expect(checked(attempt(12_000, 'fault')).verdict).to.equal('pass');
     });
 
-    it('fails when one is answered before, after however long', () => {
+    it('fails when a call is answered before the majority is back, however long it waited', () => {
       for (const endedAt of [12_001, 14_400]) {
         const result = checked(attempt(12_000, 'value', { endedAt }));
         expect(result.verdict).to.equal('fail');
@@ -89,7 +89,7 @@ describe('chaos: verdicts on what is answered', () => {
       }
     });
 
-    it('does not judge what was asked while the crash was on its way, or which hook had no effect yet', () => {
+    it('ignores calls that were sent before a crash was known to be in effect', () => {
       expect(checked(attempt(10_100, 'value')).verdict).to.equal('unknown');
       const unsure = faults.map(({ server, kind, startedAt, endedAt }) => ({
         server,
@@ -103,19 +103,19 @@ describe('chaos: verdicts on what is answered', () => {
   });
 
   describe('one leader at a time', () => {
-    it('passes when a successor comes, and the old leader hears of it soon', () => {
+    it('passes when the old leader steps down soon after a successor is elected', () => {
       const samples = [leads(0, 0, 1_000), leads(1, 0, 9_000), follows(0, 0, 9_700)];
       expect(oneLeaderAtATime(facts({ samples })).verdict).to.equal('pass');
     });
 
-    it('fails when both go on', () => {
+    it('fails when both remain leaders', () => {
       const samples = [leads(0, 0, 1_000), leads(1, 0, 9_000), follows(0, 0, 15_000)];
       const result = oneLeaderAtATime(facts({ samples }));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain('Servers 0 and 1 were both leaders for 6.00 s');
     });
 
-    it('passes when the old one is not heard by a majority', () => {
+    it('passes when the old leader is not heard by a majority', () => {
       const faults: FaultSpan[] = [1, 2].map((server) => ({
         ...{ server, kind: 'unreachable', startedAt: 8_000, endedAt: 20_000, from: [0] },
       }));
@@ -123,7 +123,7 @@ describe('chaos: verdicts on what is answered', () => {
       expect(oneLeaderAtATime(facts({ samples, faults })).verdict).to.equal('pass');
     });
 
-    it('is unknown when nobody leads', () => {
+    it('is unknown when there is no leader', () => {
       expect(oneLeaderAtATime(facts()).verdict).to.equal('unknown');
     });
   });

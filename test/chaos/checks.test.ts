@@ -14,8 +14,8 @@ import type { Attempt } from '../../chaos/clients/attempts.js';
 import type { FaultSpan, RunOperation } from '../../lab/runRecord.js';
 import { facts, keyed, leads, saw, updated } from './support/facts.js';
 
-describe('chaos: verdicts', () => {
-  it('have a name each', () => {
+describe('chaos: checks', () => {
+  it('have unique names', () => {
     const expectations = [{ at: 0, isMet: true, text: 'all is well' }];
     const names = runChecks(facts({ expectations })).map(({ name }) => name);
     expect(new Set(names).size).to.equal(names.length);
@@ -26,7 +26,7 @@ describe('chaos: verdicts', () => {
       expect(linearizable(facts({ operations })).verdict).to.equal('pass');
     });
 
-    it('fails with the operations that show it when a read does not see an update that was acknowledged before it', () => {
+    it('fails when a read misses an earlier acknowledged update, and names the operations', () => {
       const operations = [updated(1, 1, 'x'), updated(2, 2, 'y'), saw(3, 1, 'x')];
       const result = linearizable(facts({ operations }));
       expect(result.verdict).to.equal('fail');
@@ -56,20 +56,20 @@ describe('chaos: verdicts', () => {
   describe('nothing acknowledged is lost', () => {
     const operations = [updated(1, 1, 'x'), updated(2, 2, 'y'), updated(3, 2, 'z', false)];
 
-    it('passes when the last map has what was acknowledged', () => {
+    it('passes when the final map has all acknowledged updates', () => {
       const result = nothingLost(facts({ operations, finalMap: { a: { version: 2, content: 'y' } } }));
       expect(result.verdict).to.equal('pass');
       expect(result.summary).to.contain('2 acknowledged updates');
     });
 
-    it('fails when the last version is below an acknowledged one', () => {
+    it('fails when the final version is below an acknowledged one', () => {
       const result = nothingLost(facts({ operations, finalMap: { a: { version: 1, content: 'x' } } }));
       expect(result.verdict).to.equal('fail');
       expect(result.details).to.have.length(1);
       expect(result.details[0]).to.contain('#2').and.contain('at the end the file has version 1');
     });
 
-    it('passes while every server tells the version, whatever the last map says', () => {
+    it('passes if every server reports the version, whatever the final map says', () => {
       const resultWith = (...versions: number[]): string => {
         const replicas = versions.map((a, server) => ({
           server,
@@ -91,7 +91,7 @@ describe('chaos: verdicts', () => {
       expect(summaryOf(0)).to.match(/^2 losses among 2 acknowledged updates: #1/);
     });
 
-    it('fails when the last version has another content', () => {
+    it('fails when the final version has another content', () => {
       const finalMap = { a: { version: 2, content: 'z' } };
       expect(nothingLost(facts({ operations, finalMap })).verdict).to.equal('fail');
     });
@@ -102,7 +102,7 @@ describe('chaos: verdicts', () => {
       expect(result.details[0]).to.contain('#1').and.contain('seen as w');
     });
 
-    it('is unknown without a last map, or without acknowledged updates', () => {
+    it('is unknown without a final map, or without acknowledged updates', () => {
       expect(nothingLost(facts({ operations, finalMap: undefined })).verdict).to.equal('unknown');
       expect(nothingLost(facts()).verdict).to.equal('unknown');
     });
@@ -124,7 +124,7 @@ describe('chaos: verdicts', () => {
       elementsOnce(facts({ operations, replicas: { afterMs: 0, replicas } }));
     const three = [append(1, 'x'), append(2, 'y', { attempts: 4 }), append(3, 'z', unknown)];
 
-    it('passes when what was acknowledged is there once, and what is unknown once or not at all', () => {
+    it('passes when acknowledged elements occur once, and those with an unknown outcome at most once', () => {
       for (const list of [
         ['x', 'y'],
         ['x', 'z', 'y'],
@@ -144,17 +144,17 @@ describe('chaos: verdicts', () => {
       expect(checked(three, replica(0, null)).details).to.have.length(3);
     });
 
-    it('fails when the last read of a server does not see it', () => {
+    it('fails when the final read at a server misses an acknowledged element', () => {
       const result = checked([...three, get(4, ['y'], LAST_READER)], replica(0, ['x', 'y']));
       expect(result.verdict).to.equal('fail');
       expect(result.operations).to.deep.equal([1, 4]);
     });
 
-    it('does not call lost what a replica that is behind does not have yet', () => {
+    it('does not count an element as lost because a lagging replica lacks it', () => {
       expect(checked(three, replica(0, ['x', 'y']), replica(1, ['x'], 4)).verdict).to.equal('pass');
     });
 
-    it('fails when an element was seen twice at any time, be it gone at the end', () => {
+    it('fails when any read saw an element twice, even if the duplicate is gone at the end', () => {
       const result = checked([...three, get(4, ['x', 'y', 'y'])], replica(0, ['x', 'y']));
       expect(result.verdict).to.equal('fail');
       expect(result.summary).to.contain(
@@ -164,7 +164,7 @@ describe('chaos: verdicts', () => {
       expect(checked(three, replica(0, ['x', 'y']), replica(1, ['x', 'y', 'x'])).verdict).to.equal('fail');
     });
 
-    it('fails when something is seen that certainly was not written, or that nobody wrote there', () => {
+    it('fails on an element whose write failed, or that no client wrote to that key', () => {
       const operations = [append(1, 'x'), append(2, 'y', failed)];
       expect(checked(operations, replica(0, ['x'])).verdict).to.equal('pass');
       expect(checked(operations, replica(0, ['x', 'y'])).summary).to.contain('known to have failed');
@@ -173,7 +173,7 @@ describe('chaos: verdicts', () => {
       expect(checked([...operations, elsewhere], replica(0, ['x', 'w'])).verdict).to.equal('fail');
     });
 
-    it('lets a put replace what came before it, or may have, and nothing else', () => {
+    it('lets a put replace only elements that may have been written before it', () => {
       const before = [append(1, 'x'), put(2, ['p', 'q'])];
       expect(checked([...before, append(3, 'y')], replica(0, ['p', 'q', 'y'])).verdict).to.equal('pass');
       expect(checked([...before, append(3, 'y')], replica(0, ['p', 'q'])).summary).to.contain('lost "y"');
@@ -182,7 +182,7 @@ describe('chaos: verdicts', () => {
       expect(checked([put(1, ['p'], unknown), append(2, 'y')], replica(0, ['p'])).verdict).to.equal('pass');
     });
 
-    it('is unknown when nothing was acknowledged, or nobody gave the lists at the end', () => {
+    it('is unknown when nothing was acknowledged, or the final lists could not be read', () => {
       expect(checked([append(1, 'x', unknown)], replica(0, ['x'])).verdict).to.equal('unknown');
       expect(elementsOnce(facts({ operations: three })).verdict).to.equal('unknown');
       expect(elementsOnce(facts()).verdict).to.equal('unknown');
@@ -195,7 +195,7 @@ describe('chaos: verdicts', () => {
       expect(oneLeaderPerTerm(facts({ samples })).summary).to.equal('3 terms had one leader each.');
     });
 
-    it('fails when two servers led one term, at whatever times', () => {
+    it('fails when two servers were leaders of one term, even at different times', () => {
       for (const samples of [
         [leads(0, 4, 10), leads(2, 4, 40_000)],
         [leads(2, 4, 10), leads(0, 4, 40_000)],
@@ -207,7 +207,7 @@ describe('chaos: verdicts', () => {
       }
     });
 
-    it('is unknown when nobody led', () => {
+    it('is unknown when there was no leader', () => {
       expect(oneLeaderPerTerm(facts()).verdict).to.equal('unknown');
     });
   });
@@ -218,22 +218,22 @@ describe('chaos: verdicts', () => {
       elected: elected ? { leader: 1, term: 2 } : null,
     });
 
-    it('passes with the figures of the elections', () => {
+    it('passes, and reports the percentiles of the election times', () => {
       const result = leaderInTime(facts({ gaps: [gap(800), gap(1_200), gap(4_900)] }));
       expect(result.verdict).to.equal('pass');
       expect(result.summary).to.contain('3 elections: p50 1.20 s, p95 4.90 s');
     });
 
-    it('fails when it took longer, be it that there never was one', () => {
+    it('fails when an election took longer, whether or not it ended with a leader', () => {
       expect(leaderInTime(facts({ gaps: [gap(800), gap(5_200)] })).verdict).to.equal('fail');
       expect(leaderInTime(facts({ gaps: [gap(9_000, false)] })).verdict).to.equal('fail');
     });
 
-    it('allows for the time between two looks', () => {
+    it('allows for the time between two polls', () => {
       expect(leaderInTime(facts({ gaps: [gap(5_200)], pollGapMs: 250 })).verdict).to.equal('pass');
     });
 
-    it('is unknown when no election was seen to its end', () => {
+    it('is unknown when no election was seen to complete', () => {
       expect(leaderInTime(facts({ gaps: [gap(2_000, false)] })).verdict).to.equal('unknown');
     });
   });
@@ -248,7 +248,7 @@ describe('chaos: verdicts', () => {
       after: { ...state, ...after },
     });
 
-    it('passes when nothing moved', () => {
+    it('passes when the state did not change', () => {
       expect(crashedStateUnchanged(facts({ crashObservations: [observation({})] })).verdict).to.equal('pass');
     });
 
@@ -286,7 +286,7 @@ describe('chaos: verdicts', () => {
       expect(result.summary).to.contain('up to 9.00 s').and.contain('at most 400 ms after');
     });
 
-    it('fails when it is still waiting, or is answered too late', () => {
+    it('fails when a call is still waiting, or is answered too late', () => {
       for (const endedAt of [null, 27_000]) {
         const result = blockedCalls(facts({ faults: crashes, attempts: [attempt(11_000, endedAt)] }));
         expect(result.verdict).to.equal('fail');
@@ -294,7 +294,7 @@ describe('chaos: verdicts', () => {
       }
     });
 
-    it('does not count the time in which its server was cut off from the majority', () => {
+    it('does not count the time in which the server of a call was cut off from the majority', () => {
       const cut: FaultSpan[] = [
         { server: 0, kind: 'unreachable', startedAt: 1_000, endedAt: 30_000, from: [1, 2] },
       ];
@@ -302,11 +302,11 @@ describe('chaos: verdicts', () => {
       expect(blockedCalls(facts({ faults: cut, attempts })).verdict).to.equal('pass');
     });
 
-    it('fails when a call is forgotten though nothing was ever wrong', () => {
+    it('fails when a call waits too long although no fault was injected', () => {
       expect(blockedCalls(facts({ attempts: [attempt(2_000, 9_000)] })).verdict).to.equal('fail');
     });
 
-    it('fails when a call with a deadline is not answered by then, unless the process stood still', () => {
+    it('fails when a call misses its deadline, unless the process was paused', () => {
       const attempts = [{ ...attempt(2_000, 7_000), deadlineMs: 1_500 }];
       const result = blockedCalls(facts({ attempts }));
       expect(result.verdict).to.equal('fail');
@@ -331,11 +331,11 @@ describe('chaos: verdicts', () => {
     const resultOf = (...replicas: (Replica | undefined)[]) =>
       replicasEqual(facts({ replicas: { afterMs: 100, replicas } })).verdict;
 
-    it('passes when all have applied the same', () => {
+    it('passes when all replicas have the same state', () => {
       expect(resultOf(replica(0), replica(1))).to.equal('pass');
     });
 
-    it('fails when one is behind, has another version, has not applied all, or is silent', () => {
+    it('fails when a replica lags, has other data, has unapplied entries, or does not answer', () => {
       expect(resultOf(replica(0), replica(1, { commitIndex: 4, lastApplied: 4 }))).to.equal('fail');
       expect(resultOf(replica(0), replica(1, { versions: { a: 1 } }))).to.equal('fail');
       expect(resultOf(replica(0), replica(1, { lists: { k: ['y'] } }))).to.equal('fail');
@@ -351,12 +351,12 @@ describe('chaos: verdicts', () => {
       expect(result.summary).to.contain('server 1 could not be healed');
     });
 
-    it('is unknown when nothing was written: servers that do nothing are equal', () => {
+    it('is unknown when nothing was written, since empty replicas are trivially equal', () => {
       const empty = { versions: { a: 0 }, lists: { k: null } };
       expect(resultOf(replica(0, empty), replica(1, empty))).to.equal('unknown');
     });
 
-    it('is unknown when nobody looked', () => {
+    it('is unknown when the replicas were not read', () => {
       expect(replicasEqual(facts()).verdict).to.equal('unknown');
     });
   });
@@ -365,11 +365,11 @@ describe('chaos: verdicts', () => {
     const resultOf = (...received: number[]) =>
       idleTraffic(facts({ idle: { durationMs: 2_000, received } })).verdict;
 
-    it('passes up to ten per second and server', () => {
+    it('passes with up to ten messages per second and server', () => {
       expect(resultOf(0, 20, 8)).to.equal('pass');
     });
 
-    it('fails above', () => {
+    it('fails with more than ten', () => {
       expect(resultOf(0, 21, 8)).to.equal('fail');
     });
 
@@ -381,7 +381,7 @@ describe('chaos: verdicts', () => {
   describe('the story goes as expected', () => {
     const expectation = (isMet: boolean) => ({ at: 1_000, isMet, text: 'no leader for 3 s' });
 
-    it('passes, fails, and is no verdict when nothing was expected', () => {
+    it('passes or fails by the expectations, and is left out when there are none', () => {
       expect(asExpected(facts({ expectations: [expectation(true)] })).verdict).to.equal('pass');
       expect(asExpected(facts({ expectations: [expectation(true), expectation(false)] })).verdict).to.equal(
         'fail',

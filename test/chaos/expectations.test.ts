@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import { Expectations } from '../../chaos/runner/expectations.js';
 
-describe('chaos: what a story expects', () => {
+describe('chaos: the expectations of a scenario', () => {
   for (const [leader, isMet, text] of [
     [0, true, 'server 0 is still the leader'],
     [1, false, 'server 0 is still the leader (now: server 1)'],
     [undefined, false, 'server 0 is still the leader (now: no leader)'],
   ] as const)
-    it(`of the same leader, when ${leader === undefined ? 'nobody' : `server ${leader}`} leads: ${text}`, async () => {
+    it(`checks sameLeader when the leader is ${leader ?? 'missing'}: ${text}`, async () => {
       const expectations = new Expectations(
         { claimedLeader: leader, leading: [], wait: () => Promise.resolve(leader) },
         () => expect.fail('no client is needed'),

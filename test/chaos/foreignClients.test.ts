@@ -42,10 +42,10 @@ function fail(text: string): never {
   throw text;
 }
 
-describe('chaos: clients of servers of another product', () => {
+describe('chaos: clients of other implementations', () => {
   after(stopEverything);
 
-  it('read the last map at the leader, though a follower answers first', async () => {
+  it('read the final map at the leader, although a follower would answer first', async () => {
     const serverOf = async (id: number, map: object): Promise<ServerAddress> => {
       const methods = { isLeader: () => id === 1, isCrashed: () => false, tester_getversion: () => 3 };
       return { ...(await serverWith({ ...methods, getfileinfomap: () => map })), id };
@@ -69,11 +69,11 @@ describe('chaos: clients of servers of another product', () => {
 
   const follows = { isLeader: () => false, isCrashed: () => false };
 
-  it('know that nothing was done when a server that does not lead refuses at once', async () => {
+  it('record a call as failed when a follower refuses it immediately', async () => {
     expect(await outcomeOf({ ...follows, updatefile: () => fail('ask another') })).to.equal('failed');
   });
 
-  it("know nothing of a leader's fault, though it has the code and the word of this product", async () => {
+  it("record a leader's fault as an unknown outcome, even if it looks like one of our own faults", async () => {
     const leads = { isLeader: () => true, isCrashed: () => false };
     expect(await outcomeOf({ ...leads, updatefile: () => fail('notLeader: not me') })).to.equal('unknown');
     let crashed = false;
@@ -88,12 +88,12 @@ describe('chaos: clients of servers of another product', () => {
     expect(await outcomeOf(crashes), 'crashed while it was asked').to.equal('unknown');
   });
 
-  it('know nothing when the server does not say whether it leads', async () => {
+  it('record an unknown outcome when the server does not say whether it is the leader', async () => {
     const silent = { isLeader: () => fail('no'), isCrashed: () => fail('no') };
     expect(await outcomeOf({ ...silent, updatefile: () => fail('no') })).to.equal('unknown');
   });
 
-  it('do not tell stories that cut links, which such servers do not have', () => {
+  it('run no scenarios or faults that cut links, since such servers lack the hook', () => {
     const flags = { duration: 10, clients: 1, files: 1 };
     expect(() => planFrom({ ...flags, scenario: 'one-way' }, 3, 1, 'assignment')).to.throw(
       UsageError,
@@ -104,7 +104,7 @@ describe('chaos: clients of servers of another product', () => {
     expect(shows).to.contain('crash').and.not.contain('partition');
   });
 
-  it('are told by the methods of a server which calls it has', async () => {
+  it('detect the dialect of a server from its methods', async () => {
     expect(await findDialect([await serverWith({ ...follows, status: () => fail('KeyError') })])).to.equal(
       'assignment',
     );

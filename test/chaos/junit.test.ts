@@ -36,7 +36,7 @@ describe('chaos: JUnit XML', () => {
     { name: 'few messages when idle', verdict: 'unknown', summary: 'not measured', details: [] },
   ];
 
-  it('is well-formed whatever is in it, with a case for each check', () => {
+  it('is well-formed for any text, and has a test case for each check', () => {
     const tags = tagsOf(junitXml(record(...checks)));
     expect(tags.map(({ name }) => name)).to.deep.equal([
       ...['testsuites', 'testsuite', 'properties', 'property'],
@@ -47,7 +47,7 @@ describe('chaos: JUnit XML', () => {
     expect(tags[5]?.attributes['message']).to.equal(nasty.replace('\u0000', ''));
   });
 
-  it('goes with a table that shows each verdict, and the details of a failure', () => {
+  it('is accompanied by a table of the results, with the details of a failure', () => {
     const table = summaryTable(
       record({ name: 'one leader per term', verdict: 'fail', summary: 'Two.', details: ['term 4: 0 and 2'] }),
     );

@@ -16,7 +16,7 @@ const refusal =
 const broken: Answer = (response) => response.destroy();
 const silence: Answer = () => undefined;
 
-describe('chaos: clients of keys', () => {
+describe('chaos: key/value clients', () => {
   let server: Server;
   let answers: Answer[];
   /** The writes that came in: the body, and under which name. */
@@ -71,7 +71,7 @@ describe('chaos: clients of keys', () => {
 
   const names = (): (string | undefined)[] => seen.map(([, name]) => name);
 
-  it('send a write again under the same name until it is done: one operation', async () => {
+  it('retry a write with the same request id until it succeeds, and record one operation', async () => {
     const timedOut = refusal(503, 'timedOut: it may still take effect');
     expect(await appended(1, 5_000, refusal(503, 'noLeader: x'), timedOut, broken, silence)).to.deep.equal([
       ['ok', 5],
@@ -86,7 +86,7 @@ describe('chaos: clients of keys', () => {
     expect(names()).to.deep.equal(['"s1"; sequence=1', '"s1"; sequence=2', '"s1"; sequence=3']);
   });
 
-  it('give up after a while: unknown if any call may have been carried out, else failed', async () => {
+  it('give up after a while, with an unknown outcome if any attempt may have been applied', async () => {
     const noLeader = refusal(503, 'noLeader: nobody');
     expect(await appended(1, 0, noLeader)).to.deep.equal([['failed', 1]]);
     expect(await appended(1, 0, broken)).to.deep.equal([['unknown', 1]]);
@@ -94,12 +94,12 @@ describe('chaos: clients of keys', () => {
     expect(end?.[0], 'the first call may have been').to.equal('unknown');
   });
 
-  it('leave the number of a request that may have been done', async () => {
+  it('do not reuse the sequence number of a request that may have been applied', async () => {
     await appended(4, 0, broken, done, broken, done);
     expect(names()).to.deep.equal([1, 2, 3, 4].map((sequence) => `"s1"; sequence=${sequence}`));
   });
 
-  it('open a session before their first write, again and again: nothing was done before', async () => {
+  it('retry opening a session before their first write, which fails if none can be opened', async () => {
     openings = [broken, refusal(503, 'timedOut: x'), silence];
     expect(await appended(1, 5_000)).to.deep.equal([['ok', 1]]);
     expect(names()).to.deep.equal(['"s1"; sequence=1']);
@@ -107,7 +107,7 @@ describe('chaos: clients of keys', () => {
     expect(await appended(1, 0)).to.deep.equal([['failed', 0]]);
   });
 
-  it('take a conflict for the last word', async () => {
+  it('do not retry after a conflict, and open a new session', async () => {
     const conflict = refusal(409, 'sessionExpired: begin again');
     expect(await appended(2, 5_000, conflict)).to.deep.equal([
       ['unknown', 1],
@@ -116,7 +116,7 @@ describe('chaos: clients of keys', () => {
     expect(names()).to.deep.equal(['"s1"; sequence=1', '"s2"; sequence=1']);
   });
 
-  it('tell a list from a key that is not there, and from nonsense', async () => {
+  it('distinguish a list from a missing key, and from a malformed answer', async () => {
     answers = [
       refusal(404, 'There is no such key.'),
       (response) => response.end('{"a":1}'),
@@ -134,7 +134,7 @@ describe('chaos: clients of keys', () => {
     ]);
   });
 
-  it('leave the number of a request that certainly was not done to the next one', async () => {
+  it('reuse the sequence number of a request that certainly was not applied', async () => {
     await appended(3, 0, done, refusal(503, 'noLeader: x'));
     expect(seen).to.deep.equal([
       ['{"type":"APPEND","value":"e1"}', '"s1"; sequence=1'],

@@ -13,7 +13,7 @@ const deaf = (server: number, from: number[], startedAt: number, endedAt: number
 const gapsOf = (size: number, faults: FaultSpan[], samples: StatusSample[]) =>
   leaderGaps(size, faults, samples, 60_000);
 
-describe('chaos: times without a leader', () => {
+describe('chaos: periods without a leader', () => {
   it('begin with the run and end with the first leader', () => {
     const [gap] = gapsOf(3, [], [follows(0, 1, 10), leads(1, 1, 700)]);
     expect(gap).to.deep.equal({
@@ -27,30 +27,30 @@ describe('chaos: times without a leader', () => {
     expect(gaps.at(-1)).to.deep.include({ neededAt: 5_000, endedAt: 6_000, before: 1 });
   });
 
-  it('are not counted while no majority is up, and anew when it is back', () => {
+  it('are not counted while no majority is up, and start again when it is back', () => {
     const faults = [crash(0, 5_000, 20_000), crash(1, 5_000, 15_000)];
     const gaps = gapsOf(3, faults, [leads(0, 1, 0), leads(2, 2, 16_000)]);
     expect(gaps.at(-1)).to.deep.include({ neededAt: 15_000, endedAt: 16_000 });
     expect(gaps.every(({ endedAt, neededAt }) => endedAt - neededAt <= 1_000)).to.equal(true);
   });
 
-  it('begin when the leader is cut off, while it thinks that it leads', () => {
+  it('begin when the leader is cut off, although it still claims to be the leader', () => {
     const faults = [deaf(0, [1, 2], 5_000, 9_000), deaf(1, [0], 5_000, 9_000), deaf(2, [0], 5_000, 9_000)];
     const gaps = gapsOf(3, faults, [leads(0, 1, 0), leads(2, 2, 6_200)]);
     expect(gaps.at(-1)).to.deep.include({ neededAt: 5_000, endedAt: 6_200, before: 0 });
   });
 
-  it('are none while a leader that is deaf is heard: its followers are kept quiet', () => {
+  it('do not begin while a leader receives nothing but is still heard by its followers', () => {
     const gaps = gapsOf(3, [deaf(0, [1, 2], 5_000, 30_000)], [leads(0, 1, 0)]);
     expect(gaps.filter(({ neededAt }) => neededAt > 0)).to.deep.equal([]);
   });
 
-  it('last to the end when nobody is elected', () => {
+  it('last until the end of the run when no leader is elected', () => {
     const gaps = gapsOf(3, [crash(0, 50_000, null)], [leads(0, 1, 0)]);
     expect(gaps.at(-1)).to.deep.include({ neededAt: 50_000, endedAt: 60_000, elected: null });
   });
 
-  it('make one election each, with who led before', () => {
+  it('each yield one election, which names the previous leader', () => {
     const samples = [leads(0, 1, 500), leads(1, 2, 6_000)];
     expect(electionsOf(gapsOf(3, [crash(0, 5_000, 9_000)], samples))).to.deep.equal([
       { neededAt: 0, electedAt: 500, from: null, to: 0, term: 1 },
@@ -60,7 +60,7 @@ describe('chaos: times without a leader', () => {
 });
 
 describe('chaos: conditions', () => {
-  it('cut the run where faults begin and end', () => {
+  it('split the run wherever a fault begins or ends', () => {
     const periods = conditionsOf(3, [crash(0, 10, 20), crash(1, 15, null)], 100);
     expect(periods.map(({ from, to }) => [from, to])).to.deep.equal([
       [0, 10],
@@ -71,7 +71,7 @@ describe('chaos: conditions', () => {
     expect(periods.map((period) => period.hasMajority())).to.deep.equal([true, true, false, true]);
   });
 
-  it('know that the two sides of a bridge are a majority each, and that one member is in both', () => {
+  it('count each side of a bridge as a majority, with the bridge server in both', () => {
     const faults = [0, 1].flatMap((server) => [deaf(server, [3, 4], 0, 100)]);
     const others = [3, 4].flatMap((server) => [deaf(server, [0, 1], 0, 100)]);
     const [period] = conditionsOf(5, [...faults, ...others], 100);
@@ -80,7 +80,7 @@ describe('chaos: conditions', () => {
     expect(period?.hasMajority([0, 1, 3, 4])).to.equal(false);
   });
 
-  it('know who hears whom one-way', () => {
+  it('track links that are cut in one direction', () => {
     const [period] = conditionsOf(3, [deaf(0, [1], 0, 100)], 100);
     expect(period?.hears(0, 1)).to.equal(false);
     expect(period?.hears(1, 0)).to.equal(true);

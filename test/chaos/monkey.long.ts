@@ -47,7 +47,7 @@ describe('chaos: the monkey', function () {
   this.timeout(60_000);
   after(stopEverything);
 
-  it('passes a managed cluster whose leader is crashed, and leaves all results behind', async () => {
+  it('passes a managed cluster whose leader is crashed, and writes all result files', async () => {
     const outcome = await monkey(
       ...['--managed', '--servers', '3', '--duration', '5', '--clients', '4', '--seed', '3'],
       ...['--scenario', 'rolling-leaders', '--', '--heartbeat-ms', '200'],
@@ -83,7 +83,7 @@ describe('chaos: the monkey', function () {
     );
   });
 
-  it('goes on when nobody reads what it says', async () => {
+  it('keeps running when its output pipe is closed', async () => {
     const out = join(temporaryFolder(), 'results');
     const monkey = `'${process.execPath}' '${join(root, 'dist', 'chaos', 'main.js')}' --out '${out}'`;
     const line = `${monkey} --managed --servers 3 --duration 3 --scenario rolling-leaders 2>&1 | head -n 1`;
@@ -93,7 +93,7 @@ describe('chaos: the monkey', function () {
     expect(program.stdout).to.match(/^chaos: rolling-leaders, .*\n$/);
   });
 
-  it('gives its verdicts when a server dies that it did not kill', async () => {
+  it('still reports its results when a server dies unexpectedly', async () => {
     const [dataDir, out] = [temporaryFolder(), join(temporaryFolder(), 'results')];
     const program = startMonkey(
       out,
@@ -117,7 +117,7 @@ describe('chaos: the monkey', function () {
       expect(existsSync(join(out, file)), file).to.equal(true);
   }).timeout(120_000);
 
-  it('goes on with a data directory of an earlier run, if it has as many servers', async () => {
+  it('reuses the data directory of an earlier run with the same number of servers', async () => {
     const dataDir = join(temporaryFolder(), 'data');
     const run = (servers: string): Promise<Outcome> =>
       monkey(
@@ -149,7 +149,7 @@ describe('chaos: the monkey', function () {
       return outcome;
     };
 
-    it('passes one that keeps its promises', async () => {
+    it('passes a cluster that keeps its guarantees', async () => {
       const outcome = await outcomeWith('none');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(0);
       expect(checkResultOf(outcome, 'few messages when idle')).to.equal('unknown');
@@ -158,7 +158,7 @@ describe('chaos: the monkey', function () {
       expect(history, 'some writes were sent twice').to.match(/"kvAppend".*"attempts":2/);
     });
 
-    it('fails one that loses acknowledged updates, and shows the history that proves it', async () => {
+    it('fails a cluster that loses acknowledged updates, and shows the history that proves it', async () => {
       const outcome = await outcomeWith('losesUpdates');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(1);
       expect(checkResultOf(outcome, 'linearizable')).to.equal('fail');
@@ -171,7 +171,7 @@ describe('chaos: the monkey', function () {
       expect(readFileSync(join(outcome.out, 'junit.xml'), 'utf8')).to.match(/name="linearizable".*<failure/);
     });
 
-    it('fails one that does twice what was sent twice', async () => {
+    it('fails a cluster that applies a retried write twice', async () => {
       const outcome = await outcomeWith('doublesWrites');
       expect(outcome.status, outcome.stdout + outcome.stderr).to.equal(1);
       expect(checkResultOf(outcome, 'nothing acknowledged is lost')).to.equal('pass');
@@ -187,7 +187,7 @@ describe('chaos: the monkey', function () {
       );
     });
 
-    it('fails one with two leaders in one term', async () => {
+    it('fails a cluster with two leaders in one term', async () => {
       const outcome = await outcomeWith('twoLeaders');
       expect(outcome.status).to.equal(1);
       expect(outcome.stdout)
@@ -196,7 +196,7 @@ describe('chaos: the monkey', function () {
     });
   });
 
-  it('says so when the servers have no hooks, when they cannot be reached, and when nothing makes sense', async () => {
+  it('reports missing hooks, unreachable servers and invalid arguments', async () => {
     const [port = 0] = await freePorts(1);
     const file = join(temporaryFolder(), 'cluster.txt');
     writeFileSync(file, `M: 1\nmetadata0: 127.0.0.1:${port}\n`);

@@ -14,7 +14,7 @@ import {
 import { RpcClient } from '../../chaos/calls/rpcClient.js';
 
 describe('chaos: outcomes of calls', () => {
-  it('are certain of what the table of faults calls not done, and of nothing else', () => {
+  it('count as not done only for the faults that the error table marks so', () => {
     const words = ['notLeader', 'isCrashed', 'superseded', 'overloaded', 'failed', 'stopped'];
     for (const [index, code] of [1, 2, 5, 6, 7, 9].entries()) {
       const fault = new RpcFault(code, `${words[index] ?? ''}: why`);
@@ -25,19 +25,19 @@ describe('chaos: outcomes of calls', () => {
     }
   });
 
-  it('are unknown when a code comes without the word of this product: other servers use it for anything', () => {
+  it('are unknown when a fault has our code but not our word, since other servers reuse the codes', () => {
     const ofPython = new RpcFault(1, "<class 'KeyError'>:'a.txt'");
     expect(certainlyNotDone(ofPython)).to.equal(false);
     expect(certainlyNotDone(new RpcFault(2, 'notLeader: another word of ours'))).to.equal(false);
   });
 
-  it('are certain of a call that never left, and of none that may have arrived', () => {
+  it('count as not done for a call that was never sent, but not for one that may have arrived', () => {
     expect(certainlyNotDone(new NotSentError('ECONNREFUSED'))).to.equal(true);
     expect(certainlyNotDone(new NoAnswerError('socket hang up'))).to.equal(false);
     expect(certainlyNotDone(new Error('anything'))).to.equal(false);
   });
 
-  it('go by the first word of a refusal of the key/value service, and a wrong request was never done', () => {
+  it('follow from the status and the first word of a key/value refusal', () => {
     for (const word of ['noLeader', 'notLeader', 'superseded', 'overloaded'])
       expect(certainlyNotDone(new Refusal(503, `${word}: why`)), word).to.equal(true);
     for (const word of ['timedOut', 'isCrashed', 'steppedDown', 'failed', 'stopped', ''])
@@ -56,7 +56,7 @@ describe('chaos: outcomes of calls', () => {
     ]);
   });
 
-  it('tell a hook that is switched off', () => {
+  it('reveal a hook that is disabled', () => {
     expect(isMethodMissing(new RpcFault(-32601, 'no such method'))).to.equal(true);
     expect(isMethodMissing(new RpcFault(-32602, ''))).to.equal(false);
   });
@@ -91,7 +91,7 @@ describe('chaos: outcomes of calls', () => {
       expect(error).to.be.instanceOf(RpcFault).and.deep.include({ code: 4, text: 'steppedDown: x' });
     });
 
-    it('a connection that nobody takes was not sent', async () => {
+    it('a refused connection means that the call was not sent', async () => {
       const server = createServer().listen(0, '127.0.0.1');
       await once(server, 'listening');
       const { port } = server.address() as AddressInfo;
@@ -102,7 +102,7 @@ describe('chaos: outcomes of calls', () => {
       expect(error).to.be.instanceOf(NotSentError);
     });
 
-    it('a connection that breaks, before or in the middle of an answer, is no answer', async () => {
+    it('a connection that breaks before or during an answer counts as no answer', async () => {
       expect(await errorAt((response) => response.destroy())).to.be.instanceOf(NoAnswerError);
       const torn = errorAt((response) => {
         response.writeHead(200, { 'content-length': 1_000 });
@@ -111,7 +111,7 @@ describe('chaos: outcomes of calls', () => {
       expect(await torn).to.be.instanceOf(NoAnswerError);
     });
 
-    it('an answer that makes no sense, or takes too long, is no answer', async () => {
+    it('a malformed or late answer counts as no answer', async () => {
       expect(await errorAt((response) => response.end('hello'))).to.be.instanceOf(NoAnswerError);
       expect(await errorAt(() => undefined, 100))
         .to.be.instanceOf(NoAnswerError)

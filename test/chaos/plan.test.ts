@@ -39,13 +39,13 @@ function mostDown(steps: readonly Step[]): number {
   return most;
 }
 
-describe('chaos: random stories', () => {
-  it('are the same for the same seed and others for another', () => {
+describe('chaos: random plans', () => {
+  it('are the same for the same seed, and differ for another', () => {
     expect(plan(7)).to.deep.equal(plan(7));
     expect(plan(7)).not.to.deep.equal(plan(8));
   });
 
-  it('last as long as they are to', () => {
+  it('last about as long as requested', () => {
     const seconds = plan(3).reduce((sum, step) => sum + ('wait' in step ? step.wait : 0), 0);
     expect(seconds).to.be.within(60, 75);
   });
@@ -57,13 +57,13 @@ describe('chaos: random stories', () => {
     });
   }
 
-  it('now and then take a majority on purpose, unless there is a limit', () => {
+  it('sometimes take down a majority when there is no limit', () => {
     const most = Array.from({ length: 20 }, (_, seed) => mostDown(plan(seed)));
     expect(Math.max(...most)).to.be.at.least(3);
     expect(Math.min(...most)).to.be.at.most(2);
   });
 
-  it('have no bridge whose smaller half is more servers than may be down', () => {
+  it('have no bridge whose smaller half exceeds the number of servers that may be down', () => {
     const bridges = (servers: number, atMostDown: number): number =>
       plan(1, { servers, atMostDown, faults: ['bridge'] }).length;
     expect(bridges(4, 1)).to.be.above(0);
@@ -91,7 +91,7 @@ describe('chaos: targets and links', () => {
   const resolved = (target: Parameters<typeof resolveTarget>[0]): number[] =>
     resolveTarget(target, choice, new Prng(1));
 
-  it('count what can be spared by who is up', () => {
+  it('resolve a target among the servers that are up', () => {
     expect(resolved('leader')).to.deep.equal([2]);
     expect(resolved('oldLeader')).to.deep.equal([4]);
     expect(resolved('spareFollowers')).to.have.length(1).and.not.include(2);
@@ -102,7 +102,7 @@ describe('chaos: targets and links', () => {
     expect(resolved(5)).to.deep.equal([]);
   });
 
-  it('cut what has no group in common', () => {
+  it('cut the links between servers that share no group', () => {
     const cuts = partitionCuts([0, 1, 2, 3, 4], bridgeGroups([0, 1, 2, 3, 4], 2));
     expect([...cuts]).to.deep.equal([
       [0, [3, 4]],
@@ -115,7 +115,7 @@ describe('chaos: targets and links', () => {
 });
 
 describe('chaos: scenarios', () => {
-  it('have names of their own, and heal what they do before they are told again', () => {
+  it('have unique names, and heal their faults before they are repeated', () => {
     expect(new Set(scenarios.map(({ name }) => name)).size).to.equal(scenarios.length);
     for (const { name, steps, shows } of scenarios) {
       expect(shows, name).to.match(/\.$/);

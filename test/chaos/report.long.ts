@@ -107,22 +107,22 @@ describe('report', () => {
     describe(`of ${name}`, () => {
       const html = renderReport(make());
 
-      it('has tags that nest', () => {
+      it('has properly nested tags', () => {
         expect(nestingProblems(html)).to.deep.equal([]);
       });
 
-      it('loads nothing', () => {
+      it('loads no external resources', () => {
         expect(outsideResources(html)).to.deep.equal([]);
         expect(html).to.contain(`content="default-src 'none';`);
       });
 
-      it('has no id twice, and links only to ids that it has', () => {
+      it('has no duplicate ids, and links only to existing ones', () => {
         expect(duplicateIds(html)).to.deep.equal([]);
         const linked = [...html.matchAll(/(?:href="|url\()#([^")]*)/g)].map(([, id = '']) => id);
         expect(linked.filter((id) => !html.includes(` id="${id}"`))).to.deep.equal([]);
       });
 
-      it('has only numbers in its drawings', () => {
+      it('contains no NaN, Infinity or undefined', () => {
         expect(html.replace(/<script>[^]*<\/script>/, '')).not.to.match(/NaN|Infinity|undefined|\[object/);
       });
     });
@@ -132,7 +132,7 @@ describe('report', () => {
     expect(renderReport(passingRecord())).to.equal(renderReport(passingRecord()));
   });
 
-  it('says first what came of the run, of which run, and how to run it again', () => {
+  it('begins with the result, the scenario and the command that repeats the run', () => {
     const page = words(renderReport(passingRecord()));
     const places = [
       'PASS',
@@ -147,7 +147,7 @@ describe('report', () => {
     expect(places).to.deep.equal([...places].sort((one, other) => one - other));
   });
 
-  it('fails if one check fails, and is in doubt if one is undecided', () => {
+  it('is titled FAIL if a check fails, and counts undecided checks in its title', () => {
     const title = (record: RunRecord): string => /<title>([^<:]*)/.exec(renderReport(record))?.[1] ?? '';
     expect(title(passingRecord())).to.equal('PASS');
     expect(title(failingRecord())).to.equal('FAIL');
@@ -155,7 +155,7 @@ describe('report', () => {
     expect(title(emptyRecord())).to.equal('UNKNOWN');
   });
 
-  it('shows no text of the record as markup', () => {
+  it('escapes all text from the record', () => {
     const html = renderReport(nastyRecord());
     expect(html).not.to.contain('<script>alert');
     expect(html.match(/<script\b/g)).to.have.length(2);
@@ -164,13 +164,13 @@ describe('report', () => {
     expect(words(html)).to.contain(`<script>alert("it's")</script> & </script> <!-- 🐒`);
   });
 
-  it('numbers the steps of the story over the lanes and in words', () => {
+  it('numbers the steps of the scenario, above the lanes and in the list', () => {
     const html = renderReport(passingRecord());
     expect(words(html)).to.contain('7 27.40 s kill server 3: the majority is lost');
     expect(html).to.contain('href="#step-7"').and.contain('id="step-7"');
   });
 
-  it('shows in words and drawn the operations that a failed check names', () => {
+  it('shows the operations that a failed check names, as a timeline and as a table', () => {
     const record = failingRecord();
     const page = words(renderReport(record));
     expect(page).to.contain('Operations that show the failure');
@@ -180,7 +180,7 @@ describe('report', () => {
     expect(words(renderReport(passingRecord()))).not.to.contain('show the failure');
   });
 
-  it('has the proof right below the verdict, and folds the details of a failure when they are many', () => {
+  it('shows the failing operations right below the result, and collapses long lists of details', () => {
     const record = failingRecord();
     const details = Array.from({ length: 326 }, (_, line) => `line ${line}`);
     const failures = checks({ 'nothing acknowledged is lost': { verdict: 'fail', details } });
@@ -189,7 +189,7 @@ describe('report', () => {
     expect(html).to.contain('<details><summary>326 details').and.contain('<details open><summary>1 detail');
   });
 
-  it('draws of a whole map the version that matters, and of a list its end', () => {
+  it('draws only the relevant version of a map, and only the end of a list', () => {
     const file = 'file0-mxzmy5-with-a-long-name';
     const files = Object.fromEntries(
       [...'abcdefg'.split(''), file].map((name) => [name, { version: 12, content: '[]' }]),
@@ -236,7 +236,7 @@ describe('report', () => {
     expect(words(renderReport(passingRecord()))).to.contain('none over the limit of 5 s');
   });
 
-  it('tells operations on files from those on keys, and lets each be hidden where there are both', () => {
+  it('distinguishes operations on files and on keys, and can hide either when there are both', () => {
     const both = (html: string): boolean =>
       html.includes('id="show-files"') && html.includes('id="show-keys"');
     const record = passingRecord();
@@ -250,7 +250,7 @@ describe('report', () => {
     expect(both(renderReport(record)) || both(renderReport(longRecord()))).to.equal(false);
   });
 
-  it('keeps a page of 100,000 operations light', () => {
+  it('keeps the page of 100,000 operations small, and quick to render', () => {
     const record = largeRecord(100_000);
     const before = process.cpuUsage();
     const html = renderReport(record);

@@ -45,7 +45,7 @@ describe('report: operations', () => {
     ['100,000 operations', largeRecord(100_000)],
     ['two hours', longRecord()],
   ] as readonly (readonly [string, RunRecord])[]) {
-    it(`accounts for every one of ${name}`, () => {
+    it(`accounts for every operation of ${name}`, () => {
       const { operations, faults } = record;
       const axis = wholeRun(record);
       const scale = latencyScale(operations, 20, 300);
@@ -68,7 +68,7 @@ describe('report: operations', () => {
     });
   }
 
-  it('draws a call as a bar if it took more than a second, or was held up while a fault began', () => {
+  it('draws a call as a bar if it took more than a second, or was delayed while a fault began', () => {
     const faults: FaultSpan[] = [{ server: 0, kind: 'crash', startedAt: 500, endedAt: 900 }];
     const isBlocked = blockedTest(faults);
     expect(isBlocked(read({ id: 1, invokedAt: 2000, returnedAt: 3001 }))).to.equal(true);
@@ -78,7 +78,7 @@ describe('report: operations', () => {
     expect(isBlocked(read({ id: 5, returnedAt: null, outcome: { status: 'unknown' } }))).to.equal(false);
   });
 
-  it('counts the blocked calls whose bars cover each other', () => {
+  it('counts the blocked calls whose bars overlap', () => {
     const blocked = [
       read({ id: 1, invokedAt: 0, returnedAt: 8000 }),
       read({ id: 2, invokedAt: 40, returnedAt: 8010 }),
@@ -93,7 +93,7 @@ describe('report: operations', () => {
     ]);
   });
 
-  it('takes an update that was not applied for refused', () => {
+  it('classifies an update that was not applied as refused', () => {
     const update = { kind: 'update', version: 2, content: '[]' } as const;
     expect(outcomeClass(read({ id: 1, ...update, outcome: { status: 'ok', applied: false } }))).to.equal(
       'refused',
@@ -102,8 +102,8 @@ describe('report: operations', () => {
   });
 });
 
-describe('report: words', () => {
-  it('tells each kind of call and its reply', () => {
+describe('report: text', () => {
+  it('describes each kind of call and its reply', () => {
     const describeCall = (operation: Partial<RunOperation>): string => {
       const whole = read({ id: 1, ...operation });
       return `${callInWords(whole)} → ${replyInWords(whole)}`;
@@ -151,7 +151,7 @@ describe('report: words', () => {
     );
   });
 
-  it('writes numbers, durations and times', () => {
+  it('formats numbers, durations and times', () => {
     expect([count(0), count(999), count(1234567)]).to.deep.equal(['0', '999', '1,234,567']);
     expect([0.42, 35, 999, 1250, 60_000, 125_000, 7_260_000].map(scaledDuration)).to.deep.equal([
       '0.42 ms',
@@ -183,7 +183,7 @@ describe('report: words', () => {
 });
 
 describe('report: figures', () => {
-  it('knows when no majority could be reached', () => {
+  it('finds the periods in which no majority could be reached', () => {
     const periods = (faults: readonly FaultSpan[]): string =>
       withoutMajority(emptyRecord({ servers: five, faults }), 100)
         .map(({ from, to }) => `${from}-${to}`)
@@ -244,7 +244,7 @@ describe('report: figures', () => {
 });
 
 describe('report: time axis', () => {
-  it('reaches to the last thing that was seen, and is never empty', () => {
+  it('extends to the last recorded event, and is never empty', () => {
     expect(wholeRun(emptyRecord())).to.deep.equal({ startMs: 0, endMs: 1 });
     expect(
       wholeRun(emptyRecord({ durationMs: 5, operations: [read({ id: 1, returnedAt: 9 })] })).endMs,
@@ -253,7 +253,7 @@ describe('report: time axis', () => {
   });
 
   for (const endMs of [1, 37, 1000, 60_000, 119_000, 7_200_000, 90_000_000]) {
-    it(`has room for its labels in ${endMs} ms, at every width`, () => {
+    it(`keeps its labels apart for a run of ${endMs} ms, at every width`, () => {
       const all = ticks({ startMs: 0, endMs });
       for (const width of plotWidthsPx) {
         const shown = all.filter(({ from }) => from <= width).map(({ at }) => (at / endMs) * width);

@@ -38,11 +38,11 @@ async function gradeCourse(home: string, ...more: readonly string[]) {
   return { status, stdout: program.stdout, stderr: program.stderr, grades, read };
 }
 
-describe('grade: a course as it is handed in', function () {
+describe('grade: a course with untidy submissions', function () {
   this.timeout(150_000);
   after(stopEverything);
 
-  it('grades all that can be graded, says what is wrong with the others, and goes on with start lines', async () => {
+  it('grades what it can, reports why the other submissions failed, and resumes with --start-lines', async () => {
     const home = folderWith({
       ...{ 'subs/odd/server.py': server, 'subs/odd/run.sh': script },
       'subs/other/main.py': server,
@@ -69,7 +69,7 @@ describe('grade: a course as it is handed in', function () {
     expect(second.read('other/logs/one-client/server0.log'), 'nothing of the run before').to.equal('');
   });
 
-  it('tries once more at the end when the budget was used up, and keeps the report of the try that counts', async () => {
+  it('retries at the end when the budget was used up, and keeps the report of the attempt that counts', async () => {
     const marker = join(temporaryFolder(), 'asked');
     const home = folderWith({
       'subs/late/run.sh': `#!/bin/sh\nif [ -e '${marker}' ]; then echo second; exit 1; fi\nsleep 2; touch '${marker}'; exec sleep 100\n`,
@@ -89,7 +89,7 @@ describe('grade: a course as it is handed in', function () {
     ]);
   });
 
-  it('tries a submission that never started again, and one that has started only when it changes', async () => {
+  it('regrades a submission that never started, and one that did start only after it has changed', async () => {
     const home = folderWith({ 'subs/one/server.py': server, 'shared.sh': 'exec pyhton3 server.py "$1"\n' });
     const flags = ['--no-confine', '--start', `sh '${home}/shared.sh' {port}`];
     expect((await gradeCourse(home, ...flags)).grades).to.deep.equal({ one: '0' });

@@ -75,7 +75,7 @@ describe('grade: the grader', function () {
   });
   after(stopEverything);
 
-  it('knows of each broken server which assertion is to name it', () => {
+  it('has an expected failing assertion for each broken server', () => {
     const listed = (file: string): string[] =>
       execFileSync('python3', [join(servers, file), '--list'], { encoding: 'utf8' })
         .trim()
@@ -91,7 +91,7 @@ describe('grade: the grader', function () {
         ).to.equal(true);
   });
 
-  it('passes an honest server', async () => {
+  it('passes a correct server', async () => {
     const { program, out } = graded.honest;
     expect(await program.closed, program.stdout + program.stderr).to.equal(0);
     const result = resultIn(out);
@@ -99,7 +99,7 @@ describe('grade: the grader', function () {
     expect(result.seeds, 'runs after one with full score').to.have.length(1);
   });
 
-  it('fails one that checks no versions, with the calls that show it', async () => {
+  it('fails a server that checks no versions, and shows the calls', async () => {
     const { program, out } = graded.unchecked;
     expect(await program.closed, program.stdout + program.stderr).to.equal(1);
     const result = resultIn(out);
@@ -111,7 +111,7 @@ describe('grade: the grader', function () {
       expect(existsSync(join(out, file)), file).to.equal(true);
   });
 
-  it('fails one that refuses an update and stores its hash list, and one whose five servers all lead', async () => {
+  it('fails a server that stores the hash list of a refused update, and a cluster of five leaders', async () => {
     const stores = gradeVariant('stores-refused-hashes', '--only', 'versions-checked');
     const allLead = gradeVariant('all-lead', '--only', 'first-update');
     const summaryOf = async ({ program, out }: GraderRun, id: string): Promise<string | undefined> => {
@@ -126,7 +126,7 @@ describe('grade: the grader', function () {
     );
   });
 
-  it('shows and links the log where nobody leads', async () => {
+  it('shows and links the log when no leader is elected', async () => {
     const { program, out } = gradeVariant('timer-dies', '--only', 'one-of-one');
     expect(await program.closed, program.stderr).to.equal(1);
     expect(program.stdout).to.contain(
@@ -135,7 +135,7 @@ describe('grade: the grader', function () {
     expect(readFileSync(join(out, 'report.html'), 'utf8')).to.contain('href="logs/of-1/server0.log"');
   });
 
-  it('says why a server does not start, with its traceback, confined as well as the system allows', async () => {
+  it('shows the traceback of a server that does not start, confined as far as the system allows', async () => {
     const { program } = graded.notStarting;
     expect(await program.closed, program.stderr).to.equal(1);
     expect(program.stdout).to.contain("ImportError: No module named 'raft_helpers'");
@@ -166,7 +166,7 @@ describe('grade: the grader', function () {
     expect(program.stdout).to.contain(`The best of 3 runs counts: 0, ${result.points}, 0 points.`);
   });
 
-  it('keeps its budget with servers that never answer, and leaves none of them', async () => {
+  it('stays within its budget when servers never answer, and leaves no process behind', async () => {
     const { program, out, ms } = gradeVariant('hangs', '--budget', '6s', '--best-of', '3');
     // Where the machine is so busy that nothing could be checked by then, the code is 3.
     expect(await program.closed, program.stderr).to.be.oneOf([1, 3]);
@@ -180,7 +180,7 @@ describe('grade: the grader', function () {
     expect(left('variants.py hangs')).to.equal('');
   });
 
-  it('leaves a result when it is ended, and takes two signals within a second for one', async () => {
+  it('writes a result when it is interrupted, and treats two signals within a second as one', async () => {
     const { program, out } = gradeVariant('honest');
     await until('the first assertion is checked', () => program.stdout.includes('✓'), 30_000);
     process.kill(program.pid, 'SIGTERM');
@@ -190,7 +190,7 @@ describe('grade: the grader', function () {
     expect(idsWith('pass', resultIn(out))).to.include('starts');
   });
 
-  it('passes an honest key/value service over HTTP, and our own with JSON messages', async () => {
+  it('passes a correct key/value service over HTTP, and our own server with JSON messages', async () => {
     const ours = 'node dist/src/cli/main.js server {config} {id}';
     for (const [{ program, out }, ids] of [
       [
@@ -204,7 +204,7 @@ describe('grade: the grader', function () {
     }
   });
 
-  it('grades a folder of submissions, goes on where it was, and shows them on one page', async () => {
+  it('grades a folder of submissions, shows them on one page, and resumes only under the same rules', async () => {
     const [folder, out] = [temporaryFolder(), join(temporaryFolder(), 'out')];
     for (const [name, text] of [
       ['alpha', 'raise SystemExit("no server here")\n'],
@@ -252,7 +252,7 @@ describe('grade: the grader', function () {
     expect(await program.firstLine()).to.equal('Usage: surfstore grade --start LINE [options]');
   });
 
-  it('refuses what makes no sense with one line and exit code 2', async () => {
+  it('rejects invalid arguments with one line and exit code 2', async () => {
     const programs = wrong.map(([args]) => grader('--seed', '1', ...args));
     for (const [place, [args, complaint]] of wrong.entries()) {
       const program = programs[place];

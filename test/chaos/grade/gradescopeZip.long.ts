@@ -22,7 +22,7 @@ interface Results {
 describe('grade: the autograder for Gradescope', function () {
   this.timeout(120_000);
 
-  it('grades a submission with the flags that it was made with', () => {
+  it('grades a submission with the flags that the zip file was built with', () => {
     const autograder = temporaryFolder();
     const [file, source] = [join(autograder, 'autograder.zip'), join(autograder, 'source')];
     const rubric = join(autograder, 'rubric.yaml');
@@ -56,7 +56,7 @@ describe('grade: the autograder for Gradescope', function () {
     [[...start, '--cwd', 'here'], '--cwd is not for Gradescope'],
     [[...start, '--rubric', 'no.yaml'], 'the rubric cannot be read'],
   ] as const)
-    it(`is not made when ${complaint}`, () => {
+    it(`is not built, with the message: ${complaint}`, () => {
       const { status, stderr } = zip(...args);
       expect(status).to.equal(2);
       expect(stderr).to.contain(complaint);

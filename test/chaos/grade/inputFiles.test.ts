@@ -18,7 +18,7 @@ const ways: Readonly<Record<string, (text: string) => Buffer>> = {
   'text with no-break spaces': (text) => Buffer.from(text.replaceAll(' ', '\u00a0')),
 };
 
-describe('grade: a rubric as people save it', () => {
+describe('grade: a rubric file from any editor', () => {
   after(stopEverything);
   const rubricOf = (contents: string | Buffer) => readRubric(saved(contents), assignments.surfstore);
 
@@ -40,7 +40,7 @@ describe('grade: a rubric as people save it', () => {
     });
 });
 
-describe('grade: start lines of single submissions', () => {
+describe('grade: start lines of individual submissions', () => {
   after(stopEverything);
   const names = ['g1', 'Müller, Anna'.normalize('NFD'), 'g3'];
   const [java, python] = ['java -cp "a:b" Main {config} {id}', 'cd src; python3 s.py {config} {id}'];

@@ -6,7 +6,7 @@ import type { Reply } from '../../../chaos/grade/subject/reply.js';
 const value = (given: unknown): Reply => ({ kind: 'value', value: given, ms: 1 });
 
 describe('grade: answers of a key/value service', () => {
-  it('to a GET are lists of JSON; others that are lists are understood, with a remark', () => {
+  it('parses a JSON list from a GET, and accepts other forms of a list with a remark', () => {
     expect(listOf(value(['cat', 'dog']))).to.deep.equal({ list: ['cat', 'dog'], remark: undefined });
     for (const other of [{ value: ['cat', 'dog'] }, "['cat', 'dog']"]) {
       const read = listOf(value(other));
@@ -17,14 +17,14 @@ describe('grade: answers of a key/value service', () => {
       expect(listOf(value(none)), JSON.stringify(none)).to.equal(undefined);
   });
 
-  it('to a GET of a key that was never written may be nothing, or any 4xx, but no 5xx', () => {
+  it('treats an empty answer or a 4xx status as a missing key, but not a 5xx status', () => {
     expect(listOf(value(null))?.list).to.deep.equal([]);
     expect(listOf({ kind: 'fault', text: 'status 404', ms: 1 })?.list).to.deep.equal([]);
     expect(listOf({ kind: 'fault', text: 'status 503 no leader', ms: 1 })).to.equal(undefined);
     expect(listOf({ kind: 'silent', text: 'within 5 s', ms: 1 })).to.equal(undefined);
   });
 
-  it('to /admin/status have the names of PySyncObj; others are understood, and are told to be missing', () => {
+  it("parses a status with other names than PySyncObj's, but reports those names as missing", () => {
     const right = { state: 2, leader: 'localhost:1', raft_term: 3, commit_idx: 4 };
     expect(statusProblem(value(right))).to.equal(undefined);
     expect(statusOf(value(right))).to.deep.equal({
@@ -55,7 +55,7 @@ describe('grade: redirects of JSON messages', () => {
     [{ leader: null }, undefined],
     [{ leader: 'localhost:80' }, undefined],
   ] as const)
-    it(`name ${server === undefined ? 'nobody' : `server ${server}`} in ${JSON.stringify(redirect)}`, () => {
+    it(`point to ${server === undefined ? 'no server' : `server ${server}`} in ${JSON.stringify(redirect)}`, () => {
       expect(targetIn(redirect, known)).to.equal(server);
     });
 });

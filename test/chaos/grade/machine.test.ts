@@ -4,12 +4,12 @@ import { allowanceOf, measureAllowance } from '../../../chaos/grade/machine.js';
 const quiet = { processorMs: 110, contention: 1.02, lateness: 1.15 };
 
 describe('grade: the allowance for slow machines', () => {
-  it('is none on a quiet one', () => {
+  it('is 1 on a fast, idle machine', () => {
     expect(allowanceOf(quiet)).to.equal(1);
     expect(allowanceOf({ ...quiet, processorMs: 190, contention: 1.1, lateness: 1.25 })).to.equal(1);
   });
 
-  it('is what others take of the processor, and what it is slower by', () => {
+  it('grows with CPU contention, a slow processor and late timers', () => {
     expect(allowanceOf({ ...quiet, contention: 1.6 })).to.equal(1.6);
     expect(allowanceOf({ ...quiet, processorMs: 300 })).to.equal(1.5);
     expect(allowanceOf({ ...quiet, processorMs: 300, contention: 1.6 })).to.equal(2.4);

@@ -28,8 +28,8 @@ const broken = sampleGrade('group <7> | a', {
 
 const { assertions } = assignments.surfstore;
 
-describe('grade: what is written', () => {
-  it("is Gradescope's results.json, whose points add up", () => {
+describe('grade: outputs', () => {
+  it("Gradescope's results.json has points that add up", () => {
     const results = gradescopeResults(broken);
     expect(results.score).to.equal(broken.points);
     expect(results.execution_time).to.equal(81);
@@ -55,14 +55,14 @@ describe('grade: what is written', () => {
       ]);
   });
 
-  it('is JUnit XML in which what was not reached has failed', () => {
+  it('the JUnit XML counts an assertion that was not reached as failed', () => {
     const xml = gradeJunit(broken);
     expect(xml).to.contain(`tests="${assertions.length}" failures="2"`);
     expect(xml).to.contain('&lt;b&gt;KeyError&lt;/b&gt;').and.not.contain('\u001b');
     expect(xml.match(/<testcase/g)).to.have.length(assertions.length);
   });
 
-  it('is Markdown with the calls, and the Python that repeats them', () => {
+  it('the Markdown report has the calls, and Python code that reproduces them', () => {
     const text = gradeMarkdown(broken);
     expect(text).to.match(/^# group \\<7\\> \| a: 1\d\.\d+ of 15\n/);
     expect(text).to.contain('### Must hold: without a majority no update is answered');
@@ -71,7 +71,7 @@ describe('grade: what is written', () => {
     expect(text).not.to.contain('\u001b');
   });
 
-  it('is a page on which nothing of a submission becomes markup', () => {
+  it('the HTML report escapes all text from a submission', () => {
     const page = gradePage(broken);
     expect(page).to.contain('group &lt;7&gt;').and.contain('&lt;b&gt;KeyError&lt;/b&gt;');
     expect(page).not.to.contain('<b>KeyError');
@@ -81,7 +81,7 @@ describe('grade: what is written', () => {
     expect(gradePage(broken)).to.equal(page);
   });
 
-  it('on the terminal has a line for each assertion, and no codes of servers', () => {
+  it('the terminal shows a line for each assertion, and no control sequences from servers', () => {
     let text = '';
     const terminal = new Terminal((part) => (text += part));
     terminal.onMachine(1.5);
@@ -92,7 +92,7 @@ describe('grade: what is written', () => {
     expect(text).to.contain('1 failed, 1 not reached').and.contain('report.html').and.not.contain('\u001b');
   });
 
-  it('says of a failed assertion that it must hold, so that it is not read as the mistake', () => {
+  it('the title of a failed assertion is marked "must hold", so that it is not read as the mistake', () => {
     const failed = broken.rows.find(({ status }) => status === 'fail');
     const title = failed?.assertion.title ?? '';
     let text = '';
@@ -103,7 +103,7 @@ describe('grade: what is written', () => {
     expect(gradeMarkdown(broken)).to.contain(`### Must hold: ${title}`);
   });
 
-  it('puts lists that differ below each other, and points at the first difference', () => {
+  it('differing lists are shown below each other, with a pointer to the first difference', () => {
     const servers = [{ id: 0 }, { id: 2 }, { id: 3 }];
     expect(
       comparedLists(
@@ -119,7 +119,7 @@ describe('grade: what is written', () => {
     expect(comparedLists([['a'], ['a'], ['a']], servers)).to.deep.equal([]);
   });
 
-  it('on the terminal names the reason once when many assertions were not reached', () => {
+  it('the terminal shows the reason only once when many assertions were not reached', () => {
     let text = '';
     const terminal = new Terminal((part) => (text += part));
     const result = { status: 'notReached', summary: 'Nobody leads.', details: [], remarks: [] } as const;
@@ -128,7 +128,7 @@ describe('grade: what is written', () => {
     expect(text.match(/Nobody leads\./g)).to.have.length(1);
   });
 
-  it('says beside later failures that they may follow from the first, unless that one harms nothing', () => {
+  it('later failures note that they may follow from the first, unless that one is harmless', () => {
     const fail = { status: 'fail' } as const;
     const result = sampleGrade('a', { 'little-log': fail, 'next-leader': fail, 'keeps-all': fail });
     const later = result.rows.filter(({ mayFollowFrom }) => mayFollowFrom !== undefined);
@@ -137,19 +137,19 @@ describe('grade: what is written', () => {
       expect(text.match(/may follow from the first failure, next-leader/g)).to.have.length(1);
   });
 
-  it('tells the author of a failing server that printed nothing to flush its output', () => {
+  it('the author of a failing server that printed nothing is advised to flush its output', () => {
     expect(gradeMarkdown({ ...broken, logs: [] })).to.contain('fflush');
     expect(gradeMarkdown({ ...broken, logs: ['logs/server0.log'] })).not.to.contain('fflush');
     expect(gradeMarkdown({ ...sampleGrade('a'), logs: [] })).not.to.contain('fflush');
   });
 
-  it('has one full stop after a quotation that brings its own', () => {
+  it('a quotation that ends in a full stop gets no second one', () => {
     const summary = 'It gave a fault: Not leader.. It gave ["a", "b.... See ../x.';
     const [row] = sampleGrade('a', { starts: { summary } }).rows;
     expect(row?.summary).to.equal('It gave a fault: Not leader. It gave ["a", "b... See ../x.');
   });
 
-  it('is a page that shows why assertions were not reached, once, and links the logs', () => {
+  it('the HTML report shows once why assertions were not reached, and links the logs', () => {
     const missed = {
       status: 'notReached',
       summary: 'Nobody led.',
@@ -163,14 +163,14 @@ describe('grade: what is written', () => {
     expect(page).to.contain('2 assertions').and.contain('href="logs/five/server0.log"');
   });
 
-  describe('of a course', () => {
+  describe('the overview of a course', () => {
     const course = [
       sampleGrade('alpha'),
       broken,
       sampleGrade('=beta', { 'update-waits': { status: 'fail' } }),
     ];
 
-    it('is a page with a row for each submission and a column for each assertion that failed somewhere', () => {
+    it('has a row for each submission, and a column for each assertion that failed somewhere', () => {
       const page = overviewPage(course);
       expect(page).to.contain('3 submissions').and.contain('full score 1 of 3');
       expect(page.match(/<th scope="row">/g)).to.have.length(3);
@@ -179,7 +179,7 @@ describe('grade: what is written', () => {
       expect(page).to.contain('2 of 3');
     });
 
-    it('is a CSV for programs: no byte order mark, names as they are, and no formulas', () => {
+    it('has a CSV for programs: no byte order mark, unchanged names, and no formulas', () => {
       const lines = overviewCsv(['007', '3.10', '=1+1'].map((name) => sampleGrade(name))).split('\n');
       expect(lines.map((line) => line.split(',')[0])).to.deep.equal([
         'submission',
@@ -190,7 +190,7 @@ describe('grade: what is written', () => {
       ]);
     });
 
-    it('is a CSV that spreadsheets read as texts', () => {
+    it('has a CSV for spreadsheets, with a byte order mark and no formulas', () => {
       const lines = spreadsheetCsv(course).trimEnd().split('\n');
       expect(lines).to.have.length(4);
       const [head = '', first = '', , last = ''] = lines;
@@ -200,7 +200,7 @@ describe('grade: what is written', () => {
       for (const line of lines) expect(line.split(',')).to.have.length(7 + assertions.length);
     });
 
-    it('is a CSV in which no name becomes a number, a date or a formula', () => {
+    it('keeps spreadsheets from reading a name as a number, a date or a formula', () => {
       const cellOf = (name: string): string | undefined =>
         /\n([^]*?),15,15,/.exec(spreadsheetCsv([sampleGrade(name)]))?.[1];
       for (const name of [
@@ -229,7 +229,7 @@ describe('grade: what is written', () => {
       [NO_TIME_LEFT, sampleGrade('slow', { linearizable: { status: 'notReached', summary: NO_TIME_LEFT } })],
       ['The budget was used up.', { ...sampleGrade('slow'), endedEarly: 'The budget was used up.' }],
     ] as const)
-      it(`says in the row, the CSV and the last line: ${reason}`, () => {
+      it(`flags an untrusted result in the row, the CSV and the last line: ${reason}`, () => {
         const results = [sampleGrade('alpha'), result];
         expect(overviewPage(results).match(/aria-label="cannot be trusted: [^"]*/g)).to.deep.equal([
           `aria-label="cannot be trusted: ${reason}`,
@@ -250,7 +250,7 @@ describe('grade: what is written', () => {
       );
     });
 
-    it('has columns on the terminal that no name shifts', () => {
+    it('keeps its columns on the terminal aligned, whatever characters a name has', () => {
       const texts = ['group7', '李雷', 'Mu\u0308ller', 'a\u001b[2J\n'].map((name) =>
         nameText('1 of 4', name),
       );
@@ -258,7 +258,7 @@ describe('grade: what is written', () => {
       expect(texts.join('')).not.to.match(/\p{Cc}/u);
     });
 
-    it('is a page without columns when nothing failed', () => {
+    it('has no assertion columns when nothing failed', () => {
       expect(overviewPage([sampleGrade('one')]))
         .to.contain('1 submission')
         .and.not.contain('class="turned"');

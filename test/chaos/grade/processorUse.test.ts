@@ -13,19 +13,19 @@ function problemOf(spent: Readonly<Record<string, number>>, anybody = 1): string
   return processorProblem(uses, anybody);
 }
 
-describe('grade: the use of the processor', () => {
-  it('leaves out the compiler of the JVM', () => {
+describe('grade: CPU use', () => {
+  it('does not count the compiler threads of the JVM', () => {
     expect(problemOf({ 'C2 CompilerThre': 600, 'C1 CompilerThre': 100, main: 40 })).to.equal(undefined);
   });
 
-  it('names a thread that never waits, also where it gets little', () => {
+  it('reports a spinning thread, even if it gets little CPU time on a busy machine', () => {
     expect(problemOf({ spin: 950, main: 10 })).to.contain(
       'one thread alone 95 %: that thread hardly ever waits',
     );
     expect(problemOf({ spin: 140, main: 10 }, 0.15)).to.contain('one thread alone 14 %');
   });
 
-  it('blames no single thread when many work a little', () => {
+  it('blames no single thread when many threads each use a little', () => {
     const threads = { a: 60, b: 60, c: 60 };
     expect(problemOf(threads, 0.15)).to.equal(undefined);
     expect(problemOf({ ...threads, d: 70 }))

@@ -23,7 +23,7 @@ describe('grade: the rubric', () => {
     expect(parsed(rubricText(usual))).to.deep.equal(usual);
   });
 
-  it('keeps what a file leaves out', () => {
+  it('keeps the defaults that a file leaves out', () => {
     const rubric = parsed('points: {election: 60}\nweights: {little-log: 0}\n');
     expect(rubric.points).to.deep.equal({ election: 60, replication: 7.5 });
     expect(rubric.weights['little-log']).to.equal(0);
@@ -41,7 +41,7 @@ describe('grade: the rubric', () => {
     expect(omittedCapsText(usual)).to.equal('');
   });
 
-  it('of the manual keeps all default caps', () => {
+  it("keeps all default caps in the manual's example", () => {
     const example = /## The rubric[^]*?```yaml\n([^]*?)```/.exec(
       readFileSync(join(root, 'docs/grading.md'), 'utf8'),
     );
@@ -65,7 +65,7 @@ describe('grade: the rubric', () => {
   }
 
   for (const { name, parts, assertions: all, caps } of Object.values(assignments))
-    it(`of ${name} has an id of its own for each assertion, and points for every part`, () => {
+    it(`has unique assertion ids, and points for every part, in the assignment ${name}`, () => {
       expect(new Set(all.map(({ id }) => id)).size).to.equal(all.length);
       for (const { id, points } of parts) {
         expect(points).to.be.above(0);
@@ -96,13 +96,13 @@ describe('grade: the score', () => {
     return card;
   }
 
-  it('is full when everything holds', () => {
+  it('is full when every assertion passes', () => {
     const { points, pointsMax, parts: scored } = cardWith({}).score();
     expect([points, pointsMax]).to.deep.equal([15, 15]);
     expect(scored[0]?.points).to.equal(7.5);
   });
 
-  it('takes the weight of what fails, or is not reached, within its part', () => {
+  it('loses the weighted share of an assertion that fails or is not reached, within its part', () => {
     const score = cardWith({ stable: 'fail', alone: 'notReached' }).score();
     const weights = assertions.filter(({ part }) => part === 'election').map(({ weight }) => weight);
     const sum = weights.reduce((total, weight) => total + weight, 0);
@@ -114,7 +114,7 @@ describe('grade: the score', () => {
     expect(cardWith({ 'little-cpu': 'notMeasured' }).score().points).to.equal(15);
   });
 
-  it('is capped: nothing for replication as long as no update is taken', () => {
+  it('is capped at 0 for replication as long as no update is accepted', () => {
     const score = cardWith({ 'first-update': 'fail' }).score();
     expect(score.parts[1]?.points).to.equal(0);
     expect(score.caps.map(({ unless }) => unless)).to.deep.equal(['first-update']);
@@ -133,7 +133,7 @@ describe('grade: the score', () => {
       else expect(short).to.deep.equal([]);
     });
 
-  it('is full exactly when everything holds, however the points round', () => {
+  it('is full only when every assertion passes, however the points are rounded', () => {
     for (const text of ['points: {election: 0.1, replication: 0.2}', 'points: {election: 33.333}']) {
       const { points, pointsMax } = cardWith({}, 'pass', parsed(text)).score();
       expect(points, text).to.equal(pointsMax);
@@ -143,7 +143,7 @@ describe('grade: the score', () => {
     );
   });
 
-  it('is nothing when nothing was judged', () => {
+  it('is 0 when nothing was checked', () => {
     const card = new Scorecard(usual, () => undefined);
     card.close('The budget was used up.');
     const { points, rows } = card.score();
@@ -153,7 +153,7 @@ describe('grade: the score', () => {
     ).to.equal(true);
   });
 
-  it('lets a later failure replace a pass, and nothing else replace anything', () => {
+  it('keeps the first result of an assertion, except that a failure replaces a pass', () => {
     const card = new Scorecard(usual, () => undefined);
     card.record('stable', result('pass'));
     card.record('stable', result('fail'));
@@ -164,7 +164,7 @@ describe('grade: the score', () => {
     expect(card.statusOf('alone')).to.equal('notReached');
   });
 
-  it('takes no judgement once it is closed', () => {
+  it('accepts no result once the scorecard is closed', () => {
     const card = new Scorecard(usual, () => undefined);
     card.close('over');
     card.record('stable', result('fail'));
@@ -187,7 +187,7 @@ describe('grade: the documents', () => {
     }
   });
 
-  it('name to students no assertion that there is not', () => {
+  it('mention only existing assertions in the guide for students', () => {
     const text = read('for-students.md');
     const named = [...text.matchAll(/^\*\*\d+\. [^*]*\*\*\s+\((?<ids>[^)]*)\)/gm)].flatMap((match) =>
       (match.groups?.['ids'] ?? '').split(/,\s+/).map((id) => id.replaceAll('`', '')),

@@ -68,13 +68,13 @@ function rowOf(card: Scorecard, id: string) {
 }
 
 describe('grade: a step that fails', () => {
-  it('has failed at once when the machine let everybody run', async () => {
+  it('is not retried when the machine did not stall', async () => {
     const { card, events } = await perform([{ stable: false }, { stable: true }]);
     expect(card.statusOf('stable')).to.equal('fail');
     expect(events).to.deep.equal(['performed']);
   });
 
-  it('is tried again with new processes when the machine had stood still', async () => {
+  it('is retried with new processes after a stall of the machine', async () => {
     const { card, events } = await perform(
       [
         { stable: false, replicated: true },
@@ -88,7 +88,7 @@ describe('grade: a step that fails', () => {
     expect(card.statusOf('replicated'), 'what held before is not checked again').to.equal('pass');
   });
 
-  it('has all verdicts that share a report from the last attempt, which wrote the report', async () => {
+  it('takes all results that share a report from the last attempt, which wrote the report', async () => {
     const attempts = [
       { linearizable: true, 'calls-answered': false },
       { linearizable: false, 'calls-answered': true },
@@ -98,13 +98,13 @@ describe('grade: a step that fails', () => {
     expect(rowOf(card, 'calls-answered')).to.include({ status: 'pass', summary: 'Attempt 1 held.' });
   });
 
-  it('has failed when it fails again while the machine runs', async () => {
+  it('counts as failed when it fails again without a stall', async () => {
     const { card, events } = await perform([{ stable: false }, { stable: false }], { stallMs: [400] });
     expect(events.filter((event) => event === 'performed')).to.have.length(2);
     expect(rowOf(card, 'stable')).to.include({ status: 'fail', summary: 'Attempt 1 failed.' });
   });
 
-  it('has failed, with the advice to grade again, when the machine stands still every time', async () => {
+  it('counts as failed, with the advice to grade again, when the machine stalls in every attempt', async () => {
     const always = { stallMs: [400, 400, 400, 400] };
     const { card, events } = await perform(Array(4).fill({ stable: false }), always);
     expect(events.filter((event) => event === 'performed')).to.have.length(3);
@@ -112,15 +112,15 @@ describe('grade: a step that fails', () => {
     expect(rowOf(card, 'stable').remarks.join()).to.contain('grade again');
   });
 
-  it('is not tried again when there is no time for it', async () => {
+  it('is not retried when there is no time left', async () => {
     const { card, events } = await perform([{ stable: false }], { stallMs: [400], hasTime: false });
     expect(events).to.deep.equal(['performed']);
     expect(card.statusOf('stable')).to.equal('fail');
   });
 });
 
-describe('grade: a leader that was to stay', () => {
-  it('is said to be replaced, joined or gone', async () => {
+describe('grade: a leader that should have stayed', () => {
+  it('is reported as replaced, joined by a second leader, or gone', async () => {
     const fateWith = (...leaders: number[]): Promise<string | undefined> =>
       otherLeader({ leaders: () => Promise.resolve(leaders) } as unknown as RpcHarness, 2, 0, 0);
     expect(await fateWith(2)).to.equal(undefined);
@@ -154,23 +154,23 @@ describe('grade: the budget', () => {
     return run;
   }
 
-  it('grows by the time that was lost by trying again', async () => {
+  it('grows by the time that was lost to a retry', async () => {
     const run = await runWith(480_000);
     expect(run.card.statusOf('stable')).to.equal('pass');
     expect(run.extraMs).to.be.at.least(390);
   });
 
-  it('stays as it is when it was given', async () => {
+  it('does not grow when it was given explicitly', async () => {
     const run = await runWith(0);
     expect(run.card.statusOf('stable')).to.equal('fail');
     expect(run.extraMs).to.equal(0);
   });
 });
 
-describe('grade: a machine that stands still', () => {
+describe('grade: a stall of the machine', () => {
   const looked = () => new Promise((resolve) => setTimeout(resolve, 120));
 
-  it('is noticed by those who wanted to run, and not mistaken for work of their own', async () => {
+  it("is detected, and not confused with the grader's own CPU use", async () => {
     const watch = new StallWatch();
     try {
       await looked();
