@@ -94,7 +94,7 @@ export function parsedJson(text: string): unknown {
 }
 
 function timedOut(ms: number): Exchange {
-  return { kind: 'silent', text: `within ${seconds(ms)}` };
+  return { kind: 'silent', text: `within ${seconds(Math.round(ms))}` };
 }
 
 function silentOf(error: Error): Exchange {
