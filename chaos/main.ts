@@ -3,6 +3,8 @@ import { Command, CommanderError } from 'commander';
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { counted } from '../src/util/format.js';
+import { dateText } from './format.js';
 import { credentialsOf } from '../src/client/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
 import { expandHomePaths } from '../src/config/homePaths.js';
@@ -18,9 +20,9 @@ import { scenarioList } from './output/scenarioList.js';
 import { summaryTable } from './output/summaryTable.js';
 import { runChaos, type RunSettings } from './run.js';
 import type { RunRecord } from '../lab/runRecord.js';
-import { storyFrom, type Story } from './story.js';
+import { planFrom, type RunPlan } from './runPlan.js';
 
-/** The exit codes: verdicts without a FAIL, with one, wrong usage, or no run at all. */
+/** The exit codes: no check failed, a check failed, wrong usage, or nothing was checked. */
 const EXIT = { pass: 0, fail: 1, usage: 2, noRun: 3 } as const;
 
 const SERVERS = 5;
@@ -32,11 +34,11 @@ const { own, serverFlags } = splitArguments(process.argv.slice(2));
 function createProgram(): Command {
   const program = new Command('chaos')
     .description(
-      'Inject faults into a SurfStore cluster while clients use it, and judge whether the cluster kept its promises. ' +
-        'Flags after a -- at the end go to the servers of --managed.',
+      'Inject faults into a SurfStore cluster while clients use it, and check whether the cluster kept its guarantees. ' +
+        'With --managed, flags after -- are passed to the servers.',
     )
     .configureHelp({ commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
-    .argument('[config]', 'cluster file of a running cluster, whose files and keys the monkey does not touch')
+    .argument('[config]', 'cluster file of a running cluster; its existing files and keys are not touched')
     .configureOutput({
       outputError: (text, write) => write(`chaos: ${text.trim().replace(/^error: /, '')} (see --help)\n`),
     })
@@ -57,7 +59,7 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   const seed = flags.seed ?? randomInt(SEED_MAX);
   const addresses = config === undefined ? undefined : serversIn(config);
   const size = addresses?.length ?? flags.servers ?? SERVERS;
-  const wanted = storyFrom(flags, size, seed, 'own');
+  const wanted = planFrom(flags, size, seed, 'own');
   const out = flags.out ?? join('chaos-results', `${dateText(new Date())}-${wanted.scenario}-${seed}`);
   createFolder(out);
   if (flags.writeEvaluation !== undefined) createFolder(dirname(flags.writeEvaluation));
@@ -68,9 +70,11 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
       ? await startCluster(flags, wanted, out)
       : attachedCluster(addresses, await findDialect(addresses));
   try {
-    const story = cluster.dialect === 'own' ? wanted : storyFrom(flags, size, seed, cluster.dialect);
-    const settings = settingsOf(flags, story, seed, cluster, interrupted);
-    process.stderr.write(`chaos: ${story.scenario}, seed ${seed}, ${cluster.servers.length} servers\n`);
+    const plan = cluster.dialect === 'own' ? wanted : planFrom(flags, size, seed, cluster.dialect);
+    const settings = settingsOf(flags, plan, seed, cluster, interrupted);
+    process.stderr.write(
+      `chaos: ${plan.scenario}, seed ${seed}, ${counted(cluster.servers.length, 'server')}\n`,
+    );
     const { record, notes } = await runChaos(cluster, settings);
     const files = writeRun(out, record);
     if (flags.writeEvaluation !== undefined) {
@@ -84,11 +88,11 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
   }
 }
 
-/** A run that judged nothing has not shown that anything works. */
+/** A run in which no check was decided has not shown that anything works. */
 function exitCodeOf({ checks }: RunRecord): number {
   if (checks.some(({ verdict }) => verdict === 'fail')) return EXIT.fail;
   if (checks.some(({ verdict }) => verdict === 'pass')) return EXIT.pass;
-  process.stderr.write('chaos: nothing could be judged\n');
+  process.stderr.write('chaos: no check could be decided\n');
   return EXIT.noRun;
 }
 
@@ -101,10 +105,10 @@ function checkUsage(config: string | undefined, flags: Flags): void {
     (name) => flags[name] !== undefined,
   );
   if (foreign || serverFlags.length > 0)
-    throw new UsageError('--servers, --data-dir and flags for servers go with --managed');
+    throw new UsageError('--servers, --data-dir, --server-program and flags after -- require --managed');
 }
 
-function startCluster(flags: Flags, { needsDisk }: Story, out: string): Promise<Cluster> {
+function startCluster(flags: Flags, { needsDisk }: RunPlan, out: string): Promise<Cluster> {
   return ManagedCluster.start({
     size: flags.servers ?? SERVERS,
     program: flags.serverProgram ?? serverProgram,
@@ -116,7 +120,7 @@ function startCluster(flags: Flags, { needsDisk }: Story, out: string): Promise<
 
 function settingsOf(
   flags: Flags,
-  story: Story,
+  plan: RunPlan,
   seed: number,
   cluster: Cluster,
   interrupted: AbortSignal,
@@ -127,11 +131,11 @@ function settingsOf(
   const nameFor = (name: string): string => `${name}${suffix}`;
   if (flags.faults?.split(',').includes('kill') === true && !cluster.durable) {
     process.stderr.write(
-      'chaos: without --data-dir a killed server has forgotten its log and its vote: acknowledged updates may be lost\n',
+      'chaos: without --data-dir a killed server loses its log and its vote, so acknowledged updates may be lost\n',
     );
   }
   return {
-    ...story,
+    ...plan,
     program: 'surfstore chaos',
     seed,
     durationMs: flags.duration * 1_000,
@@ -145,8 +149,8 @@ function settingsOf(
 }
 
 /**
- * Ctrl-C ends the story; a second one ends everything immediately. `timeout` may deliver its one signal twice: a signal
- * within a second counts as the same one.
+ * Ctrl-C ends the scenario; a second one ends everything immediately. `timeout` may deliver its one signal twice: a
+ * signal within a second counts as the same one.
  *
  * @param config the cluster file, if the servers outlive the monkey
  */
@@ -160,7 +164,7 @@ function interruption(config: string | undefined): AbortSignal {
         if (config !== undefined) process.stderr.write(leftBehind(config));
         process.exit(EXIT.noRun);
       }
-      process.stderr.write('\nchaos: healing everything; press Ctrl-C again to end at once\n');
+      process.stderr.write('\nchaos: healing all faults; press Ctrl-C again to exit immediately\n');
       firstAt = performance.now();
       controller.abort();
     });
@@ -170,14 +174,9 @@ function interruption(config: string | undefined): AbortSignal {
 
 function leftBehind(config: string): string {
   return (
-    '\nchaos: servers may stay crashed, or cut off from others: restore them with ' +
-    `surfstore restore ${config} all; to heal their links too, run the monkey again, which heals everything first\n`
+    '\nchaos: servers may still be crashed or cut off from each other. Restore them with ' +
+    `surfstore restore ${config} all; to heal their links too, run the monkey again, which heals all faults first\n`
   );
-}
-
-/** For example 20261121-094512. */
-function dateText(date: Date): string {
-  return date.toISOString().slice(0, 19).replaceAll(/[-:]/g, '').replace('T', '-');
 }
 
 /** Prints one line about an error on stderr, and returns its exit code. */

@@ -3,7 +3,7 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, RunMs } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
 /** How long a call may still wait after a majority is back. */
 const ANSWER_MS = 5_000;
@@ -18,21 +18,22 @@ interface CallWait {
   readonly attempt: Attempt;
   /** How long it waited while its server had no majority. */
   readonly blockedMs: number;
-  /** The longest time at a stretch that it waited while its server was one of a majority that hear one another. */
+  /** The longest uninterrupted wait while its server was part of a connected majority. */
   readonly servedMs: number;
-  /** The last such stretch: how long after the majority was back the wait ended. */
+  /** The last such wait: how long after the majority was back the wait ended. */
   readonly afterMs: number;
 }
 
 /**
- * Whether every call that waited was answered within 5 s of a majority being back, in so far as the server that it was sent to
- * stayed up and was one of that majority. Any answer will do, a fault too: what must not be is a call that is forgotten. One with a
- * deadline of its own is answered by then, majority or not, unless the process stands still or is gone.
+ * Whether every call that waited was answered within 5 s of a majority being back, provided that its server stayed up
+ * and was part of that majority. Any answer counts, including a fault: only a call that is never answered fails the
+ * check. A call with a deadline must be answered by then, with or without a majority, unless the process is paused or
+ * killed.
  */
 export function blockedCalls(facts: RunFacts): CheckResult {
   const name = 'blocked calls finish';
-  const stretches = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
-  const inMajority = new Map(stretches.map((stretch) => [stretch, membersOf(stretch)] as const));
+  const periods = conditionsOf(facts.serverCount, facts.faults, facts.endedAt);
+  const inMajority = new Map(periods.map((period) => [period, membersOf(period)] as const));
   const unlimited = facts.attempts.filter(({ deadlineMs }) => deadlineMs === undefined);
   const waited = unlimited.map((attempt) => waitedBy(attempt, inMajority, facts.endedAt));
   const forgotten = waited
@@ -44,7 +45,7 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   const blocked = waited.filter(({ blockedMs }) => blockedMs > BLOCKED_MS);
   const details = [...forgotten, ...late];
   if (details.length > 0) {
-    const summary = `${counted(details.length, 'call')} had no answer in time: ${details[0] ?? ''}.`;
+    const summary = `${counted(details.length, 'call')} got no answer in time: ${details[0] ?? ''}.`;
     return { name, verdict: 'fail', summary, details };
   }
   if (blocked.length === 0)
@@ -54,12 +55,12 @@ export function blockedCalls(facts: RunFacts): CheckResult {
   const longestWaitMs = Math.max(...blocked.map(({ blockedMs }) => blockedMs));
   const summary =
     `${counted(blocked.length, 'call')} waited for a majority, up to ${duration(longestWaitMs)}; ` +
-    `${answered.length} were answered, at most ${duration(longestMs)} after it was back; of the others the client gave up or the connection broke.`;
+    `${answered.length} of them got an answer, at most ${duration(longestMs)} after the majority was back. In any other case the client gave up or the connection broke.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
-function membersOf(stretch: Conditions): ReadonlySet<number> {
-  return new Set(stretch.servers.filter((server) => stretch.hasMajority(stretch.servers, server)));
+function membersOf(period: Conditions): ReadonlySet<number> {
+  return new Set(period.servers.filter((server) => period.hasMajority(period.servers, server)));
 }
 
 function waitedBy(
@@ -70,8 +71,8 @@ function waitedBy(
   let blockedMs = 0;
   let servedMs = 0;
   let afterMs = 0;
-  for (const [stretch, members] of inMajority) {
-    const ms = Math.min(stretch.to, attempt.endedAt ?? end) - Math.max(stretch.from, attempt.sentAt);
+  for (const [period, members] of inMajority) {
+    const ms = Math.min(period.to, attempt.endedAt ?? end) - Math.max(period.from, attempt.sentAt);
     if (ms <= 0) continue;
     if (members.has(attempt.server)) {
       afterMs += ms;
@@ -84,7 +85,7 @@ function waitedBy(
   return { attempt, blockedMs, servedMs, afterMs };
 }
 
-/** That cannot be asked of a server that was stopped or killed in the meantime. */
+/** Whether a call missed its deadline. A server that was paused or killed in the meantime is exempt. */
 function isLate(attempt: Attempt, { faults, endedAt }: RunFacts): boolean {
   const { server, sentAt, deadlineMs } = attempt;
   const until = attempt.endedAt ?? endedAt;

@@ -1,7 +1,7 @@
 import type { Dialect } from '../calls/server.js';
 import type { FileState } from '../../lab/linearizability/index.js';
 import type { Attempt } from '../clients/attempts.js';
-import type { Standstill } from '../faults/standstill.js';
+import type { CrashObservation } from '../faults/crashedState.js';
 import type { ExpectationResult } from '../notes.js';
 import type {
   CheckResult,
@@ -26,7 +26,7 @@ export interface Replica {
   readonly lists: Readonly<Record<string, readonly string[] | null>>;
 }
 
-/** All replicas, looked at until they were equal or the time was up; undefined: a server that gave no answer. */
+/** All replicas, polled until they were equal or the time was up; undefined: a server that gave no answer. */
 export interface Replicas {
   readonly afterMs: number;
   readonly replicas: readonly (Replica | undefined)[];
@@ -39,17 +39,17 @@ export interface IdleTraffic {
   readonly received: readonly number[];
 }
 
-/** Everything that the checks judge. */
+/** The input of the checks. */
 export interface RunFacts {
   readonly serverCount: number;
-  /** The calls that the servers offer: those of the assignment tell no terms, and have no keys. */
+  /** The calls that the servers offer: servers of the assignment report no terms, and have no keys. */
   readonly dialect: Dialect;
   readonly faults: readonly FaultSpan[];
   readonly samples: readonly StatusSample[];
   readonly gaps: readonly LeaderGap[];
   readonly operations: readonly RunOperation[];
   readonly attempts: readonly Attempt[];
-  readonly standstills: readonly Standstill[];
+  readonly crashObservations: readonly CrashObservation[];
   readonly expectations: readonly ExpectationResult[];
   /** The map as the leader returned it after healing; undefined: no server returned it. */
   readonly finalMap: Readonly<Record<string, FileState>> | undefined;
@@ -57,8 +57,8 @@ export interface RunFacts {
   readonly idle: IdleTraffic | undefined;
   /** Faults that could not be healed at the end, and servers that died on their own, one line each. */
   readonly unhealed: readonly string[];
-  /** A change may have been seen this much too late. */
-  readonly blindMs: number;
+  /** The longest time between two polls of a server: a change may have been seen this much too late. */
+  readonly pollGapMs: number;
   /** By how much longer an election or an answer may take on this machine; at least 1. */
   readonly allowance: number;
   readonly endedAt: RunMs;

@@ -3,24 +3,29 @@ import type { Attempt } from '../clients/attempts.js';
 import type { CheckResult, FaultSpan } from '../../lab/runRecord.js';
 import { conditionsOf, type Conditions } from '../watch/conditions.js';
 import type { RunFacts } from './facts.js';
-import { duration } from './words.js';
+import { duration } from '../format.js';
 
-/** After a fault took effect, messages that were under way may still arrive. */
-const UNDER_WAY_MS = 100;
+/** After a fault took effect, messages that were in flight may still arrive. */
+const IN_FLIGHT_MS = 100;
 
 /**
- * Whether nothing was answered by a server that could not talk to a majority: neither updates nor reads, and no refusal of a
- * version either, since that it is wrong is only known to a majority. Calls of keys have a deadline, and may end in an error.
+ * Whether no server returned a result while it could not reach a majority. That covers updates, reads and refused
+ * versions, since only a majority knows that a version is wrong. Key/value calls have a deadline, and may end in an
+ * error.
  */
 export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
   const name = 'nothing is answered without a majority';
-  const stretches = conditionsOf(facts.serverCount, facts.faults.flatMap(certain), facts.endedAt);
-  const lonely = stretches.filter((stretch) => stretch.servers.some((server) => isAlone(stretch, server)));
-  const asked = facts.attempts.filter((attempt) => lonely.some((stretch) => wasSentIn(attempt, stretch)));
+  const periods = conditionsOf(facts.serverCount, facts.faults.flatMap(certain), facts.endedAt);
+  const periodsWithMinority = periods.filter((period) =>
+    period.servers.some((server) => lacksMajority(period, server)),
+  );
+  const asked = facts.attempts.filter((attempt) =>
+    periodsWithMinority.some((period) => wasSentIn(attempt, period)),
+  );
   const answered = asked.filter(
     (attempt) =>
       attempt.gaveResult &&
-      lonely.some((stretch) => wasSentIn(attempt, stretch) && hasEndedIn(attempt, stretch)),
+      periodsWithMinority.some((period) => wasSentIn(attempt, period) && hasEndedIn(attempt, period)),
   );
   if (answered.length > 0) {
     const details = answered.map(answerText);
@@ -32,10 +37,10 @@ export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
     return {
       name,
       verdict: 'unknown',
-      summary: 'No server without a majority was asked anything.',
+      summary: 'No call was sent to a server without a majority.',
       details: [],
     };
-  const summary = `${counted(asked.length, 'call')} of servers without a majority got no result before there was one.`;
+  const summary = `${counted(asked.length, 'call')} went to a server without a majority, and none got a result while the majority was missing.`;
   return { name, verdict: 'pass', summary, details: [] };
 }
 
@@ -43,29 +48,29 @@ export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
 function certain(span: FaultSpan): FaultSpan[] {
   const { heldFrom, heldTo } = span;
   if (heldFrom === undefined) return [];
-  return [{ ...span, startedAt: heldFrom + UNDER_WAY_MS, endedAt: heldTo ?? span.endedAt }].filter(
+  return [{ ...span, startedAt: heldFrom + IN_FLIGHT_MS, endedAt: heldTo ?? span.endedAt }].filter(
     ({ startedAt, endedAt }) => endedAt === null || endedAt > startedAt,
   );
 }
 
-/** Whether fewer than a majority can exchange anything with it. */
-function isAlone(stretch: Conditions, server: number): boolean {
-  if (!stretch.isUp(server)) return false;
-  const partners = stretch.servers.filter(
-    (other) => other === server || stretch.hears(other, server) || stretch.hears(server, other),
+/** Whether fewer than a majority can exchange messages with this running server. */
+function lacksMajority(period: Conditions, server: number): boolean {
+  if (!period.isUp(server)) return false;
+  const partners = period.servers.filter(
+    (other) => other === server || period.hears(other, server) || period.hears(server, other),
   );
-  return partners.length < stretch.majority;
+  return partners.length < period.majority;
 }
 
-function wasSentIn({ server, sentAt }: Attempt, stretch: Conditions): boolean {
-  return sentAt >= stretch.from && sentAt < stretch.to && isAlone(stretch, server);
+function wasSentIn({ server, sentAt }: Attempt, period: Conditions): boolean {
+  return sentAt >= period.from && sentAt < period.to && lacksMajority(period, server);
 }
 
-function hasEndedIn({ endedAt }: Attempt, stretch: Conditions): boolean {
-  return endedAt !== null && endedAt <= stretch.to;
+function hasEndedIn({ endedAt }: Attempt, period: Conditions): boolean {
+  return endedAt !== null && endedAt <= period.to;
 }
 
 function answerText({ operation, server, sentAt, endedAt }: Attempt): string {
-  const after = endedAt === null ? '' : ` ${duration(endedAt - sentAt)} after it was asked`;
-  return `server ${server} answered operation #${operation} at ${duration(endedAt ?? sentAt)},${after}`;
+  const after = endedAt === null ? '' : `, ${duration(endedAt - sentAt)} after the call`;
+  return `server ${server} answered operation #${operation} at ${duration(endedAt ?? sentAt)}${after}`;
 }

@@ -1,6 +1,15 @@
-import type { ExamResult } from './exam.js';
+import { seconds } from '../format.js';
+import type { GradingOutcome } from './runGrading.js';
 import type { AssignmentName } from './assertions/assertion.js';
-import { NO_TIME_LEFT, NOT_ASKED, STOOD_STILL, type Judgement, type Row, type Score } from './scorecard.js';
+import {
+  NO_TIME_LEFT,
+  NOT_ASKED,
+  STALL_REMARK,
+  isStallRemark,
+  type AssertionResult,
+  type Row,
+  type Score,
+} from './scorecard.js';
 import { FLUSH_HINT, isErrorLine } from './subject/serverLog.js';
 
 /** Everything that is kept of a graded submission: every output is made from this alone. */
@@ -38,7 +47,14 @@ export interface GradeResult {
 }
 
 export function resultOf(
-  { score, allowance, durationMs, oneClientMs, endedEarly, concurrent }: Omit<ExamResult, 'extraMs' | 'logs'>,
+  {
+    score,
+    allowance,
+    durationMs,
+    oneClientMs,
+    endedEarly,
+    concurrent,
+  }: Omit<GradingOutcome, 'extraMs' | 'logs'>,
   about: Pick<
     GradeResult,
     | 'name'
@@ -85,7 +101,7 @@ export function doubtOf({ endedEarly, rows }: GradeResult): string | undefined {
   const reasons = [
     endedEarly ?? undefined,
     rows.some(({ summary }) => summary === NO_TIME_LEFT) ? NO_TIME_LEFT : undefined,
-    rows.some(({ remarks }) => remarks.includes(STOOD_STILL)) ? STOOD_STILL : undefined,
+    rows.some(({ remarks }) => remarks.some(isStallRemark)) ? STALL_REMARK : undefined,
   ].filter((reason) => reason !== undefined);
   return reasons.length === 0 ? undefined : reasons.join(' ');
 }
@@ -109,11 +125,11 @@ export function startFailureOf({ rows }: Pick<GradeResult, 'rows'>): string[] | 
   );
 }
 
-/** The remarks on a judgement, and a note if a failure may be the effect of an earlier one. */
-export function remarksOf({ remarks, mayFollowFrom }: Judgement): string[] {
+/** The remarks on an assertion, and a note if a failure may be the effect of an earlier one. */
+export function remarksOf({ remarks, mayFollowFrom }: AssertionResult): string[] {
   const lines = remarks.map((remark) => `Remark: ${remark}`);
   if (mayFollowFrom === undefined) return lines;
-  return [...lines, `This may follow from the first failure, ${mayFollowFrom}: mend that first.`];
+  return [...lines, `This may follow from the first failure, ${mayFollowFrom}: fix that first.`];
 }
 
 /** Says that the points are not a score, if only some assertions were tried; undefined otherwise. */
@@ -121,7 +137,7 @@ export function triedText({ rows }: GradeResult): string | undefined {
   const tried = rows.filter(({ summary }) => summary !== NOT_ASKED);
   if (tried.length === rows.length) return undefined;
   const held = tried.filter(({ status }) => status === 'pass').length;
-  return `${tried.length} of ${rows.length} assertions tried: ${held} ${held === 1 ? 'holds' : 'hold'}. For a score run it without --only.`;
+  return `${tried.length} of ${rows.length} assertions checked: ${held} passed. For a score, run the grader without --only.`;
 }
 
 /** For example "The best of 3 runs: 14.2, 15, 13.8 points."; undefined: there was only one. */
@@ -144,8 +160,8 @@ export function pointsText(points: number): string {
 
 /** For example "84 s (with one client 55 s)". */
 export function durationText({ durationMs, oneClientMs }: GradeResult): string {
-  const whole = `${Math.round(durationMs / 1_000)} s`;
-  return oneClientMs === null ? whole : `${whole} (with one client ${Math.round(oneClientMs / 1_000)} s)`;
+  const whole = seconds(durationMs, 0);
+  return oneClientMs === null ? whole : `${whole} (with one client ${seconds(oneClientMs, 0)})`;
 }
 
 /** A cap in words. */

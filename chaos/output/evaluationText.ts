@@ -1,3 +1,6 @@
+import { majorityOf } from '../../src/raft/config.js';
+import { listed } from '../../src/util/format.js';
+import { seconds } from '../format.js';
 import type { SeenStatus } from '../calls/answers.js';
 import type { Note } from '../notes.js';
 import type { RunRecord } from '../../lab/runRecord.js';
@@ -28,7 +31,7 @@ export function evaluationText(record: RunRecord, notes: readonly Note[]): strin
 
 function callText({ call, outcome, server, at }: Extract<Note, { kind: 'call' }>): string {
   const whom = server === null ? '' : ` (server ${server} was asked last)`;
-  return wrapped(`\`${call}\` at ${(at / 1_000).toFixed(1)} s${whom}: **${outcome}**`);
+  return wrapped(`\`${call}\` at ${seconds(at, 1)}${whom}: **${outcome}**`);
 }
 
 const LINE_CHARS_MAX = 100;
@@ -67,18 +70,19 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   const termNow = Math.max(0, ...up.map(({ term }) => term));
   const lines = [
     leader === undefined
-      ? `- Nobody leads: ${up.length} of ${now.statuses.length} servers are up, a majority would be ${Math.floor(now.statuses.length / 2) + 1}.`
-      : `- Server ${leader} leads term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
+      ? `- There is no leader: ${up.length} of ${now.statuses.length} servers are up, and a majority is ${majorityOf(now.statuses.length)}.`
+      : `- Server ${leader} is the leader of term ${now.statuses[leader]?.term ?? '?'}; ${up.length} of ${now.statuses.length} servers are up.`,
   ];
   if (before !== undefined) {
     const earlier = leaderIn(before);
     const termBefore = Math.max(0, ...upIn(before).map(({ term }) => term));
     if (termNow !== termBefore)
       lines.push(`- The term went from ${termBefore} to ${termNow}: there was an election.`);
-    else if (earlier === leader) lines.push(`- Term and leader are as before: there was no election.`);
+    else if (earlier === leader)
+      lines.push(`- The term and the leader are unchanged: there was no election.`);
     else
       lines.push(
-        `- The term is as before: candidates do not raise it before a majority would vote for them.`,
+        `- The term is unchanged: a candidate raises it only once a majority would vote for it (pre-vote).`,
       );
   }
   const commits = new Set(up.map(({ commitIndex }) => commitIndex));
@@ -90,7 +94,7 @@ function meaning(now: Statuses, before: Statuses | undefined): string[] {
   );
   if (behind.length > 0)
     lines.push(
-      `- Crashed, and behind because a crashed server takes in nothing: server ${behind.join(', ')}.`,
+      `- Lagging behind, because a crashed server accepts no entries: ${behind.length === 1 ? 'server' : 'servers'} ${listed(behind)}.`,
     );
   return lines;
 }

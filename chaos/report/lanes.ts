@@ -1,3 +1,5 @@
+import { counted } from '../../src/util/format.js';
+import { scaledDuration } from '../format.js';
 import type { FaultSpan, RunRecord, RunMs, ServerId, StatusSample, Step } from '../../lab/runRecord.js';
 import {
   axisPx,
@@ -14,9 +16,9 @@ import {
   plotWidthsPx,
   textPx,
 } from './chart.js';
-import { type Stretch, electionMs } from './summary.js';
+import { type Period, electionMs } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { clock, counted, duration, faultInWords, faultWords, shortened } from './words.js';
+import { clock, faultInWords, faultWords, shortened } from './words.js';
 import { colourClass, termClasses, termColours, type TermClass } from './styles.js';
 
 const lanePx = 42;
@@ -25,8 +27,8 @@ const roleY = 17;
 const rolePx = 20;
 const columns = 20_000;
 
-/** The role and the faults of every server over time, under the numbered steps of the story. */
-export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Stretch[]): Markup {
+/** The role and the faults of every server over time, under the numbered steps of the scenario. */
+export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly Period[]): Markup {
   const segments = roleSegments(record, axis.endMs);
   const classOf = termClasses(record);
   const top = stepsPx + axisPx;
@@ -47,8 +49,8 @@ export function lanes(record: RunRecord, axis: TimeAxis, noMajority: readonly St
     axis,
     heightPx,
     title: 'Servers over time',
-    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${duration(axis.endMs)}. The numbers above are the steps of the story.`,
-    gutter: markup`<text class="tick" x="0" y="15">story</text><text class="lane-name" x="0" y="${stripY + 15}">leader</text>${names}`,
+    description: `One lane for each of ${counted(record.servers.length, 'server')}: ${counted(record.faults.length, 'fault')} and ${counted(record.elections.length, 'election')} over ${scaledDuration(axis.endMs)}. The numbers above are the steps of the scenario.`,
+    gutter: markup`<text class="tick" x="0" y="15">steps</text><text class="lane-name" x="0" y="${stripY + 15}">leader</text>${names}`,
     plot: markup`${timeLabels(axis, stepsPx + 15)}${timeGrid(axis, top, heightPx)}${leaderStrip(record, axis, stripY, noMajority, classOf)}${plot}${stepMarkers(axis, record.steps, heightPx)}`,
   });
 }
@@ -85,40 +87,40 @@ function faultBand(axis: TimeAxis, y: number, fault: FaultSpan, labelled: boolea
       ? undefined
       : text(faultWords[kind], `need-${brief}${long === undefined ? '' : ` upto-${long}`}`),
   ];
-  const tip = `server ${server} ${words}\n${clock(startedAt, axis.endMs)} to ${endedAt === null ? 'the end' : clock(to, axis.endMs)}, ${duration(to - startedAt)}`;
+  const tip = `server ${server} ${words}\n${clock(startedAt, axis.endMs)} to ${endedAt === null ? 'the end' : clock(to, axis.endMs)}, ${scaledDuration(to - startedAt)}`;
   return markup`<svg class="fault" x="${percent(axis, startedAt)}" y="${y}" width="${percentBetween(axis, startedAt, to)}" height="${lanePx}" data-tip="${tip}"><rect class="fault-${kind}" width="100%" height="100%"/><rect class="edge-${kind}" width="2" height="100%"/>${labelled ? labels : undefined}</svg>`;
 }
 
-/** Followers as a thin line in the colour of the term, candidates as a zigzag of dashes: one path for each look. */
+/** Followers as a thin line in the colour of the term, candidates as a zigzag of dashes: one path for each style. */
 function roleLines(axis: TimeAxis, segments: readonly RoleSegment[], classOf: TermClass): Markup {
   const paths = new Map<string, string>();
   for (const { role, crashed, term, from, to } of segments) {
     if (crashed || role === 'none' || role === 'leader') continue;
-    const look = role === 'follower' ? `follower ${classOf(term)}` : role;
+    const style = role === 'follower' ? `follower ${classOf(term)}` : role;
     const start = Math.round(fraction(axis, from) * columns);
     // A candidacy is often over within a pixel, and must still be seen.
     const end = Math.max(Math.round(fraction(axis, to) * columns), start + (role === 'follower' ? 0 : 40));
-    paths.set(look, `${paths.get(look) ?? ''}M${start} ${rolePx / 2}H${end}`);
+    paths.set(style, `${paths.get(style) ?? ''}M${start} ${rolePx / 2}H${end}`);
   }
-  const drawn = [...paths].map(([look, path]) => markup`<path class="role ${look}" d="${trusted(path)}"/>`);
+  const drawn = [...paths].map(([style, path]) => markup`<path class="role ${style}" d="${trusted(path)}"/>`);
   return stretched(columns, rolePx, markup`${drawn}`);
 }
 
-function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment, look: string): Markup {
+function leaderBlock(axis: TimeAxis, y: number, { from, to, term }: RoleSegment, style: string): Markup {
   const part = fraction(axis, to) - fraction(axis, from);
-  // Servers of the assignment tell no terms.
-  const [name, short] = term === 0 ? ['leads', 'L'] : [`term ${term}`, String(term)];
+  // Servers of the assignment report no terms.
+  const [name, short] = term === 0 ? ['leader', 'L'] : [`term ${term}`, String(term)];
   const long = fitsFrom(part, name);
   const brief = fitsFrom(part, short, 4);
   const text = (label: string, when: string): Markup =>
     markup`<text class="leader-label ${when}" x="50%" y="14" text-anchor="middle">${label}</text>`;
-  const tip = `${term === 0 ? 'leader' : `leader of term ${term}`}\n${clock(from, axis.endMs)} to ${clock(to, axis.endMs)}, ${duration(to - from)}`;
-  return markup`<svg class="${look}" x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${rolePx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${long === undefined ? undefined : text(name, `need-${long}`)}${brief === undefined || brief === long ? undefined : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`)}</svg>`;
+  const tip = `${term === 0 ? 'leader' : `leader of term ${term}`}\n${clock(from, axis.endMs)} to ${clock(to, axis.endMs)}, ${scaledDuration(to - from)}`;
+  return markup`<svg class="${style}" x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${rolePx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${long === undefined ? undefined : text(name, `need-${long}`)}${brief === undefined || brief === long ? undefined : text(short, `need-${brief}${long === undefined ? '' : ` upto-${long}`}`)}</svg>`;
 }
 
 export function lanesLegend(record: RunRecord): Markup {
-  const box = (look: string): Markup => markup`<rect class="${look}" width="26" height="16" rx="2"/>`;
-  const line = (look: string): Markup => markup`<path class="role ${look}" d="M1 8H25"/>`;
+  const box = (style: string): Markup => markup`<rect class="${style}" width="26" height="16" rx="2"/>`;
+  const line = (style: string): Markup => markup`<path class="role ${style}" d="M1 8H25"/>`;
   const kinds = (['crash', 'unreachable', 'kill', 'pause'] as const).filter((kind) =>
     record.faults.some((fault) => fault.kind === kind),
   );
@@ -127,10 +129,10 @@ export function lanesLegend(record: RunRecord): Markup {
     (_, index) =>
       markup`<rect class="leader ${colourClass(index)}" x="${(index * 26) / termColours}" width="${26 / termColours}" height="16"/>`,
   );
-  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader, colour and number: its term')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'asks whether to be one')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, faultWords[kind]))}${legendItem(box('lane'), 'gave no answer: empty')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
+  return markup`<ul class="legend">${legendItem(markup`${colours}`, 'leader (colour and number show its term)')}${legendItem(line(`follower ${colourClass(0)}`), 'follower, in the colour of the term')}${legendItem(line('candidate'), 'candidate')}${legendItem(line('preCandidate'), 'pre-candidate')}${kinds.map((kind) => legendItem(markup`${box('lane')}${box(`fault-${kind}`)}`, faultWords[kind]))}${legendItem(box('lane'), 'no answer')}${legendItem(markup`<rect class="wait" y="4" width="26" height="8"/>`, 'a majority without a leader')}${legendItem(box('strip-none'), 'no majority')}</ul>`;
 }
 
-/** A stretch in which a server said the same of itself. */
+/** A period in which a server reported the same role and term. */
 interface RoleSegment {
   readonly from: RunMs;
   readonly to: RunMs;
@@ -153,7 +155,7 @@ function roleSegments({ samples }: RunRecord, endMs: RunMs): Map<ServerId, RoleS
   return found;
 }
 
-/** The faults of a server, with crashes that it told of but that were not our doing. */
+/** The faults of a server, including crashes that it reported but that the monkey did not cause. */
 function faultsOf(
   server: ServerId,
   faults: readonly FaultSpan[],
@@ -172,22 +174,25 @@ function faultsOf(
 }
 
 const stripPx = 22;
-/** A wait is thinner than a reign: it must not look like one in a colour of its own. */
+/** The bar of a wait is thinner than that of a leader, so that it is not mistaken for another term. */
 const waitInsetPx = 7;
 
-/** The leaders, as seen from outside: a block from each election to the next need of one, and the wait before it. */
+/**
+ * The leaders, as seen from outside: a block from each election until the next one was needed, and the wait before
+ * each.
+ */
 function leaderStrip(
   { elections, faults }: RunRecord,
   axis: TimeAxis,
   y: number,
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
   classOf: TermClass,
 ): Markup {
   if (elections.length === 0) {
     return markup`<text class="tick" x="0" y="${y + 15}">no election was seen</text>`;
   }
   const blocks = elections.map(({ electedAt, to, term }, index) => {
-    const until = endOfReign(electedAt, to, elections[index + 1]?.neededAt ?? axis.endMs, faults);
+    const until = endOfLeadership(electedAt, to, elections[index + 1]?.neededAt ?? axis.endMs, faults);
     const part = fraction(axis, until) - fraction(axis, electedAt);
     const named = term === 0 ? [`server ${to}`] : [`server ${to}, term ${term}`, `${to}, t${term}`];
     const labels = [...named, String(to)].map((label) => ({
@@ -199,23 +204,26 @@ function leaderStrip(
       if (need === undefined || need === longer) return undefined;
       return markup`<text class="leader-label need-${need}${longer === undefined ? '' : ` upto-${longer}`}" x="50%" y="15" text-anchor="middle">${label}</text>`;
     });
-    const tip = `server ${to} leads${term === 0 ? '' : ` in term ${term}`}\n${clock(electedAt, axis.endMs)} to ${clock(until, axis.endMs)}`;
+    const tip = `server ${to} is the leader${term === 0 ? '' : ` in term ${term}`}\n${clock(electedAt, axis.endMs)} to ${clock(until, axis.endMs)}`;
     return markup`<svg class="${classOf(term)}" x="${percent(axis, electedAt)}" y="${y}" width="${percentBetween(axis, electedAt, until)}" height="${stripPx}" data-tip="${tip}"><rect class="leader" width="100%" height="100%" rx="3"/>${texts}</svg>`;
   });
   const waits = elections.map((election) => {
-    const tip = `no leader for ${duration(electionMs(election))}`;
+    const tip = `no leader for ${scaledDuration(electionMs(election))}`;
     return markup`<rect class="wait" x="${percent(axis, election.neededAt)}" y="${y + waitInsetPx}" width="${percentBetween(axis, election.neededAt, election.electedAt)}" height="${stripPx - 2 * waitInsetPx}" data-tip="${tip}"/>`;
   });
   const lost = noMajority.map(({ from, to }) => {
     const label = 'no majority';
     const need = fitsFrom(fraction(axis, to) - fraction(axis, from), label, 4);
-    return markup`<svg x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${stripPx}" data-tip="no majority could be reached for ${duration(to - from)}"><rect class="strip-none" width="100%" height="100%"/>${need === undefined ? undefined : markup`<text class="band-label need-${need}" x="50%" y="15" text-anchor="middle">${label}</text>`}</svg>`;
+    return markup`<svg x="${percent(axis, from)}" y="${y}" width="${percentBetween(axis, from, to)}" height="${stripPx}" data-tip="no majority could be reached for ${scaledDuration(to - from)}"><rect class="strip-none" width="100%" height="100%"/>${need === undefined ? undefined : markup`<text class="band-label need-${need}" x="50%" y="15" text-anchor="middle">${label}</text>`}</svg>`;
   });
   return markup`<g>${lost}${blocks}${waits}</g>`;
 }
 
-/** A leader reigns until another is needed, or until it is itself no more: without a majority no other can be needed. */
-function endOfReign(
+/**
+ * A leader's block ends when an election is needed, or when the leader goes down: without a majority, no election
+ * counts as needed.
+ */
+function endOfLeadership(
   electedAt: RunMs,
   leader: ServerId,
   nextNeededAt: RunMs,
@@ -232,8 +240,8 @@ function endOfReign(
 const rowPx = 20;
 const rowsMax = 2;
 const markersApartPx = 3;
-/** In the details of a marker for several. */
-const stepsTold = 6;
+/** The most steps that the tooltip of a merged marker lists. */
+const tooltipStepsMax = 6;
 
 /** A number, or several, over the time axis: of the steps `first` to `last`, at the time of the first. */
 interface Marker {
@@ -255,10 +263,10 @@ const layouts = [
 
 const stepsPx = rowPx * rowsMax + 4;
 
-/** Lines closer than this would be a screen. */
+/** Lines closer than this would hide the chart. */
 const linesApartPx = 12;
 
-/** The numbers of the story over the time axis, each a link to its line, and a thin line down through the lanes. */
+/** The numbers of the steps over the time axis, each a link to its line, and a thin line down through the lanes. */
 function stepMarkers(axis: TimeAxis, steps: readonly Step[], bottomPx: number): Markup {
   const linesFrom = plotWidthsPx.find((width) => width / linesApartPx >= steps.length);
   const lines = steps.map(({ at }) => {
@@ -279,11 +287,11 @@ function drawn(
   layoutPx: number,
 ): Markup {
   const label = labelOf(first, last);
-  const told = steps
-    .slice(first, Math.min(last + 1, first + stepsTold))
+  const lines = steps
+    .slice(first, Math.min(last + 1, first + tooltipStepsMax))
     .map(({ at, text }, index) => `${first + index + 1}. ${clock(at, axis.endMs)}: ${text}`);
-  const more = last - first + 1 - told.length;
-  const tip = [...told, ...(more > 0 ? [`and ${more} more`] : [])].join('\n');
+  const more = last - first + 1 - lines.length;
+  const tip = [...lines, ...(more > 0 ? [`and ${more} more`] : [])].join('\n');
   const at = steps[first]?.at ?? 0;
   const x = Math.round(leftPx - fraction(axis, at) * layoutPx);
   return markup`<a href="#step-${first + 1}" class="step" data-tip="${tip}" aria-label="Step ${label}"><svg x="${percent(axis, at)}" y="${row * rowPx}" overflow="visible"><rect x="${x}" y="1" width="${widthPx}" height="17" rx="8.5"/><text x="${x + widthPx / 2}" y="13.5" text-anchor="middle">${label}</text></svg></a>`;

@@ -1,6 +1,6 @@
+import { counted } from '../../src/util/format.js';
 import type { RunOperation, RunMs } from '../../lab/runRecord.js';
 import { markup, type Markup } from './markup.js';
-import { counted } from './words.js';
 import { latencyMs, outcomeClass, type OutcomeClass } from './summary.js';
 import { fraction, type TimeAxis, fitsFrom, percent } from './chart.js';
 
@@ -62,8 +62,8 @@ export function columnsFor(operations: number): number {
 }
 
 /**
- * One path for each look, rather than an element for each operation: a browser draws a hundred thousand points of a
- * path in a blink. Answered operations on one point of the grid become one; the others are all kept.
+ * One path for each style, rather than an element for each operation: a browser draws a hundred thousand points of a
+ * path quickly. Answered operations on one point of the grid become one; the others are all kept.
  */
 export function operationPaths(
   operations: readonly RunOperation[],
@@ -100,8 +100,8 @@ export function operationPaths(
 function crowdPaths(crowd: ReadonlyMap<number, number>): Record<Crowd, string> {
   const paths = { one: '', few: '', many: '' };
   for (const [place, size] of crowd) {
-    const look = size === 1 ? 'one' : size <= 3 ? 'few' : 'many';
-    paths[look] += `M${Math.floor(place / 4096)} ${place % 4096}h0`;
+    const style = size === 1 ? 'one' : size <= 3 ? 'few' : 'many';
+    paths[style] += `M${Math.floor(place / 4096)} ${place % 4096}h0`;
   }
   return paths;
 }

@@ -1,3 +1,5 @@
+import { counted } from '../../src/util/format.js';
+import { count, scaledDuration, withSeparators } from '../format.js';
 import { isFileOperation } from '../../lab/linearizability/index.js';
 import type { RunOperation, RunRecord } from '../../lab/runRecord.js';
 import {
@@ -24,7 +26,7 @@ import {
   type OperationPaths,
 } from './operationPoints.js';
 import {
-  type Stretch,
+  type Period,
   blockedTest,
   latencyMs,
   outcomeClass,
@@ -33,13 +35,13 @@ import {
   type Summary,
 } from './summary.js';
 import { markup, trusted, type Markup } from './markup.js';
-import { clock, count, counted, duration, inShort, serverName } from './words.js';
+import { clock, inShort, serverName } from './words.js';
 
 const unansweredPx = 26;
 const topPx = 24;
 const plotPx = 270;
-/** Of this many operations the page tells more when pointed at: those that are not ok first, then the longest. */
-const toldMax = 1500;
+/** At most this many operations get a tooltip: those that are not ok first, then the longest. */
+const tooltipsMax = 1500;
 
 /** The objects of operations. A run may have had clients of one sort only. */
 const objects = ['files', 'keys'] as const;
@@ -56,7 +58,7 @@ type Layers = readonly {
 export function operationsPlot(
   record: RunRecord,
   axis: TimeAxis,
-  noMajority: readonly Stretch[],
+  noMajority: readonly Period[],
   { counts }: Summary,
 ): Markup {
   const { operations } = record;
@@ -82,57 +84,55 @@ export function operationsPlot(
     layers.reduce((total, { paths }) => total + paths[figure], 0);
   const heightPx = bottom + axisPx;
   const title = 'Operations by latency';
-  const description = `${operationsInWords(counts)}; ${counted(sum('blocked'), 'blocked call')}. Latency on a logarithmic scale from ${duration(10 ** scale.lowest)} to ${duration(10 ** scale.highest)}.`;
+  const description = `${operationsInWords(counts)}; ${withSeparators(counted(sum('blocked'), 'blocked call'))}. Latency on a logarithmic scale from ${scaledDuration(10 ** scale.lowest)} to ${scaledDuration(10 ** scale.highest)}.`;
   const drawing = chart({
     id: 'operations',
     axis,
     heightPx,
     title,
     description,
-    gutter: markup`<text class="lane-name" x="0" y="${logTop + 16}">latency</text>${hasUnanswered ? heightLabel(topPx + 10, 'no answer') : undefined}${decades(scale).map((ms) => heightLabel(latencyY(scale, ms), duration(ms)))}`,
+    gutter: markup`<text class="lane-name" x="0" y="${logTop + 16}">latency</text>${hasUnanswered ? heightLabel(topPx + 10, 'no answer') : undefined}${decades(scale).map((ms) => heightLabel(latencyY(scale, ms), scaledDuration(ms)))}`,
     plot: markup`${faultBands(axis, bottom, record.faults, noMajority)}${timeGrid(axis, topPx, bottom)}${latencyGrid(scale, hasUnanswered ? topPx + unansweredPx - 6 : undefined)}${drawnPaths(layers, columns, heightPx)}${groupLabels(blockedGroups(operations.filter(isBlocked), scale), axis)}${timeLabels(axis, bottom + 17)}`,
     data: markup` data-operations="${operations.length}" data-height="${heightPx}"`,
   });
-  const told = tellingOperations(operations, isBlocked).map((operation) =>
-    toldOperation(operation, axis, scale, unansweredY),
+  const tooltips = operationsWithTooltip(operations, isBlocked).map((operation) =>
+    tooltipOf(operation, axis, scale, unansweredY),
   );
   // A script element holds text, not markup: only what could end it has to be written another way.
-  const json = trusted(JSON.stringify(told).replaceAll('<', '\\u003c'));
+  const json = trusted(JSON.stringify(tooltips).replaceAll('<', '\\u003c'));
   return markup`${legend(counts, layers)}${drawing}
-<p class="caption">${caption(operations.length, { merged: sum('merged'), blocked: sum('blocked'), columns }, told.length)}</p>
-<script type="application/json" id="told-operations">${json}</script>`;
+<p class="caption">${caption(operations.length, { merged: sum('merged'), blocked: sum('blocked'), columns }, tooltips.length)}</p>
+<script type="application/json" id="operation-tooltips">${json}</script>`;
 }
 
 function operationsInWords(counts: Readonly<Record<OutcomeClass, number>>): string {
   const parts = outcomeClasses.map((what) => `${count(counts[what])} ${what}`);
-  return `${counted(
-    outcomeClasses.reduce((sum, what) => sum + counts[what], 0),
-    'operation',
-  )}: ${parts.join(', ')}`;
+  const total = outcomeClasses.reduce((sum, what) => sum + counts[what], 0);
+  return `${withSeparators(counted(total, 'operation'))}: ${parts.join(', ')}`;
 }
 
 function caption(
   total: number,
   { merged, blocked, columns }: Pick<OperationPaths, 'merged' | 'blocked' | 'columns'>,
-  told: number,
+  tooltips: number,
 ): Markup {
   const sentences = [
-    `${counted(total, 'operation')}, each where it was called; ${counted(blocked, 'blocked call')} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
+    `${withSeparators(counted(total, 'operation'))}, each drawn at the time of its call; ${withSeparators(counted(blocked, 'blocked call'))} (longer than 1 s, or more than 100 ms while a fault began) ${blocked === 1 ? 'is a bar' : 'are bars'} from call to return.`,
   ];
   if (merged > 0) {
     sentences.push(
-      `${count(merged)} of the answered ones fall on the point of another (of ${count(columns)} across) and darken it; all that were refused or failed, and all unknown ones, are drawn.`,
+      `${count(merged)} successful operations overlap another one (the plot has ${count(columns)} columns) and darken its point. Every refused, failed or unknown operation is drawn.`,
     );
   }
-  const few = told === toldMax ? ` (${count(toldMax)} have them)` : '';
-  const hint = `Point at a mark that is not ok, or at a bar, for the call and its reply${few}.`;
-  return markup`${sentences.join(' ')}${told > 0 ? markup` <span class="scripted">${hint}</span>` : undefined}`;
+  const few = tooltips === tooltipsMax ? ` (available for ${count(tooltipsMax)} operations)` : '';
+  const hint = `Point at a mark that is not ok, or at a bar, to see the call and its reply${few}.`;
+  return markup`${sentences.join(' ')}${tooltips > 0 ? markup` <span class="scripted">${hint}</span>` : undefined}`;
 }
 
 /** Each class has a shape of its own: dot, hollow square, upright stroke, ring. Files and keys can be hidden by themselves. */
 function drawnPaths(layers: Layers, columns: number, heightPx: number): Markup {
-  const path = (look: string, d: string): Markup | undefined =>
-    d === '' ? undefined : markup`<path class="${look}" d="${trusted(d)}"/>`;
+  const path = (style: string, d: string): Markup | undefined =>
+    d === '' ? undefined : markup`<path class="${style}" d="${trusted(d)}"/>`;
   const ofEach = (draw: (paths: OperationPaths, object: ObjectClass) => Markup | undefined): Markup =>
     markup`${layers.map(({ object, paths }) => {
       const drawn = draw(paths, object);
@@ -178,10 +178,13 @@ function legend(counts: Readonly<Record<OutcomeClass, number>>, layers: Layers):
     ok: [markup`<path class="point ok many" d="M7 8h0M19 8h0"/>`, 'ok'],
     refused: [
       markup`<rect class="swatch refused" x="9.5" y="4.5" width="7" height="7"/>`,
-      'refused: answered with no',
+      'refused: wrong version',
     ],
     fault: [markup`<path class="stroke fault" d="M13 4v8"/>`, 'fault: had no effect'],
-    unknown: [markup`<circle class="swatch unknown" cx="13" cy="8" r="3.5"/>`, 'unknown: may have happened'],
+    unknown: [
+      markup`<circle class="swatch unknown" cx="13" cy="8" r="3.5"/>`,
+      'unknown: may have taken effect',
+    ],
   };
   const items = outcomeClasses.map((what) => {
     const [sample, words] = samples[what];
@@ -195,7 +198,7 @@ function legend(counts: Readonly<Record<OutcomeClass, number>>, layers: Layers):
   return markup`<ul class="legend" aria-label="Which operations to show">${sorts}${items}${legendItem(markup`<path class="bar ok" d="M1 8H25"/>`, 'blocked: from call to return')}</ul>`;
 }
 
-function tellingOperations(
+function operationsWithTooltip(
   operations: readonly RunOperation[],
   isBlocked: (operation: RunOperation) => boolean,
 ): RunOperation[] {
@@ -203,11 +206,11 @@ function tellingOperations(
   const blocked = operations
     .filter((operation) => outcomeClass(operation) === 'ok' && isBlocked(operation))
     .sort((one, other) => (latencyMs(other) ?? 0) - (latencyMs(one) ?? 0));
-  return [...notOk, ...blocked].slice(0, toldMax);
+  return [...notOk, ...blocked].slice(0, tooltipsMax);
 }
 
-/** Where the operation is drawn, from and to as parts of the width, and what to tell of it. */
-function toldOperation(
+/** Where the operation is drawn, from and to as parts of the width, and the text of its tooltip. */
+function tooltipOf(
   operation: RunOperation,
   axis: TimeAxis,
   scale: LatencyScale,
@@ -216,7 +219,7 @@ function toldOperation(
   const latency = latencyMs(operation);
   const part = (at: number): number => Number(fraction(axis, at).toFixed(5));
   const y = latency === undefined ? unansweredY(operation) : latencyY(scale, latency);
-  const time = `at ${clock(operation.invokedAt, axis.endMs)}, ${latency === undefined ? 'never answered' : duration(latency)}`;
+  const time = `at ${clock(operation.invokedAt, axis.endMs)}, ${latency === undefined ? 'never answered' : scaledDuration(latency)}`;
   const who = `${operation.client}, ${serverName(operation.server)}${operation.attempts > 1 ? `, sent ${operation.attempts} times` : ''}`;
   return [
     part(operation.invokedAt),

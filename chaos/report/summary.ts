@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type {
   CheckResult,
   Election,
@@ -7,12 +8,12 @@ import type {
   RunOperation,
   ServerId,
 } from '../../lab/runRecord.js';
-import { percentile } from '../checks/words.js';
+import { quantiles, type Quantiles } from '../format.js';
 
-export type OverallVerdict = 'pass' | 'fail' | 'unknown';
+export type OverallResult = 'pass' | 'fail' | 'unknown';
 
 /** One failure fails the run; without one, anything undecided leaves it undecided. */
-export function overallVerdict(checks: readonly CheckResult[]): OverallVerdict {
+export function overallResult(checks: readonly CheckResult[]): OverallResult {
   if (checks.some(({ verdict }) => verdict === 'fail')) return 'fail';
   return checks.length > 0 && checks.every(({ verdict }) => verdict === 'pass') ? 'pass' : 'unknown';
 }
@@ -21,8 +22,8 @@ export function overallVerdict(checks: readonly CheckResult[]): OverallVerdict {
 export interface Summary {
   readonly counts: Readonly<Record<OutcomeClass, number>>;
   readonly updatesPerSecond: number;
-  /** The longest stretch in which no update was acknowledged although some were asked for. */
-  readonly withoutService: Stretch | undefined;
+  /** The longest period in which no update was acknowledged although some were asked for. */
+  readonly withoutService: Period | undefined;
   /** Of operations that were answered with a result. */
   readonly latencies: Quantiles | undefined;
   readonly elections: Quantiles | undefined;
@@ -53,7 +54,7 @@ export function electionMs({ neededAt, electedAt }: Election): RunMs {
 }
 
 /** Counted between acknowledged updates, from the first call to the last one's end. */
-function longestWithoutService({ operations }: RunRecord): Stretch | undefined {
+function longestWithoutService({ operations }: RunRecord): Period | undefined {
   const acknowledged: RunMs[] = [];
   let first = Infinity;
   let last = -Infinity;
@@ -66,7 +67,7 @@ function longestWithoutService({ operations }: RunRecord): Stretch | undefined {
   }
   if (first === Infinity) return undefined;
   const moments = [first, ...acknowledged, last].sort((one, other) => one - other);
-  let longest: Stretch = { from: first, to: first };
+  let longest: Period = { from: first, to: first };
   moments.forEach((to, index) => {
     const from = moments[index - 1] ?? to;
     if (to - from > longest.to - longest.from) longest = { from, to };
@@ -117,7 +118,7 @@ const blockedFromMs = 1000;
 /** A call during which a fault began may still be a quick one that was not held up by it. */
 const heldUpFromMs = 100;
 
-/** Tells blocked calls: longer than a second, or held up while a fault began. */
+/** Returns a test for blocked calls: those that took longer than a second, or were delayed while a fault began. */
 export function blockedTest(faults: readonly FaultSpan[]): (operation: RunOperation) => boolean {
   const beginnings = Float64Array.from(faults, ({ startedAt }) => startedAt).sort();
   const beginsWithin = (from: RunMs, to: RunMs): boolean => {
@@ -137,14 +138,14 @@ export function blockedTest(faults: readonly FaultSpan[]): (operation: RunOperat
   };
 }
 
-/** A stretch of time. */
-export interface Stretch {
+/** A period of the run. */
+export interface Period {
   readonly from: RunMs;
   readonly to: RunMs;
 }
 
 /** When no server could reach a majority by the faults alone: nothing can be acknowledged then, and nothing should be. */
-export function withoutMajority(record: RunRecord, endMs: RunMs): Stretch[] {
+export function withoutMajority(record: RunRecord, endMs: RunMs): Period[] {
   const ids = record.servers.map(({ id }) => id);
   const moments = [
     ...new Set(record.faults.flatMap(({ startedAt, endedAt }) => [startedAt, endedAt ?? endMs])),
@@ -178,18 +179,6 @@ function hasMajority(ids: readonly ServerId[], faults: ReadonlySet<FaultSpan>): 
   const up = ids.filter((id) => !down.has(id));
   return up.some((one) => {
     const reached = up.filter((other) => other === one || !cut.has(`${one}-${other}`));
-    return reached.length > ids.length / 2;
+    return reached.length >= majorityOf(ids.length);
   });
-}
-
-export interface Quantiles {
-  readonly p50: number;
-  readonly p95: number;
-  readonly max: number;
-}
-
-/** The smallest values that half, 95 of 100, and all do not exceed; undefined for no values. */
-export function quantiles(values: readonly number[]): Quantiles | undefined {
-  const at = (share: number): number => percentile(values, share);
-  return values.length === 0 ? undefined : { p50: at(0.5), p95: at(0.95), max: at(1) };
 }

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { FaultSpan, RunMs, ServerId } from '../../lab/runRecord.js';
 
 /** Which servers were up and could hear each other, during a period in which the monkey changed nothing. */
@@ -14,7 +15,7 @@ export class Conditions {
   }
 
   get majority(): number {
-    return Math.floor(this.serverCount / 2) + 1;
+    return majorityOf(this.serverCount);
   }
 
   isUp(server: ServerId): boolean {
@@ -31,7 +32,7 @@ export class Conditions {
   }
 
   /** The servers that hear this one, itself included; empty when it is down. */
-  audienceOf(speaker: ServerId): ServerId[] {
+  listenersOf(speaker: ServerId): ServerId[] {
     return this.servers.filter((listener) => this.hears(listener, speaker));
   }
 

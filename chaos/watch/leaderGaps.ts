@@ -19,10 +19,10 @@ interface Leadership {
 /**
  * The times without a leader, from what the servers said and what was done to them.
  *
- * A leader counts while it runs and a majority hears it, itself included. One that is deaf but heard keeps its
- * followers quiet: that is how Raft behaves without CheckQuorum, and is not a gap. A leader is needed while a majority
- * of servers hear one another; a server that hears a leader that does not count is not among them, because it refuses
- * its vote.
+ * A leader counts while it runs and a majority hears it, itself included. A leader that receives nothing but is still
+ * heard keeps its followers from starting an election: that is how Raft behaves without CheckQuorum, and is not a gap.
+ * A leader is needed while a majority of servers hear one another; a server that hears a leader that does not count is
+ * not among them, because it refuses its vote.
  */
 export function leaderGaps(
   serverCount: number,
@@ -99,14 +99,14 @@ function leadershipIn(
 ): Leadership | undefined {
   let found: Leadership | undefined;
   for (const { server: leader, term } of leadersIn(latest)) {
-    const counts = conditions.audienceOf(leader).length >= conditions.majority;
+    const counts = conditions.listenersOf(leader).length >= conditions.majority;
     if (counts && (found === undefined || term > found.term)) found = { leader, term };
   }
   return found;
 }
 
 function isNeeded(conditions: Conditions, latest: ReadonlyMap<ServerId, StatusSample>): boolean {
-  const kept = new Set(leadersIn(latest).flatMap(({ server }) => conditions.audienceOf(server)));
+  const kept = new Set(leadersIn(latest).flatMap(({ server }) => conditions.listenersOf(server)));
   return conditions.hasMajority(conditions.servers.filter((server) => !kept.has(server)));
 }
 

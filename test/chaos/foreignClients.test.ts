@@ -4,8 +4,8 @@ import xmlrpc from 'xmlrpc';
 import { Client } from '../../chaos/clients/client.js';
 import { ClientLog } from '../../chaos/clients/workload.js';
 import { attachedCluster, findDialect } from '../../chaos/cluster/attached.js';
-import { lastRead } from '../../chaos/finale.js';
-import { storyFrom } from '../../chaos/story.js';
+import { finalRead } from '../../chaos/finalState.js';
+import { planFrom } from '../../chaos/runPlan.js';
 import { UsageError } from '../../chaos/flags.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { atEnd, stopEverything } from '../../lab/cluster/cluster.js';
@@ -42,17 +42,17 @@ function fail(text: string): never {
   throw text;
 }
 
-describe('chaos: clients of servers of another product', () => {
+describe('chaos: clients of other implementations', () => {
   after(stopEverything);
 
-  it('read the last map at the leader, though a follower answers first', async () => {
+  it('read the final map at the leader, although a follower would answer first', async () => {
     const serverOf = async (id: number, map: object): Promise<ServerAddress> => {
       const methods = { isLeader: () => id === 1, isCrashed: () => false, tester_getversion: () => 3 };
       return { ...(await serverWith({ ...methods, getfileinfomap: () => map })), id };
     };
     const servers = [await serverOf(0, {}), await serverOf(1, { a: [3, ['h']] })];
     const log = new ClientLog(() => performance.now());
-    const map = await lastRead(attachedCluster(servers, 'assignment'), log, ['a'], () => Promise.resolve(1));
+    const map = await finalRead(attachedCluster(servers, 'assignment'), log, ['a'], () => Promise.resolve(1));
     expect(map).to.deep.equal({ a: { version: 3, content: '["h"]' } });
   });
 
@@ -60,7 +60,7 @@ describe('chaos: clients of servers of another product', () => {
     const address = await serverWith(methods);
     const log = new ClientLog(() => performance.now());
     const client = new Client('c1', { servers: [address], dialect: 'assignment' }, log, {
-      ...{ patienceMs: 1_000, retryMs: 0 },
+      ...{ timeoutMs: 1_000, retryMs: 0 },
     });
     await client.update('a');
     client.hangUp();
@@ -69,11 +69,11 @@ describe('chaos: clients of servers of another product', () => {
 
   const follows = { isLeader: () => false, isCrashed: () => false };
 
-  it('know that nothing was done when a server that does not lead refuses at once', async () => {
+  it('record a call as failed when a follower refuses it immediately', async () => {
     expect(await outcomeOf({ ...follows, updatefile: () => fail('ask another') })).to.equal('failed');
   });
 
-  it("know nothing of a leader's fault, though it has the code and the word of this product", async () => {
+  it("record a leader's fault as an unknown outcome, even if it looks like one of our own faults", async () => {
     const leads = { isLeader: () => true, isCrashed: () => false };
     expect(await outcomeOf({ ...leads, updatefile: () => fail('notLeader: not me') })).to.equal('unknown');
     let crashed = false;
@@ -88,23 +88,23 @@ describe('chaos: clients of servers of another product', () => {
     expect(await outcomeOf(crashes), 'crashed while it was asked').to.equal('unknown');
   });
 
-  it('know nothing when the server does not say whether it leads', async () => {
+  it('record an unknown outcome when the server does not say whether it is the leader', async () => {
     const silent = { isLeader: () => fail('no'), isCrashed: () => fail('no') };
     expect(await outcomeOf({ ...silent, updatefile: () => fail('no') })).to.equal('unknown');
   });
 
-  it('do not tell stories that cut links, which such servers do not have', () => {
+  it('run no scenarios or faults that cut links, since such servers lack the hook', () => {
     const flags = { duration: 10, clients: 1, files: 1 };
-    expect(() => storyFrom({ ...flags, scenario: 'one-way' }, 3, 1, 'assignment')).to.throw(
+    expect(() => planFrom({ ...flags, scenario: 'one-way' }, 3, 1, 'assignment')).to.throw(
       UsageError,
       'the servers have no surfstore.makeUnreachableFrom',
     );
-    expect(() => storyFrom({ ...flags, faults: 'partition' }, 3, 1, 'assignment')).to.throw(UsageError);
-    const { shows } = storyFrom(flags, 3, 1, 'assignment');
+    expect(() => planFrom({ ...flags, faults: 'partition' }, 3, 1, 'assignment')).to.throw(UsageError);
+    const { shows } = planFrom(flags, 3, 1, 'assignment');
     expect(shows).to.contain('crash').and.not.contain('partition');
   });
 
-  it('are told by the methods of a server which calls it has', async () => {
+  it('detect the dialect of a server from its methods', async () => {
     expect(await findDialect([await serverWith({ ...follows, status: () => fail('KeyError') })])).to.equal(
       'assignment',
     );

@@ -1,13 +1,13 @@
 import { expect } from 'chai';
-import { randomFaults, type RandomFault, drawPlan } from '../../chaos/random/plan.js';
-import { serversMeant } from '../../chaos/faults/targets.js';
+import { randomFaults, type RandomFault, generateSteps } from '../../chaos/random/plan.js';
+import { resolveTarget } from '../../chaos/faults/targets.js';
 import { bridgeGroups, partitionCuts } from '../../chaos/faults/links.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import type { Step } from '../../chaos/scenarios/scenario.js';
 import { Prng } from '../../lab/sim/prng.js';
 
 const plan = (seed: number, changes: object = {}): Step[] =>
-  drawPlan(new Prng(seed), {
+  generateSteps(new Prng(seed), {
     ...{ servers: 5, seconds: 60, faults: randomFaults, atMostDown: undefined },
     ...changes,
   });
@@ -39,13 +39,13 @@ function mostDown(steps: readonly Step[]): number {
   return most;
 }
 
-describe('chaos: random stories', () => {
-  it('are the same for the same seed and others for another', () => {
+describe('chaos: random plans', () => {
+  it('are the same for the same seed, and differ for another', () => {
     expect(plan(7)).to.deep.equal(plan(7));
     expect(plan(7)).not.to.deep.equal(plan(8));
   });
 
-  it('last as long as they are to', () => {
+  it('last about as long as requested', () => {
     const seconds = plan(3).reduce((sum, step) => sum + ('wait' in step ? step.wait : 0), 0);
     expect(seconds).to.be.within(60, 75);
   });
@@ -57,13 +57,13 @@ describe('chaos: random stories', () => {
     });
   }
 
-  it('now and then take a majority on purpose, unless there is a limit', () => {
+  it('sometimes take down a majority when there is no limit', () => {
     const most = Array.from({ length: 20 }, (_, seed) => mostDown(plan(seed)));
     expect(Math.max(...most)).to.be.at.least(3);
     expect(Math.min(...most)).to.be.at.most(2);
   });
 
-  it('have no bridge whose smaller half is more servers than may be down', () => {
+  it('have no bridge whose smaller half exceeds the number of servers that may be down', () => {
     const bridges = (servers: number, atMostDown: number): number =>
       plan(1, { servers, atMostDown, faults: ['bridge'] }).length;
     expect(bridges(4, 1)).to.be.above(0);
@@ -88,21 +88,21 @@ describe('chaos: random stories', () => {
 
 describe('chaos: targets and links', () => {
   const choice = { servers: [0, 1, 2, 3, 4], up: [0, 1, 2, 3], leader: 2, oldLeader: 4 };
-  const meant = (target: Parameters<typeof serversMeant>[0]): number[] =>
-    serversMeant(target, choice, new Prng(1));
+  const resolved = (target: Parameters<typeof resolveTarget>[0]): number[] =>
+    resolveTarget(target, choice, new Prng(1));
 
-  it('count what can be spared by who is up', () => {
-    expect(meant('leader')).to.deep.equal([2]);
-    expect(meant('oldLeader')).to.deep.equal([4]);
-    expect(meant('spareFollowers')).to.have.length(1).and.not.include(2);
-    expect(meant('enoughFollowers')).to.have.length(2).and.not.include(2);
-    expect(meant('majority')).to.have.length(3).and.not.include(4);
-    expect(meant('minority')).to.have.length(2);
-    expect(meant(3)).to.deep.equal([3]);
-    expect(meant(5)).to.deep.equal([]);
+  it('resolve a target among the servers that are up', () => {
+    expect(resolved('leader')).to.deep.equal([2]);
+    expect(resolved('oldLeader')).to.deep.equal([4]);
+    expect(resolved('spareFollowers')).to.have.length(1).and.not.include(2);
+    expect(resolved('enoughFollowers')).to.have.length(2).and.not.include(2);
+    expect(resolved('majority')).to.have.length(3).and.not.include(4);
+    expect(resolved('minority')).to.have.length(2);
+    expect(resolved(3)).to.deep.equal([3]);
+    expect(resolved(5)).to.deep.equal([]);
   });
 
-  it('cut what has no group in common', () => {
+  it('cut the links between servers that share no group', () => {
     const cuts = partitionCuts([0, 1, 2, 3, 4], bridgeGroups([0, 1, 2, 3, 4], 2));
     expect([...cuts]).to.deep.equal([
       [0, [3, 4]],
@@ -115,7 +115,7 @@ describe('chaos: targets and links', () => {
 });
 
 describe('chaos: scenarios', () => {
-  it('have names of their own, and heal what they do before they are told again', () => {
+  it('have unique names, and heal their faults before they are repeated', () => {
     expect(new Set(scenarios.map(({ name }) => name)).size).to.equal(scenarios.length);
     for (const { name, steps, shows } of scenarios) {
       expect(shows, name).to.match(/\.$/);

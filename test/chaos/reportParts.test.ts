@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { count, quantiles, scaledDuration } from '../../chaos/format.js';
 import { blockedGroups, latencyScale, operationPaths } from '../../chaos/report/operationPoints.js';
 import {
   withoutMajority,
@@ -6,10 +7,9 @@ import {
   outcomeClass,
   outcomeClasses,
   summarize,
-  quantiles,
 } from '../../chaos/report/summary.js';
 import { escapeText, markup } from '../../chaos/report/markup.js';
-import { clock, count, duration, callInWords, replyInWords } from '../../chaos/report/words.js';
+import { clock, callInWords, replyInWords } from '../../chaos/report/words.js';
 import { termClasses } from '../../chaos/report/styles.js';
 import { fraction, plotWidthsPx, ticks, wholeRun } from '../../chaos/report/chart.js';
 import type { FaultSpan, RunOperation, RunRecord } from '../../lab/runRecord.js';
@@ -45,7 +45,7 @@ describe('report: operations', () => {
     ['100,000 operations', largeRecord(100_000)],
     ['two hours', longRecord()],
   ] as readonly (readonly [string, RunRecord])[]) {
-    it(`accounts for every one of ${name}`, () => {
+    it(`accounts for every operation of ${name}`, () => {
       const { operations, faults } = record;
       const axis = wholeRun(record);
       const scale = latencyScale(operations, 20, 300);
@@ -68,7 +68,7 @@ describe('report: operations', () => {
     });
   }
 
-  it('draws a call as a bar if it took more than a second, or was held up while a fault began', () => {
+  it('draws a call as a bar if it took more than a second, or was delayed while a fault began', () => {
     const faults: FaultSpan[] = [{ server: 0, kind: 'crash', startedAt: 500, endedAt: 900 }];
     const isBlocked = blockedTest(faults);
     expect(isBlocked(read({ id: 1, invokedAt: 2000, returnedAt: 3001 }))).to.equal(true);
@@ -78,7 +78,7 @@ describe('report: operations', () => {
     expect(isBlocked(read({ id: 5, returnedAt: null, outcome: { status: 'unknown' } }))).to.equal(false);
   });
 
-  it('counts the blocked calls whose bars cover each other', () => {
+  it('counts the blocked calls whose bars overlap', () => {
     const blocked = [
       read({ id: 1, invokedAt: 0, returnedAt: 8000 }),
       read({ id: 2, invokedAt: 40, returnedAt: 8010 }),
@@ -93,7 +93,7 @@ describe('report: operations', () => {
     ]);
   });
 
-  it('takes an update that was not applied for refused', () => {
+  it('classifies an update that was not applied as refused', () => {
     const update = { kind: 'update', version: 2, content: '[]' } as const;
     expect(outcomeClass(read({ id: 1, ...update, outcome: { status: 'ok', applied: false } }))).to.equal(
       'refused',
@@ -102,28 +102,40 @@ describe('report: operations', () => {
   });
 });
 
-describe('report: words', () => {
-  it('tells each kind of call and its reply', () => {
-    const told = (operation: Partial<RunOperation>): string => {
+describe('report: text', () => {
+  it('describes each kind of call and its reply', () => {
+    const describeCall = (operation: Partial<RunOperation>): string => {
       const whole = read({ id: 1, ...operation });
       return `${callInWords(whole)} → ${replyInWords(whole)}`;
     };
     expect(
       [
-        told({
+        describeCall({
           kind: 'update',
           file: 'a',
           version: 2,
           content: '[]',
           outcome: { status: 'ok', applied: false },
         }),
-        told({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 0, content: null } }),
-        told({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 3, content: '["h"]' } }),
-        told({ kind: 'readMap', outcome: { status: 'ok', files: { a: { version: 1, content: '' } } } }),
-        told({ kind: 'kvPut', key: 'k', value: { a: 1 }, outcome: { status: 'ok' } }),
-        told({ kind: 'kvAppend', key: 'k', value: 1, outcome: { status: 'failed', reason: 'overloaded' } }),
-        told({ kind: 'kvGet', key: 'k', outcome: { status: 'ok' } }),
-        told({ kind: 'kvGet', key: 'k', outcome: { status: 'ok', value: null } }),
+        describeCall({ kind: 'readFile', file: 'a', outcome: { status: 'ok', version: 0, content: null } }),
+        describeCall({
+          kind: 'readFile',
+          file: 'a',
+          outcome: { status: 'ok', version: 3, content: '["h"]' },
+        }),
+        describeCall({
+          kind: 'readMap',
+          outcome: { status: 'ok', files: { a: { version: 1, content: '' } } },
+        }),
+        describeCall({ kind: 'kvPut', key: 'k', value: { a: 1 }, outcome: { status: 'ok' } }),
+        describeCall({
+          kind: 'kvAppend',
+          key: 'k',
+          value: 1,
+          outcome: { status: 'failed', reason: 'overloaded' },
+        }),
+        describeCall({ kind: 'kvGet', key: 'k', outcome: { status: 'ok' } }),
+        describeCall({ kind: 'kvGet', key: 'k', outcome: { status: 'ok', value: null } }),
       ].join('\n'),
     ).to.equal(
       [
@@ -139,9 +151,9 @@ describe('report: words', () => {
     );
   });
 
-  it('writes numbers, durations and times', () => {
+  it('formats numbers, durations and times', () => {
     expect([count(0), count(999), count(1234567)]).to.deep.equal(['0', '999', '1,234,567']);
-    expect([0.42, 35, 999, 1250, 60_000, 125_000, 7_260_000].map(duration)).to.deep.equal([
+    expect([0.42, 35, 999, 1250, 60_000, 125_000, 7_260_000].map(scaledDuration)).to.deep.equal([
       '0.42 ms',
       '35 ms',
       '999 ms',
@@ -171,8 +183,8 @@ describe('report: words', () => {
 });
 
 describe('report: figures', () => {
-  it('knows when no majority could be reached', () => {
-    const stretches = (faults: readonly FaultSpan[]): string =>
+  it('finds the periods in which no majority could be reached', () => {
+    const periods = (faults: readonly FaultSpan[]): string =>
       withoutMajority(emptyRecord({ servers: five, faults }), 100)
         .map(({ from, to }) => `${from}-${to}`)
         .join(' ');
@@ -182,11 +194,11 @@ describe('report: figures', () => {
       startedAt,
       endedAt,
     });
-    expect(stretches([crash(0, 10, 50), crash(1, 20, 60)])).to.equal('');
-    expect(stretches([crash(0, 10, 50), crash(1, 20, 60), crash(2, 30, 40)])).to.equal('30-40');
-    expect(
-      stretches([crash(0, 10, null), crash(1, 20, null), crash(2, 30, 40), crash(3, 40, null)]),
-    ).to.equal('30-100');
+    expect(periods([crash(0, 10, 50), crash(1, 20, 60)])).to.equal('');
+    expect(periods([crash(0, 10, 50), crash(1, 20, 60), crash(2, 30, 40)])).to.equal('30-40');
+    expect(periods([crash(0, 10, null), crash(1, 20, null), crash(2, 30, 40), crash(3, 40, null)])).to.equal(
+      '30-100',
+    );
     const cut = (server: number, from: number[]): FaultSpan => ({
       server,
       kind: 'unreachable',
@@ -194,10 +206,8 @@ describe('report: figures', () => {
       endedAt: 20,
       from,
     });
-    expect(stretches([cut(0, [2, 3, 4]), cut(1, [2, 3, 4])]), 'two and three').to.equal('');
-    expect(stretches([cut(0, [1, 2, 3, 4]), cut(1, [2, 3, 4]), cut(2, [3, 4])]), 'all apart').to.equal(
-      '10-20',
-    );
+    expect(periods([cut(0, [2, 3, 4]), cut(1, [2, 3, 4])]), 'two and three').to.equal('');
+    expect(periods([cut(0, [1, 2, 3, 4]), cut(1, [2, 3, 4]), cut(2, [3, 4])]), 'all apart').to.equal('10-20');
   });
 
   it('finds the longest time in which no update was acknowledged', () => {
@@ -234,7 +244,7 @@ describe('report: figures', () => {
 });
 
 describe('report: time axis', () => {
-  it('reaches to the last thing that was seen, and is never empty', () => {
+  it('extends to the last recorded event, and is never empty', () => {
     expect(wholeRun(emptyRecord())).to.deep.equal({ startMs: 0, endMs: 1 });
     expect(
       wholeRun(emptyRecord({ durationMs: 5, operations: [read({ id: 1, returnedAt: 9 })] })).endMs,
@@ -243,7 +253,7 @@ describe('report: time axis', () => {
   });
 
   for (const endMs of [1, 37, 1000, 60_000, 119_000, 7_200_000, 90_000_000]) {
-    it(`has room for its labels in ${endMs} ms, at every width`, () => {
+    it(`keeps its labels apart for a run of ${endMs} ms, at every width`, () => {
       const all = ticks({ startMs: 0, endMs });
       for (const width of plotWidthsPx) {
         const shown = all.filter(({ from }) => from <= width).map(({ at }) => (at / endMs) * width);

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { decodeText } from '../../../src/config/savedText.js';
 import { createFolder } from '../../output/files.js';
 import { UsageError } from '../../flags.js';
-import type { ExamListener, ExamOptions } from '../examRun.js';
+import type { GradingListener, GradingOptions } from '../gradingRun.js';
 import { gradeOne, ungraded } from '../gradeOne.js';
 import { doubtOf, startFailureOf, wasGraded, type GradeResult } from '../result.js';
 import { SubmissionFolder } from '../subject/submissionFolder.js';
@@ -26,16 +26,16 @@ interface CourseOptions extends Course, Omit<Submission, 'cwd'> {
   readonly setupWarning: string;
 }
 
-type SharedOptions = Omit<ExamOptions, 'submission' | 'out'>;
+type SharedOptions = Omit<GradingOptions, 'submission' | 'out'>;
 
-/** When a whole course is graded, individual assertions are not reported as they are judged. */
-const quiet: ExamListener = {
+/** When a whole course is graded, individual assertions are not reported as they are checked. */
+const quiet: GradingListener = {
   onMachine: () => undefined,
   onRun: () => undefined,
   onEnclosed: () => undefined,
   onStep: () => undefined,
   onRepeat: () => undefined,
-  onJudged: () => undefined,
+  onAssertion: () => undefined,
 };
 
 /**
@@ -158,7 +158,7 @@ function requireSameRules(
   if (known !== rules) {
     if (!again)
       throw new UsageError(
-        `the results in ${out} are of another command or rubric: give another --out, or --again to grade everything anew`,
+        `the results in ${out} were graded with another command or rubric: give another --out, or --again to regrade everything`,
       );
     for (const { name } of submissions) rmSync(resultFile(join(out, name)), { force: true });
   }

@@ -1,5 +1,6 @@
 import { request } from 'node:http';
 import { connect } from 'node:net';
+import { seconds } from '../../format.js';
 
 /** The outcome of one exchange with a port of this machine. */
 export type Exchange =
@@ -71,7 +72,9 @@ export function lineExchange(port: number, line: string, timeoutMs: number): Pro
       // Not every server ends its answer with a newline.
       if (text.includes('\n') || isJson(text)) end(answer());
     });
-    socket.on('end', () => end(text === '' ? { kind: 'silent', text: 'it hung up' } : answer()));
+    socket.on('end', () =>
+      end(text === '' ? { kind: 'silent', text: 'the server closed the connection' } : answer()),
+    );
     socket.on('error', (error) => end(silentOf(error)));
     socket.write(`${line}\n`);
   });
@@ -91,7 +94,7 @@ export function parsedJson(text: string): unknown {
 }
 
 function timedOut(ms: number): Exchange {
-  return { kind: 'silent', text: `within ${ms / 1_000} s` };
+  return { kind: 'silent', text: `within ${seconds(Math.round(ms))}` };
 }
 
 function silentOf(error: Error): Exchange {

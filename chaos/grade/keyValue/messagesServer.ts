@@ -69,7 +69,7 @@ export class MessagesServer {
   }
 
   /** Sends something that is not a message of the assignment. */
-  async sendNonsense(body: unknown, wire: Wire, timeoutMs: number): Promise<void> {
+  async sendInvalid(body: unknown, wire: Wire, timeoutMs: number): Promise<void> {
     await this.exchange(body, wire, timeoutMs);
   }
 
@@ -88,7 +88,7 @@ export function messageText(reply: MessageReply): string {
     case 'fail':
       return `fail ${reply.text}`.trim();
     case 'redirect':
-      return `redirect to ${reply.target === undefined ? 'somewhere' : `server ${reply.target}`} ${reply.text}`;
+      return `redirect to ${reply.target === undefined ? 'an unknown server' : `server ${reply.target}`} ${reply.text}`;
     case 'unclear':
       return reply.text;
     case 'refused':

@@ -1,6 +1,7 @@
+import { seconds } from '../../format.js';
 import { coloured, wrapped } from '../../../src/cli/table.js';
 import type { Assertion } from '../assertions/assertion.js';
-import type { ExamListener } from '../examRun.js';
+import type { GradingListener } from '../gradingRun.js';
 import {
   doubtOf,
   durationText,
@@ -11,7 +12,7 @@ import {
   triedText,
   type GradeResult,
 } from '../result.js';
-import type { Judgement, Status } from '../scorecard.js';
+import type { AssertionResult, Status } from '../scorecard.js';
 
 const signs: Readonly<Record<Status, string>> = { pass: '✓', fail: '✗', notReached: '·', notMeasured: '-' };
 const colours = { pass: 'green', fail: 'red', notReached: 'yellow', notMeasured: 'gray' } as const;
@@ -19,7 +20,7 @@ const WIDTH = 96;
 const CALLS_MAX = 6;
 
 /** Prints the result of each assertion on stdout as soon as it is known. */
-export class Terminal implements ExamListener {
+export class Terminal implements GradingListener {
   private reason: string | undefined;
 
   constructor(private readonly write: (text: string) => void) {}
@@ -27,7 +28,7 @@ export class Terminal implements ExamListener {
   onMachine(allowance: number): void {
     const text =
       allowance === 1
-        ? 'This machine is quick and has little else to do: times are as in the assignment.'
+        ? 'This machine is fast and not busy: the time limits of the assignment apply.'
         : `This machine is slow or busy: everything may take ${allowance} times as long as in the assignment.`;
     this.line(text);
   }
@@ -37,7 +38,9 @@ export class Terminal implements ExamListener {
   }
 
   onEnclosed(folder: string): void {
-    this.line(`\n${coloured('bold', `All is in the folder ${cut(folder)}: once more, from there`)}`);
+    this.line(
+      `\n${coloured('bold', `The whole submission is in the folder ${cut(folder)}: trying again from there`)}`,
+    );
   }
 
   onStep(title: string): void {
@@ -45,12 +48,13 @@ export class Terminal implements ExamListener {
   }
 
   onRepeat(stallMs: number): void {
-    const seconds = (stallMs / 1_000).toFixed(1);
-    this.indented(`The machine let nobody run for ${seconds} s. What failed meanwhile is tried again.`);
+    this.indented(
+      `The machine stalled for ${seconds(stallMs, 1)}. Retrying the assertions that failed meanwhile.`,
+    );
   }
 
-  onJudged({ id, title }: Assertion, judgement: Judgement): void {
-    const { status, summary, details } = judgement;
+  onAssertion({ id, title }: Assertion, result: AssertionResult): void {
+    const { status, summary, details } = result;
     this.line(
       `  ${coloured(colours[status], signs[status])} ${status === 'fail' ? 'must hold: ' : ''}${title}`,
     );
@@ -60,8 +64,8 @@ export class Terminal implements ExamListener {
       for (const line of details.slice(-CALLS_MAX)) this.line(coloured('gray', `      ${cut(line)}`));
     }
     this.reason = status === 'notReached' ? summary : undefined;
-    for (const remark of remarksOf(judgement)) this.indented(remark);
-    if (status === 'fail') this.indented(`To try this alone: --only ${id}`);
+    for (const remark of remarksOf(result)) this.indented(remark);
+    if (status === 'fail') this.indented(`To check only this assertion: --only ${id}`);
   }
 
   onResult(result: GradeResult, files: readonly string[]): void {
@@ -94,7 +98,7 @@ export class Terminal implements ExamListener {
   }
 }
 
-/** Text that servers wrote must not steer the terminal. */
+/** Text that servers wrote must not contain terminal control sequences. */
 function cut(text: string): string {
   const plain = text.replace(/\p{Cc}/gu, ' ');
   return plain.length > 160 ? `${plain.slice(0, 159)}…` : plain;

@@ -1,0 +1,52 @@
+import { counted } from '../../src/util/format.js';
+import type { FrozenState, CrashObservation } from '../faults/crashedState.js';
+import type { CheckResult } from '../../lab/runRecord.js';
+import type { RunFacts } from './facts.js';
+import { duration } from '../format.js';
+
+/** Whether a server's state stayed the same from right after `crash` to right before `restore`. */
+export function crashedStateUnchanged({ crashObservations }: RunFacts): CheckResult {
+  const name = 'crashed servers stand still';
+  if (crashObservations.length === 0)
+    return {
+      name,
+      verdict: 'unknown',
+      summary: 'No server was crashed and restored through its hooks.',
+      details: [],
+    };
+  const changes = crashObservations.flatMap((observation) =>
+    differences(observation).map((difference) => `${whenText(observation)}: ${difference}`),
+  );
+  const count = counted(crashObservations.length, 'crash', 'crashes');
+  if (changes.length > 0) {
+    const summary = `${counted(changes.length, 'value')} changed during ${count}: ${changes[0] ?? ''}.`;
+    return { name, verdict: 'fail', summary, details: changes };
+  }
+  const longest = Math.max(...crashObservations.map(({ crashedAt, restoredAt }) => restoredAt - crashedAt));
+  const summary = `No version, term, vote or index changed during ${count} of up to ${duration(longest)}.`;
+  return { name, verdict: 'pass', summary, details: [] };
+}
+
+function differences({ before, after }: CrashObservation): string[] {
+  const names = [
+    'term',
+    'votedFor',
+    'commitIndex',
+    'lastApplied',
+    'lastIndex',
+  ] as const satisfies readonly Exclude<keyof FrozenState, 'versions'>[];
+  const changed = names
+    .filter((name) => before[name] !== after[name])
+    .map((name) => `${name} went from ${before[name]} to ${after[name]}`);
+  const versions = Object.keys(before.versions)
+    .filter((file) => before.versions[file] !== after.versions[file])
+    .map(
+      (file) =>
+        `version of "${file}" went from ${before.versions[file] ?? '?'} to ${after.versions[file] ?? '?'}`,
+    );
+  return [...versions, ...changed];
+}
+
+function whenText({ server, crashedAt, restoredAt }: CrashObservation): string {
+  return `server ${server}, crashed at ${duration(crashedAt)}, restored at ${duration(restoredAt)}`;
+}
