@@ -179,6 +179,12 @@ describe('grade: outputs', () => {
       expect(page).to.contain('2 of 3');
     });
 
+    it('takes the median of an even number of scores as the mean of the middle two', () => {
+      const medianOf = (...scores: number[]) =>
+        /median ([\d.]+)/.exec(overviewPage(scores.map((points) => ({ ...sampleGrade('a'), points }))))?.[1];
+      expect([medianOf(15, 0, 4, 9), medianOf(15, 0, 4), medianOf(7)]).to.deep.equal(['6.5', '4', '7']);
+    });
+
     it('has a CSV for programs: no byte order mark, unchanged names, and no formulas', () => {
       const lines = overviewCsv(['007', '3.10', '=1+1'].map((name) => sampleGrade(name))).split('\n');
       expect(lines.map((line) => line.split(',')[0])).to.deep.equal([
