@@ -13,7 +13,7 @@ export function whyNotReady(
   deniedCalls?: ReadonlyMap<number, string>,
 ): string | undefined {
   if (lifecycle === 'crashed' || lifecycle === 'restoring')
-    return 'crashed: this server is held down by its crash hook until restore is called';
+    return 'crashed: this server is in the crashed state until restore is called';
   if (lifecycle === 'replaced') return `replaced: ${REPLACED}`;
   if (lifecycle !== 'running') return `${lifecycle}: this server takes no part in the cluster`;
   // While this server has a leader, a mismatch is the peer's problem, unless the leader's own history diverges.

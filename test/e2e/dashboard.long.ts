@@ -234,7 +234,7 @@ describe('the dashboard in a browser', function () {
   it('says that its own server is crashed, and when its process is gone, and comes back with it', async () => {
     const own = cluster.ids.findIndex((id) => page.url() === at(id));
     await cluster.crash(own);
-    await reads(/^degraded: .* 2 of 3 answer/, `server ${own} is held down by its crash hook`);
+    await reads(/^degraded: .* 2 of 3 answer/, `server ${own} was crashed by its crash hook`);
     await cluster.kill(own);
     await reads(new RegExp(`^no word from server ${own}$`));
     expect(await page.locator('.others a').count()).to.equal(2);
@@ -255,7 +255,7 @@ describe('the dashboard in a browser', function () {
     await windows[0]?.locator('footer', { hasText: 'one browser looks' }).waitFor();
     await windows[7]?.getByRole('button', { name: 'Crash the leader' }).click();
     // A late event loop also makes it degraded; only the note shows that the crash has arrived.
-    await allShow('.verdict.degraded', 'is held down by its crash hook');
+    await allShow('.verdict.degraded', 'was crashed by its crash hook');
     for (const window of windows.slice(0, -1)) await window.close();
     for (const id of cluster.ids) await cluster.call(id, 'restore');
     await allShow('#verdict', 'healthy');

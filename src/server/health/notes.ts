@@ -34,7 +34,7 @@ export function notesOf(cluster: ClusterSummary): Note[] {
   const { all, up, crashed, gone, isolated, leader } = cluster;
   const on = (id: number, texts: readonly string[]): Note[] => texts.map((text) => ({ about: [id], text }));
   return [
-    ...crashed.flatMap((id) => on(id, [`server ${id} is held down by its crash hook`])),
+    ...crashed.flatMap((id) => on(id, [`server ${id} was crashed by its crash hook`])),
     ...gone.flatMap((view) => on(view.id, notesOfGone(view))),
     ...isolated.flatMap((id) =>
       on(id, [`server ${id} is cut off: fault injection isolates it from all other servers`]),

@@ -35,7 +35,7 @@ const simpleGauges: readonly SimpleGauge[] = [
   },
   {
     name: 'surfstore_server_crashed',
-    help: 'Whether this server is held down by its crash hook',
+    help: 'Whether this server is in the crashed state of its crash hook',
     read: ({ source }) => Number(source.node.isCrashed),
   },
   {

@@ -204,7 +204,7 @@ describe('dashboard: what is served under /ui/', () => {
     // A crashed server still serves the page, and says that it is crashed.
     expect((await fetch(`${at}/ui/`)).status).to.equal(200);
     const text = await readUntil(await fetch(`${at}/ui/events`), 'event: sample');
-    expect(text).to.include('server 0 is held down by its crash hook');
+    expect(text).to.include('server 0 was crashed by its crash hook');
     expect(await (await post('/ui/servers/0/restore')).text()).to.equal('server 0 is restored\n');
     expect(service.node.isCrashed).to.equal(false);
   });

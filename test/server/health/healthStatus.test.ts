@@ -64,7 +64,7 @@ describe('the health status', () => {
     expect(told.headline).to.equal('degraded: server 2 leads in term 7, 3 of 5 answer, no more may fail');
     expect(told.next).to.equal(`restore server 0; start server 4${OR_LOG}`);
     expect(told.notes).to.deep.equal([
-      'server 0 is held down by its crash hook',
+      'server 0 was crashed by its crash hook',
       'server 4 does not answer: connection refused',
     ]);
   });
