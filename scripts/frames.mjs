@@ -2,7 +2,7 @@
 // Prints, for five servers at normal speed and for ten at ten times that, the time between frames and the time of the page's script
 // in each.
 import { fileURLToPath } from 'node:url';
-import { openPage, raftPage, withBrowser } from './surroundings.mjs';
+import { openPage, raftPage, withBrowser } from './fixtures.mjs';
 
 const SECONDS = Number(process.argv[2] ?? 10);
 const WARM_UP_MS = 2_000;

@@ -5,7 +5,7 @@ import { Command, InvalidArgumentError } from 'commander';
 import { takeDashboard } from './pictures/dashboard.mjs';
 import { drawLeaderLost } from './pictures/leaderLost.mjs';
 import { takeRaftPage } from './pictures/raft.mjs';
-import { openPage, withBrowser } from './surroundings.mjs';
+import { openPage, withBrowser } from './fixtures.mjs';
 
 const images = join(import.meta.dirname, '..', 'docs', 'images');
 

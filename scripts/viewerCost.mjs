@@ -7,7 +7,7 @@ import { performance } from 'node:perf_hooks';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { withCluster } from './surroundings.mjs';
+import { withCluster } from './fixtures.mjs';
 
 const { values } = parseArgs({
   options: {

@@ -16,7 +16,7 @@ export interface ClusterPorts {
  *
  * @throws ClusterError when they cannot be reused
  */
-export async function drawPorts(size: number, dataDir: string | undefined): Promise<ClusterPorts> {
+export async function choosePorts(size: number, dataDir: string | undefined): Promise<ClusterPorts> {
   if (dataDir === undefined) return newPorts(size);
   const file = join(dataDir, 'ports.json');
   if (existsSync(file)) return keptPorts(file, size);

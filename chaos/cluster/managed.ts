@@ -1,15 +1,23 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseClusterFile, type ServerAddress } from '../../src/config/clusterFile.js';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerId } from '../../lab/runRecord.js';
-import { ClusterError, type Cluster, type MessageCounts, type Processes } from './cluster.js';
-import { TcpProxy } from './tcpProxy.js';
-import { drawPorts, type ClusterPorts } from './clusterPorts.js';
-import { ServerProcess } from './serverProcess.js';
+import { ClusterError, type Cluster, type Processes } from './cluster.js';
+import { choosePorts, type ClusterPorts } from './clusterPorts.js';
+import { ProcessGroup } from './processGroup.js';
+import { ProxiedCluster } from './proxiedCluster.js';
 
+const READY_MS = 20_000;
 const REMOVE_TRIES = 50;
 const REMOVE_RETRY_MS = 20;
+
+/** The parent of `chaos/`: the source tree, or the folder of the compiled code. */
+const above = join(import.meta.dirname, '..', '..');
+const compiled = import.meta.filename.endsWith('.ts') ? join(above, 'dist') : above;
+
+/** The compiled program that `--managed` starts as its servers. */
+export const serverProgram = join(compiled, 'src', 'cli', 'main.js');
 
 interface ManagedOptions {
   readonly size: number;
@@ -17,42 +25,44 @@ interface ManagedOptions {
   readonly program: string;
   /** Flags for every server. */
   readonly flags: readonly string[];
-  /** Where they keep their state; `temporary`: in a folder that is removed at the end. */
+  /** Where the servers keep their state; `temporary`: in a folder that is removed at the end. */
   readonly state: 'inMemory' | 'temporary' | { readonly dataDir: string };
   /** Where the servers' stderr goes: `serverN.log`. */
   readonly logDir: string;
 }
 
 /**
- * Servers on free local ports that the monkey starts and stops. Peers reach each server through a proxy that counts
- * their requests; clients connect directly.
+ * Servers on free local ports that the monkey starts and stops. If the monkey is killed, they exit by themselves, because
+ * their IPC channel closes.
  */
-export class ManagedCluster implements Cluster, Processes {
+export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Cluster, Processes {
   readonly processes: Processes = this;
   readonly dialect = 'own';
-  private readonly running = new Map<ServerId, ServerProcess>();
-  private readonly started: { readonly server: ServerId; readonly process: ServerProcess }[] = [];
-  private readonly proxies: TcpProxy[] = [];
-  private readonly folder = mkdtempSync(join(tmpdir(), 'surfstore-chaos-'));
-  private readonly onExit = (): void => this.killNow();
+  /** Every process that became ready, including those that have been replaced. */
+  private readonly history: { readonly server: ServerId; readonly process: ProcessGroup }[] = [];
 
   private constructor(
     private readonly options: ManagedOptions,
-    private readonly ports: ClusterPorts,
-    readonly servers: readonly ServerAddress[],
-  ) {}
+    { own, proxies }: ClusterPorts,
+  ) {
+    const { state, logDir } = options;
+    const folder = mkdtempSync(join(tmpdir(), 'surfstore-chaos-'));
+    const dataRoot = state === 'inMemory' ? undefined : state === 'temporary' ? folder : state.dataDir;
+    super(own, proxies, { host: '127.0.0.1', folder, dataRoot }, logDir);
+  }
 
   /** @throws ClusterError when a server cannot be started */
   static async start(options: ManagedOptions): Promise<ManagedCluster> {
     if (!existsSync(options.program))
       throw new ClusterError(`there is no ${options.program}: build it, or correct --server-program`);
-    const { size, state } = options;
-    const ports = await drawPorts(size, typeof state === 'string' ? undefined : state.dataDir);
-    const { servers } = parseClusterFile(clusterFile(ports.own), 'the cluster file of the run');
-    const cluster = new ManagedCluster(options, ports, servers);
-    process.once('exit', cluster.onExit);
+    const { size, state, logDir } = options;
+    const ports = await choosePorts(size, typeof state === 'string' ? undefined : state.dataDir);
+    const cluster = new ManagedCluster(options, ports);
     try {
-      await cluster.startAll();
+      mkdirSync(logDir, { recursive: true });
+      await cluster.startProxies();
+      const starts = await Promise.allSettled(cluster.ids.map((id) => cluster.start(id)));
+      for (const start of starts) if (start.status === 'rejected') throw start.reason;
     } catch (error) {
       await cluster.close();
       throw error;
@@ -60,119 +70,48 @@ export class ManagedCluster implements Cluster, Processes {
     return cluster;
   }
 
-  get durable(): boolean {
-    return this.options.state !== 'inMemory';
-  }
-
-  messageCounts(): MessageCounts {
-    return new Map(this.proxies.map(({ requests }, server) => [server, requests]));
-  }
-
-  async kill(server: ServerId): Promise<void> {
-    await this.running.get(server)?.kill();
-    this.running.delete(server);
-  }
-
+  /** @throws ClusterError when the server exits, or does not report in time that it is ready */
   async start(server: ServerId): Promise<void> {
-    const { program, flags, logDir } = this.options;
-    const dataDir = this.dataDirOf(server);
-    const args = [
-      // The files differ, since the others reach each server through its proxy: a cluster name shows that they belong
-      // together.
-      ...['server', this.configFileOf(server), String(server), '--cluster-name', 'monkey', ...flags],
-      ...(dataDir === undefined ? [] : ['--data-dir', dataDir]),
-    ];
-    const started = await ServerProcess.start(program, args, this.logFile(logDir, server));
-    this.running.set(server, started);
-    this.started.push({ server, process: started });
-  }
-
-  pause(server: ServerId): Promise<void> {
-    this.running.get(server)?.signal('SIGSTOP');
-    return Promise.resolve();
-  }
-
-  resume(server: ServerId): Promise<void> {
-    this.running.get(server)?.signal('SIGCONT');
-    return Promise.resolve();
+    const { program, flags } = this.options;
+    const logFile = this.logFile(server);
+    // The cluster files differ because of the proxies, so a cluster name tells the servers that they belong together.
+    const args = this.serverArgs(server, this.writeConfigOf(server), ['--cluster-name', 'monkey', ...flags]);
+    const command = [process.execPath, program, ...args];
+    const started = new ProcessGroup(command, { stdout: 'ignore', stderr: { logFile }, ipc: true });
+    this.latest.set(server, started);
+    const isReady = await Promise.race([started.becomesReady(), sleep(READY_MS, undefined, { ref: false })]);
+    if (isReady !== true) {
+      started.killNow();
+      const problem = isReady === false ? 'could not start' : `was not ready within ${READY_MS / 1000} s`;
+      throw new ClusterError(`a server ${problem}: see ${logFile}`);
+    }
+    this.history.push({ server, process: started });
   }
 
   deaths(): readonly string[] {
-    return this.started.flatMap(({ server, process: { deathCause } }) =>
+    return this.history.flatMap(({ server, process: { deathCause } }) =>
       deathCause === undefined
         ? []
-        : [
-            `server ${server} ended on its own (${deathCause}): see ${this.logFile(this.options.logDir, server)}`,
-          ],
+        : [`server ${server} ended on its own (${deathCause}): see ${this.logFile(server)}`],
     );
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...this.running.values()].map((server) => server.kill()));
-    this.running.clear();
-    for (const proxy of this.proxies) proxy.close();
-    this.removeFolder();
-    process.removeListener('exit', this.onExit);
-    for (const { id } of this.servers) removeIfEmpty(this.logFile(this.options.logDir, id));
+  override async close(): Promise<void> {
+    await super.close();
+    for (const file of this.ids.map((id) => this.logFile(id)))
+      if (statSync(file, { throwIfNoEntry: false })?.size === 0) rmSync(file);
   }
 
-  /** Kills all servers immediately, including paused ones, and leaves nothing behind. */
-  killNow(): void {
-    for (const server of this.running.values()) server.killNow();
-    this.removeFolder();
-  }
-
-  /**
-   * Synchronous, since no events are delivered while our own process exits. A server that is being killed may still
-   * write.
-   */
-  private removeFolder(): void {
+  /** Retries, because a server that is being killed may still write to the folder. */
+  protected cleanUp(): void {
     const pause = new Int32Array(new SharedArrayBuffer(4));
     for (let tries = 1; tries <= REMOVE_TRIES; tries += 1) {
       try {
-        rmSync(this.folder, { recursive: true, force: true });
+        rmSync(this.layout.folder, { recursive: true, force: true });
         return;
       } catch {
         Atomics.wait(pause, 0, 0, REMOVE_RETRY_MS);
       }
     }
   }
-
-  private async startAll(): Promise<void> {
-    mkdirSync(this.options.logDir, { recursive: true });
-    for (const [server, port] of this.ports.own.entries()) {
-      const proxyPort = this.ports.proxies[server] ?? port;
-      this.proxies.push(await TcpProxy.start(port, { port: proxyPort }));
-    }
-    const starts = await Promise.allSettled(this.servers.map(({ id }) => this.start(id)));
-    for (const start of starts) if (start.status === 'rejected') throw start.reason;
-  }
-
-  /** The cluster as this server is to see it: itself at its real port, the others behind their proxies. */
-  private configFileOf(server: ServerId): string {
-    const file = join(this.folder, `cluster-of-server${server}.txt`);
-    const { own, proxies } = this.ports;
-    const ports = proxies.map((port, id) => (id === server ? (own[id] ?? port) : port));
-    writeFileSync(file, clusterFile(ports));
-    return file;
-  }
-
-  private dataDirOf(server: ServerId): string | undefined {
-    const { state } = this.options;
-    if (state === 'inMemory') return undefined;
-    return join(state === 'temporary' ? this.folder : state.dataDir, `server${server}`);
-  }
-
-  private logFile(folder: string, server: ServerId): string {
-    return join(folder, `server${server}.log`);
-  }
-}
-
-function clusterFile(ports: readonly number[]): string {
-  const lines = ports.map((port, id) => `metadata${id}: 127.0.0.1:${port}\n`);
-  return [`M: ${ports.length}\n`, ...lines].join('');
-}
-
-function removeIfEmpty(file: string): void {
-  if (statSync(file, { throwIfNoEntry: false })?.size === 0) rmSync(file);
 }

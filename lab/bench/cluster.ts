@@ -1,13 +1,13 @@
-import { freePorts } from '../../src/wire/net/freePorts.js';
-import type { Roles } from './results.js';
-import type { System } from './results.js';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { LocalCluster } from '../../chaos/cluster/localCluster.js';
+import type { ProcessGroup } from '../../chaos/cluster/processGroup.js';
 import { SurfStoreClient } from '../../src/client/index.js';
+import { freePorts } from '../../src/wire/net/freePorts.js';
 import type { LoopDelay } from './loopDelay.js';
-import { atEnd, memoryMib, ServerProcess } from './processes.js';
+import { atEnd, memoryMib, startProcess, temporaryDirectory } from './processes.js';
+import type { Roles, System } from './results.js';
 import { rolesOf } from './rounds.js';
 import { makeSecrets, type Secrets } from './secrets.js';
 
@@ -32,39 +32,31 @@ interface ClusterOptions {
 }
 
 /** Servers of this build on free ports of this machine. They are stopped, and their directory removed, at the end. */
-export class BenchCluster implements System {
+export class BenchCluster extends LocalCluster<ProcessGroup> implements System {
   readonly addresses: readonly { readonly id: number; readonly host: string; readonly port: number }[];
   readonly secrets: Secrets | undefined;
   private readonly secureFlags: readonly string[];
-  private readonly processes = new Map<number, ServerProcess>();
   private readonly config: string;
 
   private constructor(
-    private readonly directory: string,
     ports: readonly number[],
     private readonly options: ClusterOptions,
   ) {
-    this.addresses = ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
-    this.config = join(directory, 'config.txt');
-    const lines = ports.map((port, id) => `metadata${id}: 127.0.0.1:${port}`);
-    writeFileSync(this.config, [`M: ${ports.length}`, ...lines].join('\n'));
-    const made = options.secure === true ? makeSecrets(main, this.config, directory) : undefined;
+    const [host, folder] = ['127.0.0.1', temporaryDirectory('cluster')];
+    super(ports, { host, folder, dataRoot: options.durable ? folder : undefined });
+    this.addresses = ports.map((port, id) => ({ id, host, port }));
+    this.config = this.writeConfig();
+    const made = options.secure === true ? makeSecrets(main, this.config, folder) : undefined;
     this.secrets = made?.secrets;
     this.secureFlags = made?.flags ?? [];
   }
 
   static async start(options: ClusterOptions): Promise<BenchCluster> {
-    const directory = mkdtempSync(join(tmpdir(), 'surfstore-bench-'));
-    atEnd(() => rmSync(directory, { recursive: true, force: true }));
-    const cluster = new BenchCluster(directory, await freePorts(options.servers), options);
+    const cluster = new BenchCluster(await freePorts(options.servers), options);
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
     // Clean-ups run in reverse order, so the servers are first asked to stop, and have time to write their profiles.
     atEnd(() => cluster.stop());
     return cluster;
-  }
-
-  get ids(): readonly number[] {
-    return this.addresses.map(({ id }) => id);
   }
 
   async roles(): Promise<Roles> {
@@ -75,7 +67,7 @@ export class BenchCluster implements System {
       const servers = this.addresses.map((address) => ({
         ...address,
         secrets,
-        pid: this.process(address.id).pid,
+        pid: this.started(address.id).pid,
       }));
       return rolesOf(servers, ({ port }) => port === this.addresses[leader]?.port);
     } finally {
@@ -85,47 +77,39 @@ export class BenchCluster implements System {
 
   /** Starts a server; resolves, once it answers, to the milliseconds that this took. */
   async startServer(id: number): Promise<number> {
-    const { durable, flags = [], nodeFlags = [], measuresDelays = false } = this.options;
+    const { flags = [], nodeFlags = [], measuresDelays = false } = this.options;
     const startedAt = performance.now();
     const delays = measuresDelays ? ['--import', 'tsx', '--import', probe] : [];
-    const data = durable ? ['--data-dir', this.dataDir(id)] : [];
-    const program = [this.options.main ?? main, 'server', this.config, String(id), '--log-level', 'warn'];
-    const server = new ServerProcess({
-      name: `server ${id}`,
-      program: process.execPath,
-      args: [...delays, ...nodeFlags, ...program, ...data, ...this.secureFlags, ...flags],
-      env: { ...process.env, LOOP_DELAY_FILE: this.delayFile(id) },
-    });
-    this.processes.set(id, server);
-    await server.firstOutput();
+    const args = this.serverArgs(id, this.config, ['--log-level', 'warn', ...this.secureFlags, ...flags]);
+    const server = startProcess(
+      [process.execPath, ...delays, ...nodeFlags, this.options.main ?? main, ...args],
+      {
+        stdout: 'pipe',
+        stderr: 'inherit',
+        env: { ...process.env, LOOP_DELAY_FILE: this.delayFile(id) },
+      },
+    );
+    this.latest.set(id, server);
+    if (!(await server.becomesReady()))
+      throw new Error(`server ${id} ended with ${server.deathCause ?? 'SIGKILL'}`);
     return performance.now() - startedAt;
-  }
-
-  /** Kills servers; resolves when they are gone. */
-  async kill(...ids: readonly number[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.process(id).end('SIGKILL')));
-  }
-
-  /** Removes what a killed server had stored. */
-  wipe(id: number): void {
-    rmSync(this.dataDir(id), { recursive: true, force: true });
   }
 
   /** Resident memory of a server in MiB. */
   residentMib(id: number): number {
-    return memoryMib(this.process(id).pid, 'VmRSS');
+    return memoryMib(this.started(id).pid, 'VmRSS');
   }
 
   /** The resident memory without mapped files, which the system can reclaim. */
   ownMib(id: number): number {
-    return memoryMib(this.process(id).pid, 'RssAnon');
+    return memoryMib(this.started(id).pid, 'RssAnon');
   }
 
   /** The delays of a server's event loop since the last call. */
   async loopDelay(id: number): Promise<LoopDelay> {
     const file = this.delayFile(id);
     rmSync(file, { force: true });
-    this.process(id).signal('SIGUSR2');
+    this.started(id).signal('SIGUSR2');
     for (;;) {
       try {
         return JSON.parse(readFileSync(file, 'utf8')) as LoopDelay;
@@ -136,20 +120,12 @@ export class BenchCluster implements System {
   }
 
   private async stop(): Promise<void> {
-    await Promise.all([...this.processes.values()].map((server) => server.end('SIGTERM')));
-  }
-
-  private process(id: number): ServerProcess {
-    const server = this.processes.get(id);
-    if (server === undefined) throw new Error(`server ${id} was not started`);
-    return server;
-  }
-
-  private dataDir(id: number): string {
-    return join(this.directory, `server${id}`);
+    const servers = [...this.latest.values()];
+    for (const server of servers) server.signal('SIGTERM');
+    await Promise.all(servers.map(({ ended }) => ended));
   }
 
   private delayFile(id: number): string {
-    return join(this.directory, `delay${id}.json`);
+    return join(this.layout.folder, `delay${id}.json`);
   }
 }

@@ -1,5 +1,7 @@
-import { spawn, type ChildProcess } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ProcessGroup } from '../../chaos/cluster/processGroup.js';
 
 /** The unit of CPU times under Linux. */
 const MICROS_PER_TICK = 10_000;
@@ -37,63 +39,18 @@ export async function runAndCleanUp(program: () => Promise<void>): Promise<void>
   if (process.exitCode === INTERRUPTED) process.exit();
 }
 
-/** How a server process is started. */
-interface ServerCommand {
-  /** Names the server in errors. */
-  readonly name: string;
-  readonly program: string;
-  readonly args: readonly string[];
-  readonly env?: NodeJS.ProcessEnv;
-  /** An open file for all its output; without one, it shares this process's stderr. */
-  readonly output?: number;
+/** A directory that is removed at the end. */
+export function temporaryDirectory(name: string): string {
+  const directory = mkdtempSync(join(tmpdir(), `surfstore-bench-${name}-`));
+  atEnd(() => rmSync(directory, { recursive: true, force: true }));
+  return directory;
 }
 
-/**
- * A server in a process group of its own, so that a Ctrl-C in the terminal reaches the benchmark alone, which
- * then ends its servers.
- */
-export class ServerProcess {
-  private readonly name: string;
-  private readonly child: ChildProcess;
-
-  constructor({ name, program, args, env, output }: ServerCommand) {
-    this.name = name;
-    this.child = spawn(program, args, {
-      detached: true,
-      stdio: ['ignore', output ?? 'pipe', output ?? 'inherit'],
-      env: env ?? process.env,
-    });
-    // A program that cannot be started has no pid, which is reported when the pid is read.
-    this.child.on('error', () => undefined);
-    atEnd(() => this.end('SIGKILL'));
-  }
-
-  get pid(): number {
-    if (this.child.pid === undefined) throw new Error(`${this.name} did not start`);
-    return this.child.pid;
-  }
-
-  /** Resolves when the server writes something on stdout. */
-  firstOutput(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.child.stdout?.once('data', () => resolve());
-      this.child.once('exit', (code) => reject(new Error(`${this.name} ended with exit code ${code}`)));
-    });
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.child.kill(signal);
-  }
-
-  /** Sends a signal that ends the process; resolves when it is gone. */
-  end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
-    const { pid, exitCode, signalCode } = this.child;
-    if (pid === undefined || exitCode !== null || signalCode !== null) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.child.once('exit', () => resolve());
-      this.child.kill(signal);
-    });
-  }
+/** Starts a server process that is killed at the end. */
+export function startProcess(...args: ConstructorParameters<typeof ProcessGroup>): ProcessGroup {
+  const server = new ProcessGroup(...args);
+  atEnd(() => server.kill());
+  return server;
 }
 
 /** The CPU time that a process has used so far, in microseconds; in steps of 10,000. */

@@ -154,7 +154,7 @@ async function replaceDisk(
   const working = load.run(Number.POSITIVE_INFINITY);
   const before = load.updates;
   await cluster.kill(follower);
-  cluster.wipe(follower);
+  if (cluster.durable) cluster.wipe(follower);
   const startedAt = performance.now();
   await cluster.startServer(follower);
   const { commitIndex } = await client.status(leader.id);

@@ -1,7 +1,8 @@
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { clusterFileText, LocalCluster, type PeerRoute } from '../../chaos/cluster/localCluster.js';
 import {
   XmlRpcClient,
   XmlRpcFault,
@@ -58,26 +59,25 @@ interface ClusterOptions {
   readonly isNamed?: boolean;
 }
 
-/** The port under which the server `from` reaches the server `to`. */
-export type PeerRoute = (from: number, to: number) => number;
+export type { PeerRoute };
 
 /** Servers of one cluster file, as real processes on free ports. */
-export class Cluster {
+export class Cluster extends LocalCluster<Program> {
   readonly configFile: string;
   /** Every process that was started, those that have ended included. */
   readonly programs: Program[] = [];
   /** The program of the servers that are started from now on; undefined: this tree's. */
   main: string | undefined;
-  private readonly processes = new Map<number, Program>();
 
   private constructor(
-    public ports: readonly number[],
+    ports: readonly number[],
     private readonly flags: readonly string[],
-    private readonly options: Pick<ClusterOptions, 'env' | 'main' | 'startMs' | 'isNamed'>,
-    private readonly route: PeerRoute | undefined,
-    private readonly dataRoot: string | undefined,
+    private readonly options: Omit<ClusterOptions, 'flags' | 'up'>,
+    route: PeerRoute | undefined,
   ) {
-    this.configFile = writeClusterFile(ports);
+    const dataRoot = options.durable === true ? temporaryFolder() : undefined;
+    super(ports, { host: 'localhost', folder: temporaryFolder(), dataRoot, route });
+    this.configFile = this.writeConfig();
     this.main = options.main;
   }
 
@@ -88,8 +88,7 @@ export class Cluster {
     options: Omit<ClusterOptions, 'flags' | 'up'> = {},
   ): Promise<Cluster> {
     const ports = await freePorts(size);
-    const dataRoot = options.durable === true ? temporaryFolder() : undefined;
-    return new Cluster(ports, flags, options, await options.routes?.(ports), dataRoot);
+    return new Cluster(ports, flags, options, await options.routes?.(ports));
   }
 
   /** A cluster with no server started yet, each of which is to have a data directory of its own. */
@@ -114,10 +113,6 @@ export class Cluster {
     return { cluster, leader: await cluster.leader() };
   }
 
-  get ids(): number[] {
-    return this.ports.map((_port, id) => id);
-  }
-
   /** `host:port` of every server. */
   get addresses(): string[] {
     return this.ports.map((port) => `localhost:${port}`);
@@ -125,7 +120,7 @@ export class Cluster {
 
   /** The servers whose process runs. */
   get running(): number[] {
-    return this.ids.filter((id) => this.processes.get(id)?.hasEnded === false);
+    return this.ids.filter((id) => this.latest.get(id)?.isRunning === true);
   }
 
   others(id: number): number[] {
@@ -143,25 +138,16 @@ export class Cluster {
    * @param env variables that only this process finds in its environment
    */
   launch(id: number, flags = this.flags, env: Readonly<Record<string, string>> = {}): Program {
-    const dataDir = this.dataRoot === undefined ? [] : ['--data-dir', this.dataDir(id)];
-    const isNamed = this.route !== undefined && this.options.isNamed !== false;
-    const name = isNamed ? ['--cluster-name', 'routed'] : [];
-    const args = ['server', this.configFileOf(id), String(id), ...flags, ...name, ...dataDir];
+    const isRouted = this.layout.route !== undefined;
+    const name = isRouted && this.options.isNamed !== false ? ['--cluster-name', 'routed'] : [];
+    const args = this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [
+      ...flags,
+      ...name,
+    ]);
     const program = surfstore(args, { main: this.main, env: { ...this.options.env, ...env } });
     this.programs.push(program);
-    this.processes.set(id, program);
+    this.latest.set(id, program);
     return program;
-  }
-
-  /** Where a durable server keeps its state. */
-  dataDir(id: number): string {
-    if (this.dataRoot === undefined) throw new Error('these servers keep their state in memory');
-    return join(this.dataRoot, `server${id}`);
-  }
-
-  /** SIGKILL; they are gone when it resolves. */
-  async kill(...ids: readonly number[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.process(id).kill()));
   }
 
   /** Ends servers with a signal that they can see, and returns their exit codes. */
@@ -175,34 +161,15 @@ export class Cluster {
     await Promise.all(ids.map((id) => this.startServer(id)));
   }
 
-  /** Removes all that a server that is down has kept. */
-  wipe(id: number): void {
-    rmSync(this.dataDir(id), { recursive: true });
-  }
-
   /** Changes the line of a server that is down to another port. Servers that run keep the list that they have read. */
   async givePort(id: number): Promise<void> {
     const [port = 0] = await freePorts(1);
     this.ports = this.ports.with(id, port);
-    copyFileSync(writeClusterFile(this.ports), this.configFile);
-  }
-
-  private configFileOf(id: number): string {
-    const { route } = this;
-    if (route === undefined) return this.configFile;
-    return writeClusterFile(this.ports.map((port, peer) => (peer === id ? port : route(id, peer))));
+    this.writeConfig();
   }
 
   process(id: number): Program {
-    const program = this.processes.get(id);
-    if (program === undefined) throw new Error(`server ${id} was not started`);
-    return program;
-  }
-
-  port(id: number): number {
-    const port = this.ports[id];
-    if (port === undefined) throw new Error(`there is no server ${id}`);
-    return port;
+    return this.started(id);
   }
 
   /** Calls a method of one server on a connection of its own. */
@@ -331,8 +298,7 @@ export function temporaryFile(name: string, text: string): string {
 }
 
 export function writeClusterFile(ports: readonly number[]): string {
-  const lines = ports.map((port, id) => `metadata${id}: localhost:${port}\n`);
-  return temporaryFile('cluster.txt', [`M: ${ports.length}\n`, ...lines].join(''));
+  return temporaryFile('cluster.txt', clusterFileText('localhost', ports));
 }
 
 /** Registers a clean-up for {@link stopEverything}, which runs however the tests end. */

@@ -7,7 +7,7 @@ import { createServer, type AddressInfo, type Server } from 'node:net';
 const FIRST = 12_000;
 const END = 32_000;
 
-/** Part of the ports for each process of a parallel run: two that choose at the same moment must not choose the same. */
+/** Each worker of a parallel run has its own range, so that two workers never choose the same port. */
 const RANGE = 5_000;
 const WORKERS_MAX = (END - FIRST) / RANGE;
 const worker = process.env['MOCHA_WORKER_ID'];
@@ -16,7 +16,11 @@ const end = worker === undefined ? END : first + RANGE;
 
 const given = new Set<number>();
 
-/** Ports that are free on every loopback address; each is handed out once in a test run. */
+/**
+ * Free ports for tests. The product's `freePorts` is not enough for a test run, which starts many clusters in parallel
+ * processes and restarts servers on their ports. This function returns each port only once, keeps to the range of its
+ * mocha worker, and also checks the IPv6 loopback address.
+ */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {

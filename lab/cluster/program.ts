@@ -1,7 +1,6 @@
-import { spawn, type ChildProcess, type ChildProcessByStdio } from 'node:child_process';
-import { once } from 'node:events';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
-import type { Readable } from 'node:stream';
+import { ProcessGroup } from '../../chaos/cluster/processGroup.js';
 import { within } from './waiting.js';
 
 /** The root of the source tree. */
@@ -13,8 +12,7 @@ export const surfstoreCommand: readonly string[] = [
   join(root, 'dist', 'src', 'cli', 'main.js'),
 ];
 
-/** Exit code, or the name of the signal that ended the process. */
-export type ExitStatus = number | NodeJS.Signals;
+export type { ExitStatus } from '../../chaos/cluster/processGroup.js';
 
 export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>;
@@ -22,45 +20,27 @@ export interface ProgramOptions {
 }
 
 const running = new Set<Program>();
-let keeper: ChildProcess | undefined;
+let reaper: ChildProcess | undefined;
 
 /** A child process in its own process group, with its captured output. It does not outlive the test run. */
-export class Program {
+export class Program extends ProcessGroup {
   stdout = '';
   stderr = '';
-  /** Resolves when the process has ended. Nothing that it started need have ended. */
-  readonly ended: Promise<ExitStatus>;
-  /** Resolves when the process has ended, and with it all that share its output. */
-  readonly closed: Promise<ExitStatus>;
-  private readonly child: ChildProcessByStdio<null, Readable, Readable>;
 
-  constructor(command: readonly string[], options: ProgramOptions = {}) {
-    const [file = '', ...args] = command;
-    this.child = spawn(file, args, {
-      cwd: options.cwd ?? root,
-      env: { ...cleanEnvironment(), ...options.env },
-      detached: true,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-    this.child.stdout.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
-    this.child.stderr.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));
-    this.ended = once(this.child, 'exit').then(statusOf);
-    this.closed = once(this.child, 'close').then(statusOf);
+  constructor(command: readonly string[], { cwd = root, env }: ProgramOptions = {}) {
+    super(command, { cwd, env: { ...cleanEnvironment(), ...env }, stdout: 'pipe', stderr: 'pipe' });
+    this.child.stdout?.setEncoding('utf8').on('data', (text: string) => (this.stdout += text));
+    this.child.stderr?.setEncoding('utf8').on('data', (text: string) => (this.stderr += text));
+    tellReaper(`+${this.pid}`);
     running.add(this);
-    tellKeeper(`+${this.pid}`);
     void this.closed.then(() => {
       running.delete(this);
-      tellKeeper(`-${this.pid}`);
+      tellReaper(`-${this.pid}`);
     });
-  }
-
-  get pid(): number {
-    if (this.child.pid === undefined) throw new Error(`${this.child.spawnfile} did not start`);
-    return this.child.pid;
   }
 
   get hasEnded(): boolean {
-    return this.child.exitCode !== null || this.child.signalCode !== null;
+    return !this.isRunning;
   }
 
   /** The first line on stdout, once it is complete. */
@@ -70,25 +50,16 @@ export class Program {
         const ended = this.closed.then((status) => {
           if (!this.stdout.includes('\n')) throw new Error(`ended with ${status}: ${this.stderr}`);
         });
-        await Promise.race([once(this.child.stdout, 'data'), ended]);
+        await Promise.race([new Promise((resolve) => this.child.stdout?.once('data', resolve)), ended]);
       }
       return this.stdout.slice(0, this.stdout.indexOf('\n'));
     };
     return within(line(), deadlineMs, 'a first line on stdout');
   }
 
-  /** Sends a signal to the process alone. */
-  signal(signal: NodeJS.Signals): void {
-    this.child.kill(signal);
-  }
-
-  /** Kills the process and all that it started. */
-  async kill(): Promise<void> {
-    try {
-      process.kill(-this.pid, 'SIGKILL');
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-    }
+  /** Kills the process and its children, and waits until all their output has been captured. */
+  override async kill(): Promise<void> {
+    this.killNow();
     await within(this.closed, 5_000, `the end of process group ${this.pid}`);
   }
 }
@@ -117,10 +88,6 @@ export function endProgramsWithTheirTest(): void {
   afterEach(() => killPrograms(earlier));
 }
 
-function statusOf([code, signal]: unknown[]): ExitStatus {
-  return (code as number | null) ?? (signal as NodeJS.Signals);
-}
-
 /** The environment without settings from the shell of the test run: only tests set these variables. */
 function cleanEnvironment(): NodeJS.ProcessEnv {
   const unwanted = [
@@ -134,15 +101,16 @@ function cleanEnvironment(): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !unwanted.includes(name)));
 }
 
-function tellKeeper(line: string): void {
-  if (keeper === undefined) {
-    keeper = spawn('python3', [join(import.meta.dirname, 'keeper.py')], {
+/** The reaper kills the remaining process groups when this process ends, even by SIGKILL. */
+function tellReaper(line: string): void {
+  if (reaper === undefined) {
+    reaper = spawn('python3', [join(import.meta.dirname, 'reaper.py')], {
       detached: true,
       stdio: ['pipe', 'ignore', 'inherit'],
     });
-    keeper.unref();
-    // The run need not wait for it: it is the keeper that waits for the run.
-    (keeper.stdin as unknown as { unref(): void }).unref();
+    reaper.unref();
+    // The reaper waits for the end of this process, so this process must not wait for the reaper.
+    (reaper.stdin as unknown as { unref(): void }).unref();
   }
-  keeper.stdin?.write(`${line}\n`);
+  reaper.stdin?.write(`${line}\n`);
 }

@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from 'surfstore';
-import { openPage, withBrowser, withCluster } from '../surroundings.mjs';
+import { openPage, withBrowser, withCluster } from '../fixtures.mjs';
 
 export function takeDashboard(path, window) {
   return withCluster({ size: 5, isDurable: true }, async (servers) => {

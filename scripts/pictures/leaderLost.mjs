@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from 'surfstore';
-import { withCluster } from '../surroundings.mjs';
+import { withCluster } from '../fixtures.mjs';
 
 const SERVERS = 5;
 const STATUS_MS = 10;
@@ -77,11 +77,11 @@ async function record(servers, processes) {
 
     const stopped = leader();
     events.push({ at: now(), id: stopped.id, kind: 'lost', text: 'kill -STOP' });
-    processes[stopped.id].kill('SIGSTOP');
+    processes[stopped.id].signal('SIGSTOP');
     await newLeader(stopped.term);
     await sleep(QUIET_MS);
     events.push({ at: now(), id: stopped.id, kind: 'back', text: 'kill -CONT' });
-    processes[stopped.id].kill('SIGCONT');
+    processes[stopped.id].signal('SIGCONT');
     await sleep(QUIET_MS);
     const end = now();
     recording = false;

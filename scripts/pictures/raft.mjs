@@ -1,7 +1,7 @@
 // The Raft page, brought to each moment with its own buttons.
 import { join } from 'node:path';
 import { SurfStoreClient } from 'surfstore';
-import { openPage, raftPage, withBrowser, withCluster } from '../surroundings.mjs';
+import { openPage, raftPage, withBrowser, withCluster } from '../fixtures.mjs';
 
 const screen = { width: 1280, height: 720 };
 

@@ -1,8 +1,8 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, readdirSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ProcessGroup } from '../../cluster/processGroup.js';
 import { type Confinement, confinedCommand, confinedEnvironment } from './confinement.js';
 
 const LOOK_EVERY_MS = 25;
@@ -30,30 +30,16 @@ export interface ProcessorTime {
 }
 
 /** A server in its own process group: the shell that runs the start line, the server, and everything that it starts. */
-export class SubjectProcess {
-  private wasKilled = false;
+export class SubjectProcess extends ProcessGroup {
   private endedBecause: string | undefined;
 
-  private constructor(private readonly child: ChildProcess) {}
-
   static start(line: string, { cwd, home, confinement, logFile }: ProcessOptions): SubjectProcess {
-    const log = openSync(logFile, 'a');
-    const [program, ...words] = confinedCommand(line, confinement);
-    const env = confinedEnvironment(confinement, home);
-    const child = spawn(program, words, { cwd, detached: true, env, stdio: ['ignore', log, log] });
-    closeSync(log);
-    child.on('error', () => undefined);
-    return new SubjectProcess(child);
+    const [log, env] = [{ logFile }, confinedEnvironment(confinement, home)];
+    return new SubjectProcess(confinedCommand(line, confinement), { cwd, env, stdout: log, stderr: log });
   }
 
-  get isRunning(): boolean {
-    return this.child.pid !== undefined && this.child.exitCode === null && this.child.signalCode === null;
-  }
-
-  /** How it ended, unless the grader killed it: for example "exit code 1" or "SIGSEGV". */
-  get deathCause(): string | undefined {
-    if (this.isRunning || this.wasKilled) return undefined;
-    return this.endedBecause ?? this.child.signalCode ?? `exit code ${this.child.exitCode ?? '?'}`;
+  override get deathCause(): string | undefined {
+    return super.deathCause === undefined ? undefined : (this.endedBecause ?? super.deathCause);
   }
 
   /**
@@ -77,18 +63,6 @@ export class SubjectProcess {
       waitedMs += Math.min(now - lookedAt, 2 * CONNECT_MS);
       lookedAt = now;
     }
-  }
-
-  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
-    if (signal === 'SIGKILL') this.wasKilled ||= this.isRunning;
-    this.signalGroup(signal);
-  }
-
-  /** SIGKILL to the whole group; the process is gone when this resolves. */
-  async kill(): Promise<void> {
-    const isRunning = this.isRunning;
-    this.signal('SIGKILL');
-    if (isRunning) await once(this.child, 'exit');
   }
 
   /** Kills it for a reason that counts as its own fault. */
@@ -118,15 +92,6 @@ export class SubjectProcess {
     const { pid } = this.child;
     if (process.platform !== 'linux' || pid === undefined) return undefined;
     return figuresIn('/proc').filter(({ group }) => group === pid);
-  }
-
-  private signalGroup(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
-    if (this.child.pid === undefined) return;
-    try {
-      process.kill(-this.child.pid, signal);
-    } catch {
-      // The group is already gone.
-    }
   }
 }
 

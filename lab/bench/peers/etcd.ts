@@ -6,8 +6,9 @@ import { join } from 'node:path';
 import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { putOverGrpc } from '../protocols/grpc.js';
+import { temporaryDirectory } from '../processes.js';
 import { rolesOf } from '../rounds.js';
-import { startLogged, temporaryDirectory, whenReady } from './peerServers.js';
+import { startLogged, whenReady } from './peerServers.js';
 
 const HOST = '127.0.0.1';
 const BINARY = '/usr/bin/etcd';
@@ -49,7 +50,7 @@ export class EtcdCluster implements System {
         ...['--initial-advertise-peer-urls', `http://${HOST}:${peer}`],
         ...['--initial-cluster', initialCluster, '--initial-cluster-state', 'new'],
       ];
-      const { pid } = startLogged(logFileOf(name), { name, program: BINARY, args });
+      const pid = startLogged(logFileOf(name), [BINARY, ...args]);
       return { host: HOST, port: client, pid };
     });
     const cluster = new EtcdCluster(servers, logFileOf('etcd0'));

@@ -1,26 +1,14 @@
-import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { atEnd, ServerProcess } from '../processes.js';
+import { startProcess } from '../processes.js';
 
 /** A cluster of another system has this long to elect a leader. */
 const ELECTION_MS = 30_000;
 const STEP_MS = 100;
 
-/** A directory that is removed at the end. */
-export function temporaryDirectory(name: string): string {
-  const directory = mkdtempSync(join(tmpdir(), `surfstore-bench-${name}-`));
-  atEnd(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
-}
-
-/** Starts a server whose output goes to a file. */
-export function startLogged(
-  logFile: string,
-  { name, program, args }: { name: string; program: string; args: readonly string[] },
-): ServerProcess {
-  return new ServerProcess({ name, program, args, output: openSync(logFile, 'w') });
+/** Starts a server whose output goes to a file, and returns its pid. */
+export function startLogged(logFile: string, command: readonly string[]): number {
+  return startProcess(command, { stdout: { logFile }, stderr: { logFile } }).pid;
 }
 
 /**

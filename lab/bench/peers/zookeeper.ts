@@ -8,8 +8,9 @@ import { text } from 'node:stream/consumers';
 import { Connection, type Endpoint } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
 import { createNodes } from '../protocols/zookeeper.js';
+import { temporaryDirectory } from '../processes.js';
 import { rolesOf } from '../rounds.js';
-import { startLogged, temporaryDirectory, whenReady } from './peerServers.js';
+import { startLogged, whenReady } from './peerServers.js';
 
 const HOST = '127.0.0.1';
 const JAVA = '/usr/bin/java';
@@ -47,11 +48,8 @@ export class ZooKeeperCluster implements System {
       writeFileSync(join(data, 'myid'), String(id));
       const config = join(data, 'zoo.cfg');
       writeFileSync(config, configOf(data, client, cluster));
-      const { pid } = startLogged(logFileOf(id), {
-        name: `ZooKeeper ${id}`,
-        program: JAVA,
-        args: ['-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', '-cp', JARS.join(':'), MAIN, config],
-      });
+      const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn';
+      const pid = startLogged(logFileOf(id), [JAVA, logLevel, '-cp', JARS.join(':'), MAIN, config]);
       return { host: HOST, port: client, pid };
     });
     const started = new ZooKeeperCluster(servers, logFileOf(1));

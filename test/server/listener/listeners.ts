@@ -1,19 +1,19 @@
-import { once } from 'node:events';
-import { connect, createServer, type AddressInfo, type Socket, type SocketConstructorOpts } from 'node:net';
+import { connect, type Socket, type SocketConstructorOpts } from 'node:net';
 import { HttpListener, ListenError } from '../../../src/server/listener/listener.js';
 import type { ClientCall } from '../../../src/wire/http/httpCall.js';
 import type { LineApi, Apis } from '../../../src/server/api/apis.js';
 import type { SwitchTimeouts } from '../../../src/server/listener/protocolSwitch.js';
+import { freePorts } from '../../../lab/cluster/ports.js';
 import { connectRaw, type RawConnection } from '../../../lab/cluster/xmlrpcServer.js';
 
-const fronts: HttpListener[] = [];
+const listeners: HttpListener[] = [];
 const sockets: Socket[] = [];
 
 /** A listener that {@link closeListeners} closes. */
-export function listenerOf(surfaces: Partial<Apis> = {}, timeouts?: Partial<SwitchTimeouts>): HttpListener {
-  const front = new HttpListener({ xmlrpc: { dispatch: () => true }, ...surfaces }, timeouts);
-  fronts.push(front);
-  return front;
+export function listenerOf(apis: Partial<Apis> = {}, timeouts?: Partial<SwitchTimeouts>): HttpListener {
+  const listener = new HttpListener({ xmlrpc: { dispatch: () => true }, ...apis }, timeouts);
+  listeners.push(listener);
+  return listener;
 }
 
 /** A JSON lines API that answers with the text that this function gives. */
@@ -30,19 +30,16 @@ export function linesOf(
 
 /** A port that was free a moment ago. */
 export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
+  const [port = 0] = await freePorts(1);
   return port;
 }
 
 /** Listens where it can, and returns the port. */
-export async function listen(front: HttpListener, host = 'localhost', bind?: string): Promise<number> {
+export async function listen(listener: HttpListener, host = 'localhost', bind?: string): Promise<number> {
   for (;;) {
     const port = await freePort();
     try {
-      await front.listen(host, port, bind);
+      await listener.listen(host, port, bind);
       return port;
     } catch (error) {
       // Another process may have taken the port in between.
@@ -80,10 +77,10 @@ export function closeOf(socket: Socket): Promise<void> {
   return new Promise((resolve) => socket.once('close', () => resolve()));
 }
 
-/** Ends the test's connections and fronts. */
+/** Ends the test's connections and listeners. */
 export async function closeListeners(): Promise<void> {
   for (const socket of sockets.splice(0)) socket.destroy();
-  await Promise.all(fronts.splice(0).map((front) => front.close()));
+  await Promise.all(listeners.splice(0).map((listener) => listener.close()));
 }
 
 export async function secondsOf(action: Promise<unknown>): Promise<number> {
