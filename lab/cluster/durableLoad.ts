@@ -46,8 +46,14 @@ export class DurableLoad {
     this.padding = 'x'.repeat(contentBytes);
     this.ports = cluster.ports;
     const acknowledged = (): number => this.figures.acknowledged;
-    this.runner = new LoadRunner(cluster, { clients, pauseMsMax, deadlineMs: patienceMs, acknowledged });
-    this.runner.start(prng, (number, own) => this.operationOf(`client ${number}`, own));
+    this.runner = new LoadRunner(cluster, {
+      clients,
+      pauseMsMax,
+      deadlineMs: patienceMs,
+      acknowledged,
+      prng,
+    });
+    this.runner.start((number, own) => this.operationOf(`client ${number}`, own));
     atEnd(() => this.connections.close());
   }
 

@@ -23,11 +23,14 @@ export class KeyLoad {
   ) {
     this.acknowledged = Array.from({ length: clients }, () => []);
     const acknowledged = (): number => this.writes;
-    this.runner = new LoadRunner(cluster, { clients, pauseMsMax: 20, deadlineMs: PATIENCE_MS, acknowledged });
-    this.runner.start(
+    this.runner = new LoadRunner(cluster, {
+      clients,
+      pauseMsMax: 20,
+      deadlineMs: PATIENCE_MS,
+      acknowledged,
       prng,
-      (client, own) => (item) => this.append(own.pick(cluster.ids), client, String(item)),
-    );
+    });
+    this.runner.start((client, own) => (item) => this.append(own.pick(cluster.ids), client, String(item)));
   }
 
   get writes(): number {

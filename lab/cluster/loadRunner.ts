@@ -1,15 +1,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from '../../src/client/index.js';
-import type { Prng } from '../sim/prng.js';
+import { Prng } from '../sim/prng.js';
 import { atEnd, type Cluster } from './cluster.js';
 import { until, within } from './waiting.js';
 
 type ClientOptions = Omit<ConstructorParameters<typeof SurfStoreClient>[0], 'servers' | 'deadlineMs'>;
 
-interface LoadShape {
+interface LoadSettings {
   readonly clients: number;
-  /** A client pauses for up to this long after each operation. */
-  readonly pauseMsMax: number;
+  /** A client pauses for a random time of up to this long after each operation. Without it, clients never pause. */
+  readonly pauseMsMax?: number;
+  /** The source of the clients' random generators; a workload that makes no random choices needs none. */
+  readonly prng?: Prng;
   /** The deadline of one operation. */
   readonly deadlineMs: number;
   /** The number of writes that have been acknowledged so far. */
@@ -17,18 +19,18 @@ interface LoadShape {
 }
 
 /** One client's next operation. `count` starts at 1. */
-type Operation = (count: number) => Promise<void>;
+export type Operation = (count: number) => Promise<void>;
 
 /** Runs the clients of a workload concurrently, until the load is ended or a client fails. */
 export class LoadRunner {
-  private readonly clients: SurfStoreClient[] = [];
+  private readonly clients: { close(): void }[] = [];
   private readonly work: Promise<void>[] = [];
   private isEnding = false;
   private failure: Error | undefined;
 
   constructor(
     private readonly cluster: Cluster,
-    private readonly shape: LoadShape,
+    private readonly settings: LoadSettings,
   ) {
     // A test that fails must stop its clients too, or the process would never exit.
     atEnd(() => {
@@ -39,16 +41,21 @@ export class LoadRunner {
 
   /** A client for the cluster's current ports. {@link close} closes it. */
   newClient(options: ClientOptions): SurfStoreClient {
-    const { cluster, shape } = this;
+    const { cluster, settings } = this;
     const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
-    const client = new SurfStoreClient({ servers, deadlineMs: shape.deadlineMs, ...options });
+    return this.own(new SurfStoreClient({ servers, deadlineMs: settings.deadlineMs, ...options }));
+  }
+
+  /** Registers a client that the workload has created, so that {@link close} closes it. */
+  own<Client extends { close(): void }>(client: Client): Client {
     this.clients.push(client);
     return client;
   }
 
   /** Starts the clients, each with its own random generator. */
-  start(prng: Prng, operationOf: (client: number, prng: Prng) => Operation): void {
-    for (let client = 0; client < this.shape.clients; client += 1) {
+  start(operationOf: (client: number, prng: Prng) => Operation): void {
+    const { prng = new Prng(0) } = this.settings;
+    for (let client = 0; client < this.settings.clients; client += 1) {
       const own = prng.fork(client);
       this.work.push(this.run(operationOf(client, own), own));
     }
@@ -61,19 +68,24 @@ export class LoadRunner {
 
   /** Waits until this many more writes are acknowledged. @throws the error of a client that failed */
   async progress(writes: number, deadlineMs: number): Promise<void> {
-    const { acknowledged } = this.shape;
+    const { acknowledged } = this.settings;
     const goal = acknowledged() + writes;
-    const isReached = (): boolean => {
+    await this.until(`${writes} more writes are acknowledged`, () => acknowledged() >= goal, deadlineMs);
+  }
+
+  /** Waits until a condition holds. @throws the error of a client that failed */
+  async until(what: string, holds: () => boolean | Promise<boolean>, deadlineMs: number): Promise<void> {
+    const checked = (): boolean | Promise<boolean> => {
       this.check();
-      return acknowledged() >= goal;
+      return holds();
     };
-    await until(`${writes} more writes are acknowledged`, isReached, deadlineMs);
+    await until(what, checked, deadlineMs);
   }
 
   /** Stops each client after its operation in flight. @throws the error of a client that failed */
   async end(): Promise<void> {
     this.isEnding = true;
-    await within(Promise.all(this.work), this.shape.deadlineMs + 5_000, 'the end of the clients');
+    await within(Promise.all(this.work), this.settings.deadlineMs + 5_000, 'the end of the clients');
     this.check();
   }
 
@@ -82,10 +94,11 @@ export class LoadRunner {
   }
 
   private async run(operation: Operation, prng: Prng): Promise<void> {
+    const { pauseMsMax } = this.settings;
     try {
       for (let count = 1; !this.isEnding && this.failure === undefined; count += 1) {
         await operation(count);
-        await sleep(prng.between(0, this.shape.pauseMsMax));
+        if (pauseMsMax !== undefined) await sleep(prng.between(0, pauseMsMax));
       }
     } catch (error) {
       this.failure ??= error instanceof Error ? error : new Error(String(error));

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from './ports.js';
+import { ProxyMesh } from './proxyMesh.js';
 
 /** By this method a follower asks a leader, whose connection closed, whether it is there. */
 const QUESTION = 'surfstore.isCrashed';
@@ -106,7 +107,9 @@ class RelayedConnection {
 }
 
 /**
- * The path from one server to another: a port where the first finds the second, and what a network may do in between.
+ * A fault-injecting proxy on the path from one server to another. `TcpProxy` cannot do this job: it closes both ends of a
+ * connection in the same way whatever happened, whereas these faults depend on the difference between RST, FIN and a
+ * refused connection.
  */
 class Relay {
   /** How often the server asked whether the other, its leader, is there. */
@@ -126,7 +129,9 @@ class Relay {
   ) {}
 
   /** @param target where the other server listens */
-  static async start(port: number, target: number): Promise<Relay> {
+  static async start(target: number): Promise<Relay> {
+    // An ephemeral port could be taken by another socket while the relay refuses connections.
+    const [port = 0] = await freePorts(1);
     const relay = new Relay(port, target);
     await relay.admit();
     return relay;
@@ -233,44 +238,9 @@ class Relay {
   }
 }
 
-/** A relay in either direction between every two of some servers, on loopback. */
-export class Relays {
-  private constructor(private readonly relays: ReadonlyMap<string, Relay>) {}
+export type Relays = ProxyMesh<Relay>;
 
-  /** @param ports where the servers listen, by their ids */
-  static async start(ports: readonly number[]): Promise<Relays> {
-    const pairs = ports.flatMap((port, to) =>
-      [...ports.keys()].filter((from) => from !== to).map((from) => ({ from, to, port })),
-    );
-    // A port that the system hands out by itself could be taken while a relay refuses connections.
-    const free = await freePorts(pairs.length);
-    const relays = new Map<string, Relay>();
-    for (const [place, { from, to, port }] of pairs.entries())
-      relays.set(nameOf(from, to), await Relay.start(free[place] ?? 0, port));
-    return new Relays(relays);
-  }
-
-  /** The relay through which `from` reaches `to`. */
-  way(from: number, to: number): Relay {
-    const relay = this.relays.get(nameOf(from, to));
-    if (relay === undefined) throw new Error(`there is no way from ${from} to ${to}`);
-    return relay;
-  }
-
-  /** Both ways between two servers. */
-  link(a: number, b: number): readonly Relay[] {
-    return [this.way(a, b), this.way(b, a)];
-  }
-
-  get questions(): number {
-    return [...this.relays.values()].reduce((sum, { questions }) => sum + questions, 0);
-  }
-
-  close(): void {
-    for (const relay of this.relays.values()) relay.close();
-  }
-}
-
-function nameOf(from: number, to: number): string {
-  return `${from}-${to}`;
+/** Starts a relay in each direction between every two servers. @param ports where the servers listen, by id */
+export function startRelays(ports: readonly number[]): Promise<Relays> {
+  return ProxyMesh.start(ports, (target) => Relay.start(target));
 }

@@ -42,8 +42,14 @@ export class SteadyWrites {
     { clients = 4, pauseMsMax = 30 }: SteadyWritesOptions,
   ) {
     const acknowledged = (): number => this.acknowledged;
-    this.runner = new LoadRunner(cluster, { clients, pauseMsMax, deadlineMs: DEADLINE_MS, acknowledged });
-    this.runner.start(prng, (number, own) => {
+    this.runner = new LoadRunner(cluster, {
+      clients,
+      pauseMsMax,
+      deadlineMs: DEADLINE_MS,
+      acknowledged,
+      prng,
+    });
+    this.runner.start((number, own) => {
       const client = this.runner.newClient({ backoff: { minMs: 10, maxMs: 60, random: () => own.next() } });
       return async (count) => {
         await this.awake;

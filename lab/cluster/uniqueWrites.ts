@@ -13,8 +13,14 @@ export class UniqueWrites {
 
   constructor(cluster: Cluster, prng: Prng) {
     const acknowledged = (): number => this.acknowledged.length;
-    this.runner = new LoadRunner(cluster, { clients: 3, pauseMsMax: 20, deadlineMs: 3_000, acknowledged });
-    this.runner.start(prng, (number, own) => {
+    this.runner = new LoadRunner(cluster, {
+      clients: 3,
+      pauseMsMax: 20,
+      deadlineMs: 3_000,
+      acknowledged,
+      prng,
+    });
+    this.runner.start((number, own) => {
       const backoff = { minMs: 20, maxMs: 200, random: () => own.next() };
       const client = this.runner.newClient({ attemptMs: 500, backoff });
       return (count) => this.write(client, `client ${number} file ${count}`);

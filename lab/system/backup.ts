@@ -5,6 +5,7 @@ import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import type { Prng } from '../sim/prng.js';
 import { damages } from './backupCorruptions.js';
 import { atEnd, Cluster, PATIENCE_MS, patientElections, temporaryFolder } from '../cluster/cluster.js';
+import { LoadRunner } from '../cluster/loadRunner.js';
 import { type ExitStatus, surfstore } from '../cluster/program.js';
 import { timed, until, within } from '../cluster/waiting.js';
 
@@ -60,7 +61,7 @@ export class BackupRun {
     const folder = folderOf(options.prng);
     await this.must('sync', old.addresses[0] ?? '', folder, '--tree');
     const keys = await this.storeKeys();
-    const load = new Load(clientsOf(old).files, options.clients);
+    const load = new Load(old, options.clients);
     const { file, before, sent } = await this.saveUnder(load);
     await load.progress();
     await load.end();
@@ -224,37 +225,28 @@ export class BackupRun {
 class Load {
   readonly acknowledged: string[] = [];
   sent = 0;
-  private isEnding = false;
-  private readonly work: Promise<unknown>;
+  private readonly runner: LoadRunner;
 
   constructor(
-    client: SurfStoreClient,
+    cluster: Cluster,
     private readonly clients: number,
   ) {
-    this.work = Promise.all(Array.from({ length: clients }, () => this.write(client)));
-    // `progress` and `end` report it.
-    this.work.catch(() => undefined);
-  }
-
-  async progress(): Promise<void> {
-    const goal = this.acknowledged.length + 10 * this.clients;
-    await Promise.race([
-      this.work,
-      until('writes go on', () => this.acknowledged.length >= goal, PATIENCE_MS),
-    ]);
-  }
-
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await this.work;
-  }
-
-  private async write(client: SurfStoreClient): Promise<void> {
-    while (!this.isEnding) {
+    const acknowledged = (): number => this.acknowledged.length;
+    this.runner = new LoadRunner(cluster, { clients, deadlineMs: PATIENCE_MS, acknowledged });
+    const client = this.runner.newClient({});
+    this.runner.start(() => async () => {
       const name = `${LOAD}${(this.sent += 1)}`;
       if (!(await client.updateFile(name, 1, ['0']))) throw new Error(`"${name}" was refused`);
       this.acknowledged.push(name);
-    }
+    });
+  }
+
+  progress(): Promise<void> {
+    return this.runner.progress(10 * this.clients, PATIENCE_MS);
+  }
+
+  end(): Promise<void> {
+    return this.runner.end();
   }
 }
 

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { timed, until } from '../cluster/waiting.js';
 import { Times } from './figures.js';
 import { isReady } from './probes.js';
@@ -118,26 +119,39 @@ class Load {
   calls = 0;
   readonly failures: string[] = [];
   private readonly rounds: number[];
-  private readonly work: Promise<void>[];
-  private isEnding = false;
+  private readonly runner: LoadRunner;
+  private writes = 0;
   private writtenAt = performance.now();
   private longest = { gapMs: 0, callMs: 0 };
 
   constructor(cluster: Cluster, clients: number) {
     const { servers } = readClusterFile(cluster.configFile);
     this.rounds = Array.from({ length: clients }, () => 0);
-    this.work = this.rounds.map((_, number) =>
-      number % 2 === 0
-        ? this.useFiles(new SurfStoreClient({ servers }), number)
-        : this.useKeys(new KeyValueClient({ servers }), number),
-    );
+    this.runner = new LoadRunner(cluster, {
+      clients,
+      deadlineMs: PATIENCE_MS,
+      acknowledged: () => this.writes,
+    });
+    this.runner.start((number) => {
+      const use =
+        number % 2 === 0
+          ? this.useFiles(this.runner.own(new SurfStoreClient({ servers })), number)
+          : this.useKeys(this.runner.own(new KeyValueClient({ servers })), number);
+      return async (round) => {
+        await use(round).catch((error: unknown) => {
+          if (!(error instanceof ClientError)) throw error;
+          this.failures.push(`${error.code}, ${error.outcome}: ${error.message}`);
+        });
+        this.rounds[number] = round;
+      };
+    });
   }
 
   /** Waits until each client has had a further answer. */
   async allServed(): Promise<void> {
     const before = [...this.rounds];
     const haveMoved = (): boolean => this.rounds.every((rounds, number) => rounds > (before[number] ?? 0));
-    await until('all clients are served', haveMoved, PATIENCE_MS);
+    await this.runner.until('all clients are served', haveMoved, PATIENCE_MS);
   }
 
   /** The longest gap between two writes, of any clients, and the longest call, since this was last asked. */
@@ -147,46 +161,28 @@ class Load {
     return longest;
   }
 
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await Promise.all(this.work);
+  end(): Promise<void> {
+    return this.runner.end();
   }
 
-  private useFiles(client: SurfStoreClient, number: number): Promise<void> {
-    return this.repeat(client, number, async (round) => {
+  private useFiles(client: SurfStoreClient, number: number): Operation {
+    return async (round) => {
       if (!(await this.write(client.updateFile(`file ${number}`, round, ['h']))))
         this.failures.push(`the next version of file ${number} was refused`);
-    });
+    };
   }
 
-  private useKeys(client: KeyValueClient, number: number): Promise<void> {
-    return this.repeat(client, number, async (round) => {
+  private useKeys(client: KeyValueClient, number: number): Operation {
+    return async (round) => {
       await this.write(client.put(`key ${number}`, round));
       if ((await this.call(client.get(`key ${number}`))) !== round)
         this.failures.push(`key ${number} lacks its last value`);
-    });
-  }
-
-  private async repeat(
-    client: { close(): void },
-    number: number,
-    use: (round: number) => Promise<void>,
-  ): Promise<void> {
-    atEnd(() => {
-      this.isEnding = true;
-      client.close();
-    });
-    for (let round = 1; !this.isEnding; round += 1) {
-      await use(round).catch((error: unknown) => {
-        if (!(error instanceof ClientError)) throw error;
-        this.failures.push(`${error.code}, ${error.outcome}: ${error.message}`);
-      });
-      this.rounds[number] = round;
-    }
+    };
   }
 
   private async write<T>(answer: Promise<T>): Promise<T> {
     const value = await this.call(answer);
+    this.writes += 1;
     this.longest.gapMs = Math.max(this.longest.gapMs, performance.now() - this.writtenAt);
     this.writtenAt = performance.now();
     return value;

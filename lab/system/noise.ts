@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Prng } from '../sim/prng.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
-import { Relays } from '../cluster/relays.js';
+import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { startRelays, type Relays } from '../cluster/relays.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { Starvation } from '../cluster/starvation.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
@@ -93,10 +93,8 @@ export class NoiseRun {
       durable: true,
       startMs: PATIENCE_MS,
       routes: async (ports) => {
-        const started = await Relays.start(ports);
-        relays = started;
-        atEnd(() => started.close());
-        return (from, to) => started.way(from, to).port;
+        relays = await startRelays(ports);
+        return relays.route;
       },
     });
     if (relays === undefined) throw new Error('the cluster has no relays');
@@ -129,7 +127,7 @@ export class NoiseRun {
     return {
       noise: this.noise.counts,
       misses: this.noise.misses,
-      questions: this.relays.questions,
+      questions: this.relays.all.reduce((sum, { questions }) => sum + questions, 0),
       preCampaigns: changes.filter(({ role }) => role === 'preCandidate').length,
       elections: this.elections,
       terms: [this.firstTerm, this.roles.highestTerm],
@@ -238,7 +236,7 @@ export class NoiseRun {
     const { leader, relays } = this;
     return this.cluster.others(leader).map((id) => {
       const sent = relays
-        .way(leader, id)
+        .between(leader, id)
         .passed.filter((passage) => passage.at <= at && passage.at > at - BEFORE_MS);
       const times = sent
         .toReversed()

@@ -149,7 +149,7 @@ export class NoiseMaker {
   private async tear(prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
     const direction = prng.chance(0.5) ? 'request' : 'answer';
-    const ways = followers.map((id) => this.relays.way(this.leader(), id));
+    const ways = followers.map((id) => this.relays.between(this.leader(), id));
     for (const way of ways) way.tearNext(direction);
     this.note('reset in a message', `a ${direction} of the leader's link to ${followers.join(', ')}`);
     try {
@@ -182,7 +182,7 @@ export class NoiseMaker {
   private async refuse(ids: readonly number[], prng: Prng): Promise<void> {
     const isReset = prng.chance(0.5);
     const kind = ids.length > 1 ? 'refusal at all' : 'refusal';
-    const back = ids.map((id) => this.relays.way(id, this.leader()));
+    const back = ids.map((id) => this.relays.between(id, this.leader()));
     const asked = back.map(({ questions }) => questions);
     for (const way of back) {
       if (isReset) way.resetNextQuestion(true);
@@ -192,7 +192,7 @@ export class NoiseMaker {
       kind,
       `server ${ids.join(', ')} is refused at the leader by ${isReset ? 'a reset' : 'the system'}`,
     );
-    for (const id of ids) this.relays.way(this.leader(), id).endBetweenMessages('reset');
+    for (const id of ids) this.relays.between(this.leader(), id).endBetweenMessages('reset');
     await sleep(REFUSE_MS);
     for (const [place, way] of back.entries()) {
       if (isReset && way.questions === asked[place]) this.misses += 1;

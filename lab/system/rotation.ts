@@ -1,13 +1,12 @@
 import { copyFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, SurfStoreClient, type SurfStoreClientOptions } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import type { Prng } from '../sim/prng.js';
 import { ClientHistory, type Figures } from '../cluster/clientHistory.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
-import { until } from '../cluster/waiting.js';
 
 /** Then a client is replaced by a new one: a connection that stays open would hide a certificate that nobody trusts. */
 const CALLS_PER_CLIENT = 20;
@@ -43,8 +42,7 @@ export class Rotation {
   private credentials = { token: '', ca: '' };
   /** The credentials of each client that is at work. */
   private readonly inUse = new Map<number, object>();
-  private failure: Error | undefined;
-  private isEnding = false;
+  private readonly runner: LoadRunner;
 
   private constructor(
     private readonly cluster: Cluster,
@@ -53,20 +51,26 @@ export class Rotation {
   ) {
     this.secrets = new ClusterSecrets(cluster);
     this.clientsCa = join(this.secrets.folder, 'clients.crt');
-    atEnd(() => (this.isEnding = true));
+    this.runner = new LoadRunner(cluster, {
+      clients: options.clients,
+      prng: options.prng,
+      pauseMsMax: PAUSE_MS_MAX,
+      deadlineMs: PATIENCE_MS,
+      acknowledged: () => this.history.figures.acknowledged,
+    });
   }
 
   /** @throws Error when the history is not linearizable, or an old secret still works at the end */
   static async run(options: RotationOptions, report: (step: RotationStep) => void): Promise<Figures> {
-    const { servers, clients, main } = options;
+    const { servers, main } = options;
     const cluster = await Cluster.start(servers, { durable: true, main, startMs: PATIENCE_MS });
     const rotation = new Rotation(cluster, options, report);
-    const work = Array.from({ length: clients }, (_, client) => rotation.work(client));
+    rotation.runner.start((number, prng) => rotation.operationOf(number, prng));
     const [peer, writer] = [newToken(), newToken()];
     await rotation.goOver(peer, writer);
     await rotation.replaceSecrets(peer, writer);
-    rotation.isEnding = true;
-    await Promise.all(work);
+    await rotation.runner.end();
+    rotation.runner.close();
     const verdict = rotation.history.verdict();
     if (!verdict.ok) throw new Error(`the history is not linearizable: ${JSON.stringify(verdict)}`);
     return rotation.history.figures;
@@ -189,42 +193,40 @@ export class Rotation {
     );
   }
 
-  private async until(what: string, probe: () => boolean | Promise<boolean>): Promise<void> {
-    const checked = (): boolean | Promise<boolean> => {
-      if (this.failure !== undefined) throw this.failure;
-      return probe();
-    };
-    await until(what, checked, 2 * PATIENCE_MS);
+  private until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    return this.runner.until(what, holds, 2 * PATIENCE_MS);
   }
 
-  private async work(number: number): Promise<void> {
-    const [name, prng] = [`client ${number}`, this.options.prng.fork(number)];
-    const calls = async (client: SurfStoreClient): Promise<void> => {
-      for (let call = 0; call < CALLS_PER_CLIENT && !this.isEnding; call += 1) {
-        if (prng.chance(0.1)) await this.history.read(name, () => client.getFileInfoMap());
-        else
-          await this.history.update(name, name, '', (version, hashes) =>
-            client.updateFile(name, version, hashes),
-          );
-        await sleep(prng.between(0, PAUSE_MS_MAX));
-      }
+  private operationOf(number: number, prng: Prng): Operation {
+    const name = `client ${number}`;
+    const connect = (): SurfStoreClient => {
+      this.inUse.set(number, this.credentials);
+      return this.newClient({});
     };
-    try {
-      while (!this.isEnding) {
-        this.inUse.set(number, this.credentials);
-        await this.withClient({}, calls);
-      }
-    } catch (error) {
-      this.failure ??= error instanceof Error ? error : new Error(String(error));
-    }
+    let client = connect();
+    this.runner.own({ close: () => client.close() });
+    return async (count) => {
+      if (prng.chance(0.1)) await this.history.read(name, () => client.getFileInfoMap());
+      else
+        await this.history.update(name, name, '', (version, hashes) =>
+          client.updateFile(name, version, hashes),
+        );
+      if (count % CALLS_PER_CLIENT !== 0) return;
+      client.close();
+      client = connect();
+    };
+  }
+
+  private newClient(options: Partial<SurfStoreClientOptions>): SurfStoreClient {
+    const { servers } = readClusterFile(this.cluster.configFile);
+    return new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, ...this.credentials, ...options });
   }
 
   private async withClient<T>(
     options: Partial<SurfStoreClientOptions>,
     action: (client: SurfStoreClient) => Promise<T>,
   ): Promise<T> {
-    const { servers } = readClusterFile(this.cluster.configFile);
-    const client = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, ...this.credentials, ...options });
+    const client = this.newClient(options);
     try {
       return await action(client);
     } finally {

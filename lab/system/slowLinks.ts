@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
-import { atEnd, Cluster } from '../cluster/cluster.js';
-import { ThrottledLinks } from '../cluster/throttledLinks.js';
+import { atEnd, Cluster, type PeerRoute } from '../cluster/cluster.js';
+import { LoadRunner } from '../cluster/loadRunner.js';
+import { throttledLinks } from '../cluster/throttledLinks.js';
 import { OpenCall, timed, until, within } from '../cluster/waiting.js';
 import { Times } from './figures.js';
 
@@ -62,22 +63,17 @@ export async function runSlowLinks(
   { write }: SlowLinkCase,
   { servers, mbit, main }: SlowLinksOptions,
 ): Promise<SlowLinksResult> {
-  const cluster = await Cluster.prepare(servers, [], {
-    main,
-    routes: async (ports) => {
-      const links = await ThrottledLinks.start(ports, mbit * BYTES_PER_MBIT);
-      atEnd(() => links.close());
-      return (from, to) => links.route(from, to);
-    },
-  });
-  await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
+  const routes = (ports: readonly number[]): Promise<PeerRoute> =>
+    throttledLinks(ports, mbit * BYTES_PER_MBIT);
+  const cluster = await Cluster.start(servers, { main, routes });
   await cluster.heal();
   const clients = clientsOf(cluster);
   const termBefore = await highestTerm(cluster);
   const startedAt = performance.now();
   const since = (): number => Math.round(performance.now() - startedAt);
 
-  const smallWrites = new SmallWrites(clients.files);
+  const small = new Times();
+  const smallWrites = startSmallWrites(cluster, clients.files, small);
   const large = new OpenCall(write(clients).then(since));
   let violation: string | null = null;
   let ackedMs: number | null = null;
@@ -95,33 +91,23 @@ export async function runSlowLinks(
   clients.keys.close();
   clients.files.close();
   await smallWrites.end().catch(() => undefined);
-  return { ackedMs, replicatedMs, termsPassed, small: smallWrites.times, violation };
+  return { ackedMs, replicatedMs, termsPassed, small, violation };
 }
 
-/** Small updates, one after another. */
-class SmallWrites {
-  readonly times = new Times();
-  private isEnding = false;
-  private readonly work: OpenCall;
-
-  constructor(private readonly client: SurfStoreClient) {
-    this.work = new OpenCall(this.run());
-  }
-
-  /** @throws what an update failed with */
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await this.work.value(LONG_MS, 'the last small write is acknowledged');
-  }
-
-  private async run(): Promise<void> {
-    for (let version = 1; !this.isEnding; version += 1) {
-      const { value, tookMs } = await timed(() => this.client.updateFile('small', version, ['h']));
-      if (!value) throw new Error(`version ${version} of a small file was refused`);
-      this.times.add(tookMs);
-      await sleep(SMALL_PAUSE_MS);
-    }
-  }
+/** Starts one client that makes small updates, and records their latencies. */
+function startSmallWrites(cluster: Cluster, client: SurfStoreClient, times: Times): LoadRunner {
+  const runner = new LoadRunner(cluster, {
+    clients: 1,
+    deadlineMs: LONG_MS,
+    acknowledged: () => times.count,
+  });
+  runner.start(() => async (version) => {
+    const { value, tookMs } = await timed(() => client.updateFile('small', version, ['h']));
+    if (!value) throw new Error(`version ${version} of a small file was refused`);
+    times.add(tookMs);
+    await sleep(SMALL_PAUSE_MS);
+  });
+  return runner;
 }
 
 function clientsOf(cluster: Cluster): Clients {
