@@ -2,6 +2,7 @@
 // Prints, for five servers at normal speed and for ten at ten times that, the time between frames and the time of the page's script
 // in each.
 import { fileURLToPath } from 'node:url';
+import { quantile } from '../dist/src/util/format.js';
 import { openPage, raftPage, withBrowser } from './fixtures.mjs';
 
 const SECONDS = Number(process.argv[2] ?? 10);
@@ -39,14 +40,10 @@ async function measure(browser, servers, speed) {
   const scripts = traceEvents
     .filter(({ name }) => name === 'FireAnimationFrame')
     .map(({ dur = 0 }) => dur / 1000);
-  const text = (values, part) => `${quantile(values, part).toFixed(1)} ms`;
+  const ascending = (values) => values.toSorted((a, b) => a - b);
+  const text = (values, share) => `${quantile(ascending(values), share).toFixed(1)} ms`;
   return (
     `${servers} servers, ${speed}x: ${drawn.length} frames; between two of them ${text(between, 0.5)} (median), ` +
     `${text(between, 0.95)} (95 %); script ${text(scripts, 0.5)} (median), ${text(scripts, 0.95)} (95 %)`
   );
-}
-
-function quantile(values, part) {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? NaN;
 }

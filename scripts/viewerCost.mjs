@@ -7,6 +7,7 @@ import { performance } from 'node:perf_hooks';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { quantile } from '../dist/src/util/format.js';
 import { withCluster } from './fixtures.mjs';
 
 const { values } = parseArgs({
@@ -39,7 +40,8 @@ await withCluster({ size: Number(values.servers) }, async (servers, processes) =
     results.without.push(await inspect(ports, processes, 0));
   }
   for (const [name, found] of Object.entries(results)) {
-    const of = (value) => median(found.map(value)).toFixed(2);
+    const ascending = (value) => found.map(value).sort((a, b) => a - b);
+    const of = (value) => quantile(ascending(value), 0.5).toFixed(2);
     console.log(
       `${name.padEnd(7)} ${viewers} viewers: ${of(({ lookedAt }) => lookedAt)} % of a core at their server, ` +
         `${of(({ asked }) => asked)} % at another; ${of(({ requests }) => requests)} requests a second from peers, at most`,
@@ -97,8 +99,4 @@ function metricsOf(port) {
       resolve(''),
     );
   });
-}
-
-function median(numbers) {
-  return [...numbers].sort((a, b) => a - b)[Math.floor(numbers.length / 2)];
 }

@@ -2,11 +2,11 @@
 import { loadavg } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Argument, Command } from 'commander';
+import { quantile } from '../../src/util/format.js';
 import { SurfStoreClient, type ServerStatus } from '../../src/client/index.js';
 import { BenchCluster } from './cluster.js';
 import { largeCalls, type LargeCall } from './largeCalls.js';
 import { LoadProcess } from './loadProcess.js';
-import { quantile } from './loops.js';
 import { runAndCleanUp } from './processes.js';
 
 interface Flags {

@@ -4,8 +4,9 @@
  * possible next to the servers.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { quantile } from '../../src/util/format.js';
 import { Connection, type Endpoint } from './connection.js';
-import { closedLoop, Observations, openLoop, type Window, quantile } from './loops.js';
+import { closedLoop, Observations, openLoop, type Window } from './loops.js';
 import { conversationOf, type Operation } from './operations.js';
 import { cpuMicros } from './processes.js';
 

@@ -176,8 +176,3 @@ class OpenLoop {
     return this.turns[index] ?? 0;
   }
 }
-
-/** The values must be sorted; NaN when there are none. */
-export function quantile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN;
-}

@@ -1,6 +1,6 @@
+import { quantile } from '../../src/util/format.js';
 import type { Endpoint } from './connection.js';
 import type { Operation } from './operations.js';
-import { quantile } from './loops.js';
 import type { Measurement } from './load.js';
 import type { RuntimeDelays } from './serverMetrics.js';
 

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
 import type { Cluster } from './cluster.js';
 import type { DurableLoad } from './durableLoad.js';
@@ -71,7 +72,7 @@ export class KillRounds {
 
   private async choose(kind: Victims): Promise<number[]> {
     const { cluster, prng } = this;
-    const minority = Math.floor((cluster.ids.length - 1) / 2);
+    const minority = cluster.ids.length - majorityOf(cluster.ids.length);
     switch (kind) {
       case 'leader':
         return [await cluster.leader()];
@@ -92,7 +93,7 @@ export class KillRounds {
   }
 
   private isMajority(servers: number): boolean {
-    return 2 * servers > this.cluster.ids.length;
+    return servers >= majorityOf(this.cluster.ids.length);
   }
 }
 

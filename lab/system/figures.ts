@@ -1,3 +1,5 @@
+import { quantile } from '../../src/util/format.js';
+
 /** Times of one kind, in milliseconds. */
 export class Times {
   private readonly values: number[] = [];
@@ -19,15 +21,14 @@ export class Times {
     return this.quantileMs(1);
   }
 
-  quantileMs(quantile: number): number {
+  quantileMs(share: number): number {
     const sorted = this.values.toSorted((a, b) => a - b);
-    const index = Math.min(sorted.length - 1, Math.floor(quantile * sorted.length));
-    return Math.round(sorted[index] ?? 0);
+    return sorted.length === 0 ? 0 : Math.round(quantile(sorted, share));
   }
 
   toJSON(): unknown {
     const { count, medianMs, maxMs } = this;
-    const [p90Ms, p95Ms, p99Ms] = [0.9, 0.95, 0.99].map((quantile) => this.quantileMs(quantile));
+    const [p90Ms, p95Ms, p99Ms] = [0.9, 0.95, 0.99].map((share) => this.quantileMs(share));
     return { count, medianMs, p90Ms, p95Ms, p99Ms, maxMs };
   }
 }

@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { majorityOf } from '../../src/raft/config.js';
 import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { Cluster, quickElections, stopEverything } from '../cluster/cluster.js';
@@ -51,7 +52,8 @@ try {
 }
 const longest = (among: readonly Round[]): number =>
   Math.round(Math.max(0, ...among.map(({ silenceMs }) => silenceMs)));
-const majorityStayed = ({ killed }: Round): boolean => 2 * killed.length < flags.servers;
+const majorityStayed = ({ killed }: Round): boolean =>
+  flags.servers - killed.length >= majorityOf(flags.servers);
 const summary = {
   ...flags,
   seconds: Math.round((performance.now() - startedAt) / 1_000),

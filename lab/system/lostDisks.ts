@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../src/raft/config.js';
 import { Prng } from '../sim/prng.js';
 import { copyDataDir } from '../cluster/dataCopies.js';
 import { Cluster, PATIENCE_MS, quickElections, temporaryFolder } from '../cluster/cluster.js';
@@ -65,7 +66,7 @@ export class LostDisks {
 
   private async round(): Promise<string | null> {
     const { cluster, prng, writes } = this;
-    const minority = Math.floor((cluster.ids.length - 1) / 2);
+    const minority = cluster.ids.length - majorityOf(cluster.ids.length);
     const servers = prng.shuffle(cluster.ids);
     const behind = servers.slice(0, prng.between(1, minority));
     const damaged = servers.slice(behind.length, behind.length + prng.between(1, minority));

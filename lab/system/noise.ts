@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
 import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
 import { startRelays, type Relays } from '../cluster/relays.js';
@@ -154,7 +155,7 @@ export class NoiseRun {
     const { prng, servers, refusalAtAll = false } = this.options;
     const endsAt = performance.now() + ms;
     const heavy: readonly NoiseKind[] = refusalAtAll ? [...heavyKinds, 'refusal at all'] : heavyKinds;
-    const mayBeAway = Math.floor((servers - 1) / 2);
+    const mayBeAway = servers - majorityOf(servers);
     // All lanes end when one fails: a lane that kept making noise would start servers that are never stopped.
     let failure: Error | undefined;
     const isOver = (): boolean => failure !== undefined || performance.now() >= endsAt;

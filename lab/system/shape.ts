@@ -1,3 +1,5 @@
+import { majorityOf } from '../../src/raft/config.js';
+
 /**
  * A network topology: which servers can reach each other, and which are crashed. Servers are numbered by role: 0 is the
  * leader at the time when the links are cut.
@@ -53,7 +55,7 @@ export function connectedMajority(shape: Shape): number[] {
   const found = new Set<number>();
   for (let subset = 0; subset < 2 ** shape.servers; subset += 1) {
     const members = parts.filter((part) => (subset & (1 << part)) !== 0);
-    if (2 * members.length <= shape.servers) continue;
+    if (members.length < majorityOf(shape.servers)) continue;
     if (members.some((part) => shape.crashed.includes(part))) continue;
     if (members.every((a) => members.every((b) => a === b || isJoined(a, b))))
       for (const part of members) found.add(part);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { quantile } from '../../src/util/format.js';
 import { Cluster, ELECTION_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { timed, until } from '../../lab/cluster/waiting.js';
 
@@ -24,7 +25,7 @@ describe('leaders crashed one after another, each restored once it has been repl
       leader = next;
     }
     const sorted = times.toSorted((a, b) => a - b);
-    const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
+    const median = quantile(sorted, 0.5);
     console.log(`      new leader after ms: ${sorted.join(' ')}; median ${median}`);
 
     expect(await cluster.call(leader, 'getfileinfomap')).to.deep.equal(

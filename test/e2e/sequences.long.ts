@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { python } from '../../lab/cluster/python.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
@@ -77,8 +78,4 @@ async function anySize(size: number): Promise<string> {
   } finally {
     await cluster.kill(...cluster.ids);
   }
-}
-
-function majorityOf(size: number): number {
-  return Math.floor(size / 2) + 1;
 }
