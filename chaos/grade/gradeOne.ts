@@ -11,7 +11,7 @@ import { gradePage } from './output/page.js';
 import { resultOf, startFailureOf, type GradeResult } from './result.js';
 import { Scorecard } from './scorecard.js';
 import { killAllOf, type Confinement } from './subject/confinement.js';
-import { mendScript } from './subject/scripts.js';
+import { fixScript } from './subject/scripts.js';
 import { enclosedFolder, SubmissionError, SubmissionFolder } from './subject/submissionFolder.js';
 import { wordsOf } from './subject/template.js';
 
@@ -93,7 +93,7 @@ function aboutOf(name: string, start: string, { command, rubric }: Rules) {
  */
 function fill(copy: string, original: Buffer, confinement: Confinement): string {
   const folder = new SubmissionFolder(original);
-  folder.copyTo(copy, confinement).forEach(mendScript);
+  folder.copyTo(copy, confinement).forEach(fixScript);
   return folder.digest();
 }
 

@@ -14,12 +14,12 @@ export class Observations {
   replies = 0;
   /** The number of unexpected replies, over all calls. */
   failed = 0;
-  /** Calls that were still unanswered after {@link PATIENCE_MS}. */
+  /** Calls that were still unanswered after {@link DRAIN_TIMEOUT_MS}. */
   unanswered = 0;
 }
 
 /** An open loop waits this long for the calls that are still under way at its end. */
-const PATIENCE_MS = 10_000;
+const DRAIN_TIMEOUT_MS = 10_000;
 
 /** The longest sleep between two readings of the clock shortly before a call is due. */
 const NAP_MS = 0.1;
@@ -96,7 +96,7 @@ class OpenLoop {
 
   async run(): Promise<void> {
     await new Promise<void>((resolve, reject) => {
-      const giveUp = setTimeout(resolve, this.window.endMs - performance.now() + PATIENCE_MS);
+      const giveUp = setTimeout(resolve, this.window.endMs - performance.now() + DRAIN_TIMEOUT_MS);
       for (const [index, connection] of this.connections.entries()) {
         connection.onFailure = reject;
         connection.onReply = (isExpected) => {

@@ -95,13 +95,13 @@ await runAndCleanUp(async () => {
 });
 
 function sizesOf(argv: readonly string[]): Sizes {
-  const whole = (text: string): number => {
+  const positiveInteger = (text: string): number => {
     if (!/^[1-9]\d{0,6}$/.test(text)) throw new InvalidArgumentError('write a whole number from 1.');
     return Number(text);
   };
   return new Command('sync-speed')
-    .option('--files <n>', 'small files', whole, 10_000)
-    .option('--large-mib <n>', 'size of the large file', whole, 1024)
+    .option('--files <n>', 'small files', positiveInteger, 10_000)
+    .option('--large-mib <n>', 'size of the large file', positiveInteger, 1024)
     .parse(argv)
     .opts<Sizes>();
 }

@@ -23,8 +23,8 @@ export class ClientHistory {
   readonly figures: Figures = { acknowledged: 0, refused: 0, failed: 0, unknown: 0, reads: 0 };
   private readonly recorder = new HistoryRecorder(() => performance.now());
   /** The highest version of each file that any client was told of. */
-  private readonly told = new Map<string, number>();
-  private readonly toldAt: number[] = [];
+  private readonly knownVersions = new Map<string, number>();
+  private readonly answeredAt: number[] = [];
   private writes = 0;
 
   /**
@@ -33,7 +33,7 @@ export class ClientHistory {
    * @throws Error when a version is lower than one that a client had been told of before
    */
   async read(client: string, ask: () => Promise<FileMap>): Promise<FileMap | undefined> {
-    const floor = new Map(this.told);
+    const floor = new Map(this.knownVersions);
     const call = this.recorder.invoke(client, { kind: 'readMap' });
     const map = await this.answerOf(call, ask);
     if (map === undefined) return undefined;
@@ -56,7 +56,7 @@ export class ClientHistory {
     ask: (version: number, hashes: string[]) => Promise<boolean>,
   ): Promise<void> {
     this.writes += 1;
-    const version = (this.told.get(file) ?? 0) + 1;
+    const version = (this.knownVersions.get(file) ?? 0) + 1;
     const hashes = [`write ${this.writes}`, padding];
     const content = contentOf(hashes);
     const call = this.recorder.invoke(client, { kind: 'update', file, version, content });
@@ -70,13 +70,13 @@ export class ClientHistory {
   }
 
   /** Whether there is one order in which all of this can have happened. */
-  verdict(): Verdict {
+  checkLinearizability(): Verdict {
     return checkFiles(this.recorder.operations());
   }
 
   /** The longest time in which no client was told of any version, within this stretch of time. */
   longestSilenceMs(from: number, to: number): number {
-    const moments = [from, ...this.toldAt.filter((at) => at > from && at < to), to];
+    const moments = [from, ...this.answeredAt.filter((at) => at > from && at < to), to];
     return Math.max(...moments.slice(1).map((at, place) => at - (moments[place] ?? at)));
   }
 
@@ -97,8 +97,8 @@ export class ClientHistory {
   }
 
   private note(file: string, version: number): void {
-    this.told.set(file, Math.max(version, this.told.get(file) ?? 0));
-    this.toldAt.push(performance.now());
+    this.knownVersions.set(file, Math.max(version, this.knownVersions.get(file) ?? 0));
+    this.answeredAt.push(performance.now());
   }
 }
 

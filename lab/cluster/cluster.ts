@@ -31,12 +31,12 @@ export const quickElections: readonly string[] = [
 ];
 
 /** Longer timers than usual: on a busy machine no server should campaign without a cause. */
-export const patientElections: readonly string[] = [
+export const slowElections: readonly string[] = [
   ...['--election-min-ms', '1000', '--election-max-ms', '2000'],
 ];
 
 /** How long servers may take on a busy machine for what is not judged, such as their start. */
-export const PATIENCE_MS = 60_000;
+export const LONG_TIMEOUT_MS = 60_000;
 
 const cleanups: (() => void)[] = [];
 
@@ -96,11 +96,11 @@ export class Cluster extends LocalCluster<Program> {
     return Cluster.prepare(size, flags, { durable: true });
   }
 
-  /** A cluster whose servers answer. If all of them are started on directories, it is also {@link founded}. */
+  /** A cluster whose servers answer. If all of them are started on directories, it is also {@link waitForVoters}. */
   static async start(size: number, { flags, up, ...options }: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(size, flags, options);
     await Promise.all((up ?? cluster.ids).map((id) => cluster.startServer(id)));
-    if (options.durable === true && up === undefined) await cluster.founded();
+    if (options.durable === true && up === undefined) await cluster.waitForVoters();
     return cluster;
   }
 
@@ -219,14 +219,14 @@ export class Cluster extends LocalCluster<Program> {
    * Waits until the servers are voters. A server that starts late, or is killed before it has stored the
    * founding entry, is a learner for a while, and until then the cluster survives one failure less than its size says.
    */
-  async founded(ids = this.running): Promise<void> {
+  async waitForVoters(ids = this.running): Promise<void> {
     await until(
       'all servers are voters',
       async () => {
         const views = await Promise.all(ids.map((id) => this.status(id)));
         return views.every(({ standing }) => standing !== 'founder' && standing !== 'learner');
       },
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
   }
 

@@ -22,7 +22,7 @@ interface LoadOptions {
   /** A client pauses for up to this long between two operations. @default 8 */
   readonly pauseMsMax?: number;
   /** A client gives an operation up after this long. @default 4000 */
-  readonly patienceMs?: number;
+  readonly deadlineMs?: number;
 }
 
 /**
@@ -40,7 +40,7 @@ export class DurableLoad {
   private constructor(
     private readonly cluster: Cluster,
     prng: Prng,
-    { clients = 4, files = 5, contentBytes = 0, pauseMsMax = 8, patienceMs = 4_000 }: LoadOptions,
+    { clients = 4, files = 5, contentBytes = 0, pauseMsMax = 8, deadlineMs = 4_000 }: LoadOptions,
   ) {
     this.files = Array.from({ length: files }, (_, file) => `file ${file}`);
     this.padding = 'x'.repeat(contentBytes);
@@ -49,7 +49,7 @@ export class DurableLoad {
     this.runner = new LoadRunner(cluster, {
       clients,
       pauseMsMax,
-      deadlineMs: patienceMs,
+      deadlineMs,
       acknowledged,
       prng,
     });
@@ -83,7 +83,7 @@ export class DurableLoad {
   }
 
   /** Writes a file that names this block, and that no client changes; part of the history. */
-  async keep(file: string, hash: string): Promise<void> {
+  async writeFixedFile(file: string, hash: string): Promise<void> {
     const client = this.newClient(Math.random);
     await this.history
       .update('keeper', file, hash, (version, hashes) => client.updateFile(file, version, hashes))
@@ -106,10 +106,10 @@ export class DurableLoad {
    * Ends the clients and judges: the history is linearizable, no version ever went back, every acknowledged update is there,
    * and all servers, all of which must be up, have the same.
    */
-  async judge(): Promise<void> {
+  async verify(): Promise<void> {
     await this.end();
     const map = await this.lastMap();
-    const verdict = this.history.verdict();
+    const verdict = this.history.checkLinearizability();
     expect(verdict.ok, `the history is linearizable: ${JSON.stringify(verdict, null, 1)}`).to.equal(true);
     expect(this.cluster.running, `servers that run; ${this.cluster.stderr}`).to.deep.equal(this.cluster.ids);
     for (const id of this.cluster.ids) await this.hasAll(id, map);

@@ -13,14 +13,14 @@ const ANSWER_MS = 10_000;
 /** Sends bytes as they are and returns the answer, as soon as all of it is there or the connection is closed. */
 export async function send(port: number, bytes: string | Buffer): Promise<HttpAnswer> {
   const connection = connectRaw(port, bytes);
-  const whole = new Promise<void>((resolve) => {
+  const complete = new Promise<void>((resolve) => {
     connection.socket.on('data', () => {
-      if (isWhole(connection.received())) resolve();
+      if (isComplete(connection.received())) resolve();
     });
   });
   try {
     await within(
-      Promise.race([whole, connection.closed]),
+      Promise.race([complete, connection.closed]),
       ANSWER_MS,
       'an answer, or the end of the connection',
     );
@@ -56,7 +56,7 @@ export function faultCodeOf({ body }: HttpAnswer): number | undefined {
 /** A whole request that asks for nothing but a sign of life. */
 export const ping = post(callXml('surfstore.ping'));
 
-function isWhole(received: string): boolean {
+function isComplete(received: string): boolean {
   const { head, body, length } = split(received);
   return head !== undefined && length !== undefined && body.length >= length;
 }

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { request, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { Prng } from '../sim/prng.js';
-import { PATIENCE_MS, type Cluster } from './cluster.js';
+import { LONG_TIMEOUT_MS, type Cluster } from './cluster.js';
 import { LoadRunner } from './loadRunner.js';
 import { until } from './waiting.js';
 
@@ -26,7 +26,7 @@ export class KeyLoad {
     this.runner = new LoadRunner(cluster, {
       clients,
       pauseMsMax: 20,
-      deadlineMs: PATIENCE_MS,
+      deadlineMs: LONG_TIMEOUT_MS,
       acknowledged,
       prng,
     });
@@ -38,7 +38,7 @@ export class KeyLoad {
   }
 
   progress(writes: number): Promise<void> {
-    return this.runner.progress(writes, PATIENCE_MS);
+    return this.runner.progress(writes, LONG_TIMEOUT_MS);
   }
 
   /** Requires that this server's own copy has, or soon gets, every item acknowledged so far, and no item twice. */
@@ -53,7 +53,7 @@ export class KeyLoad {
           const items = response.status === 200 ? (JSON.parse(response.text) as string[]) : [];
           return items.includes(last) && items;
         },
-        PATIENCE_MS,
+        LONG_TIMEOUT_MS,
       );
       expect(held, `the items of client ${client} on server ${id}`).to.include.members(wanted);
       expect(new Set(held).size, `different items of client ${client} on server ${id}`).to.equal(held.length);
@@ -76,7 +76,7 @@ export class KeyLoad {
       method: body === undefined ? 'GET' : 'POST',
       headers: { 'Content-Type': 'application/json' },
       agent: false,
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(LONG_TIMEOUT_MS),
     });
     // An error after the response has begun ends its body, too.
     call.on('error', () => undefined).end(body);

@@ -43,7 +43,7 @@ export class KillRounds {
   async round(kind: Victims = this.prng.pick(this.possible)): Promise<Round> {
     const { cluster, load, prng } = this;
     const killed = await this.choose(kind);
-    const outageUpdates = this.drawOutage(killed.length);
+    const outageUpdates = this.chooseOutage(killed.length);
     const before = load.figures.acknowledged;
     let servedFrom = performance.now();
     await cluster.kill(...killed);
@@ -87,7 +87,7 @@ export class KillRounds {
     }
   }
 
-  private drawOutage(killed: number): number {
+  private chooseOutage(killed: number): number {
     if (!this.isMajority(this.cluster.ids.length - killed) || this.prng.chance(0.3)) return 0;
     return this.prng.chance(0.3) ? this.options.longOutageUpdates : this.prng.between(1, 30);
   }

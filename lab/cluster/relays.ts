@@ -4,9 +4,9 @@ import { freePorts } from './ports.js';
 import { ProxyMesh } from './proxyMesh.js';
 
 /** By this method a follower asks a leader, whose connection closed, whether it is there. */
-const QUESTION = 'surfstore.isCrashed';
+const PROBE_METHOD = 'surfstore.isCrashed';
 /** Requests that a relay remembers. */
-const PASSED_MAX = 40;
+const RECENT_REQUESTS_MAX = 40;
 /** Bytes that left for a socket are read at the other end after this long, even where cores are scarce. */
 const ARRIVAL_MS = 5;
 
@@ -14,7 +14,7 @@ const ARRIVAL_MS = 5;
 type Direction = 'request' | 'answer';
 
 /** A request, or a piece of a large one, that came to a relay. */
-interface Passage {
+interface RelayedRequest {
   /** In milliseconds of the wall clock. */
   readonly at: number;
   readonly isTorn: boolean;
@@ -23,7 +23,7 @@ interface Passage {
 /** One connection through a relay: what one end does is done to the other, reset for reset and FIN for FIN. */
 class RelayedConnection {
   /** Whether a follower asks over it if its leader is there. */
-  isQuestion = false;
+  isProbe = false;
   private last: Direction | null = null;
   private upstream: Socket | undefined;
   private isEnding = false;
@@ -35,7 +35,7 @@ class RelayedConnection {
 
   /** Whether a whole answer was the last that came through, as far as a relay can know. */
   get isBetweenMessages(): boolean {
-    return this.last === 'answer' && !this.isEnding && !this.isQuestion;
+    return this.last === 'answer' && !this.isEnding && !this.isProbe;
   }
 
   open(target: number): void {
@@ -70,7 +70,7 @@ class RelayedConnection {
   }
 
   private pump(source: Socket, target: Socket, direction: Direction): void {
-    source.on('data', (bytes: Buffer) => this.carry(bytes, source, target, direction));
+    source.on('data', (bytes: Buffer) => this.forward(bytes, source, target, direction));
     source.on('end', () => this.relay.afterHold(() => target.end()));
     source.on('error', () => undefined);
     source.once('close', (hadError) =>
@@ -82,17 +82,17 @@ class RelayedConnection {
     );
   }
 
-  private carry(bytes: Buffer, source: Socket, target: Socket, direction: Direction): void {
+  private forward(bytes: Buffer, source: Socket, target: Socket, direction: Direction): void {
     if (this.isEnding) return;
-    if (this.last === null && bytes.includes(QUESTION)) {
-      this.isQuestion = true;
-      if (this.relay.takesQuestion()) {
+    if (this.last === null && bytes.includes(PROBE_METHOD)) {
+      this.isProbe = true;
+      if (this.relay.countProbe()) {
         this.reset();
         return;
       }
     }
     this.last = direction;
-    const isTorn = !this.isQuestion && bytes.length > 1 && this.relay.tears(direction);
+    const isTorn = !this.isProbe && bytes.length > 1 && this.relay.shouldTruncate(direction);
     if (direction === 'request') this.relay.note({ at: Date.now(), isTorn });
     if (isTorn) {
       this.isEnding = true;
@@ -115,13 +115,13 @@ class Relay {
   /** How often the server asked whether the other, its leader, is there. */
   questions = 0;
   /** The last requests, the newest last. */
-  readonly passed: Passage[] = [];
+  readonly recentRequests: RelayedRequest[] = [];
   private readonly connections = new Set<RelayedConnection>();
   private readonly held: (() => void)[] = [];
   private server: Server | undefined;
   private isHeld = false;
-  private torn: Direction | null = null;
-  private isQuestionReset = false;
+  private truncated: Direction | null = null;
+  private resetsNextProbe = false;
 
   private constructor(
     readonly port: number,
@@ -133,7 +133,7 @@ class Relay {
     // An ephemeral port could be taken by another socket while the relay refuses connections.
     const [port = 0] = await freePorts(1);
     const relay = new Relay(port, target);
-    await relay.admit();
+    await relay.listen();
     return relay;
   }
 
@@ -157,7 +157,7 @@ class Relay {
   }
 
   /** New connections are taken again. */
-  async admit(): Promise<void> {
+  async listen(): Promise<void> {
     if (this.server !== undefined) return;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (client) => {
       const connection = new RelayedConnection(client, this);
@@ -185,17 +185,17 @@ class Relay {
   }
 
   /** The next message of this direction arrives only in part, then its connection is reset. */
-  tearNext(direction: Direction | null): void {
-    this.torn = direction;
+  truncateNext(direction: Direction | null): void {
+    this.truncated = direction;
   }
 
-  get isTearing(): boolean {
-    return this.torn !== null;
+  get isTruncationPending(): boolean {
+    return this.truncated !== null;
   }
 
   /** The next connection over which a leader is asked if it is there is reset before it gets there. */
-  resetNextQuestion(isReset: boolean): void {
-    this.isQuestionReset = isReset;
+  resetNextProbe(isReset: boolean): void {
+    this.resetsNextProbe = isReset;
   }
 
   close(): void {
@@ -214,22 +214,22 @@ class Relay {
   }
 
   /** Whether this message is the one to be torn. */
-  tears(direction: Direction): boolean {
-    if (this.torn !== direction) return false;
-    this.torn = null;
+  shouldTruncate(direction: Direction): boolean {
+    if (this.truncated !== direction) return false;
+    this.truncated = null;
     return true;
   }
 
-  note(passage: Passage): void {
-    this.passed.push(passage);
-    if (this.passed.length > PASSED_MAX) this.passed.shift();
+  note(passage: RelayedRequest): void {
+    this.recentRequests.push(passage);
+    if (this.recentRequests.length > RECENT_REQUESTS_MAX) this.recentRequests.shift();
   }
 
   /** Counts a question; whether its connection is to be reset. */
-  takesQuestion(): boolean {
+  countProbe(): boolean {
     this.questions += 1;
-    const isReset = this.isQuestionReset;
-    this.isQuestionReset = false;
+    const isReset = this.resetsNextProbe;
+    this.resetsNextProbe = false;
     return isReset;
   }
 

@@ -81,7 +81,7 @@ export class SteadyWrites {
   }
 
   /** The clients start no more writes until they are called again. */
-  rest(): void {
+  pause(): void {
     if (this.wake !== undefined) return;
     this.awake = new Promise((resolve) => (this.wake = resolve));
     this.lastAt = null;
@@ -104,7 +104,7 @@ export class SteadyWrites {
    *
    * @throws Error that names what is missing
    */
-  async judge(): Promise<void> {
+  async verify(): Promise<void> {
     await this.end();
     const reader = this.runner.newClient({});
     for (const file of this.files.keys()) await this.settle(reader, file);

@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import type { Prng } from '../sim/prng.js';
-import { damages } from './backupCorruptions.js';
-import { atEnd, Cluster, PATIENCE_MS, patientElections, temporaryFolder } from '../cluster/cluster.js';
+import { corruptions } from './backupCorruptions.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
 import { LoadRunner } from '../cluster/loadRunner.js';
 import { type ExitStatus, surfstore } from '../cluster/program.js';
 import { timed, until, within } from '../cluster/waiting.js';
@@ -49,9 +49,9 @@ export class BackupRun {
   ) {}
 
   static async run(options: BackupOptions): Promise<{ figures: Partial<BackupFigures>; problems: string[] }> {
-    const common = { durable: true, main: options.main, startMs: PATIENCE_MS };
-    const old = await Cluster.start(3, { ...common, flags: patientElections });
-    const run = new BackupRun(options, old, await Cluster.prepare(5, patientElections, common));
+    const common = { durable: true, main: options.main, startMs: LONG_TIMEOUT_MS };
+    const old = await Cluster.start(3, { ...common, flags: slowElections });
+    const run = new BackupRun(options, old, await Cluster.prepare(5, slowElections, common));
     await run.play().catch((error: unknown) => run.problems.push(String(error)));
     return { figures: run.figures, problems: run.problems };
   }
@@ -68,23 +68,23 @@ export class BackupRun {
     const history = namesOfLoad(await clientsOf(old).files.getFileInfoMap());
     await old.kill(...old.ids);
 
-    await this.tryDamaged(file);
+    await this.tryCorrupted(file);
     await this.restore(file);
     const clients = clientsOf(restored);
     const names = namesOfLoad(await clients.files.getFileInfoMap());
     this.figures.writes = [before.length, names.length, sent];
-    this.demand(
+    this.expect(
       isDeepStrictEqual(names, history.slice(0, names.length)),
       'the state is a prefix of the history',
     );
     const kept = new Set(names);
-    this.demand(
+    this.expect(
       before.every((name) => kept.has(name)),
       'it has all that was acknowledged before the save',
     );
-    this.demand(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
+    this.expect(names.length <= sent && names.length < history.length, 'it has nothing from after the save');
     for (const [key, value] of keys)
-      this.demand((await clients.keys.get(key)) === value, `${key} is restored`);
+      this.expect((await clients.keys.get(key)) === value, `${key} is restored`);
 
     await this.withoutTwoServers(folder);
     await this.tryOldServers(file);
@@ -105,7 +105,7 @@ export class BackupRun {
   private async saveUnder(load: Load): Promise<{ file: string; before: string[]; sent: number }> {
     const { old } = this;
     await load.progress();
-    const leader = await old.leader(PATIENCE_MS);
+    const leader = await old.leader(LONG_TIMEOUT_MS);
     const config = join(temporaryFolder(), 'leader-first.txt');
     const lines = [leader, ...old.others(leader)].map((id, at) => `metadata${at}: ${old.addresses[id]}\n`);
     writeFileSync(config, `M: 3\n${lines.join('')}`);
@@ -120,14 +120,16 @@ export class BackupRun {
     return { file, before, sent };
   }
 
-  private async tryDamaged(file: string): Promise<void> {
+  private async tryCorrupted(file: string): Promise<void> {
     const { restored, options } = this;
-    const whole = readFileSync(file);
+    const intact = readFileSync(file);
     const copy = join(dirname(file), 'damaged.jsonl');
     const target = temporaryFolder();
     this.figures.damagedRefused = 0;
-    for (const [what, damage] of options.prng.shuffle(Object.entries(damages)).slice(0, options.damaged)) {
-      writeFileSync(copy, damage(whole));
+    for (const [what, corrupt] of options.prng
+      .shuffle(Object.entries(corruptions))
+      .slice(0, options.damaged)) {
+      writeFileSync(copy, corrupt(intact));
       const outcomes = [
         await this.command('backup', 'check', copy),
         await this.command('backup', 'restore', copy, restored.configFile, 'all', '--data-dir', target),
@@ -135,7 +137,7 @@ export class BackupRun {
       const isRefused =
         outcomes.every(({ status, stderr }) => status === 1 && /^.*damaged\.jsonl is .*\n$/.test(stderr)) &&
         readdirSync(target).length === 0;
-      this.demand(isRefused, `a backup that ${what} is refused in one line`);
+      this.expect(isRefused, `a backup that ${what} is refused in one line`);
       if (isRefused) this.figures.damagedRefused += 1;
     }
   }
@@ -149,26 +151,26 @@ export class BackupRun {
       this.must('backup', 'restore', file, restored.configFile, ...target),
     );
     this.figures.restoreMs = Math.round(tookMs);
-    const flags = [...patientElections, ...(options.joins ? ['--join'] : [])];
+    const flags = [...slowElections, ...(options.joins ? ['--join'] : [])];
     await Promise.all(restored.ids.map((id) => restored.startServer(id, flags)));
-    await restored.founded();
-    const isWhole = async (): Promise<boolean> =>
+    await restored.waitForVoters();
+    const isComplete = async (): Promise<boolean> =>
       (await this.command('blocks', 'verify', restored.configFile)).status === 0;
-    await until('every server has its blocks', isWhole, COMMAND_MS);
+    await until('every server has its blocks', isComplete, COMMAND_MS);
   }
 
   /** Five servers survive what three did not, the loss of the restored one included. */
   private async withoutTwoServers(folder: string): Promise<void> {
     const { restored } = this;
     await restored.kill(0, 1);
-    this.demand(
+    this.expect(
       await clientsOf(restored).files.updateFile('.gone', 1, ['0']),
       'three of five accept a write',
     );
     const copy = temporaryFolder();
     await this.must('sync', restored.addresses[2] ?? '', copy, '--tree');
     const [original, synced] = [contentOf(folder), contentOf(copy)];
-    this.demand(isDeepStrictEqual(original, synced), 'the synced folder comes back byte for byte');
+    this.expect(isDeepStrictEqual(original, synced), 'the synced folder comes back byte for byte');
     this.figures.syncedFiles = synced.size;
   }
 
@@ -182,27 +184,27 @@ export class BackupRun {
       '--data-dir',
       old.dataDir(0),
     );
-    this.demand(status === 2 && stderr.includes('belongs to a cluster of'), 'five servers refuse an old one');
+    this.expect(status === 2 && stderr.includes('belongs to a cluster of'), 'five servers refuse an old one');
     await restored.kill(...restored.running);
     old.wipe(0);
     old.wipe(1);
     await this.must('backup', 'restore', file, old.configFile, '0', '--data-dir', old.dataDir(0));
-    await Promise.all([0, 1].map((id) => old.startServer(id, [...patientElections, '--join'])));
-    await old.founded();
+    await Promise.all([0, 1].map((id) => old.startServer(id, [...slowElections, '--join'])));
+    await old.waitForVoters();
     await old.restart(2);
     await until(
       'the old server is refused',
       () => old.process(2).stderr.includes('another cluster'),
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     const { files } = clientsOf(old);
     await files.updateFile('.new', 1, ['0']);
     const [, count] = this.figures.writes ?? [];
-    this.demand(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
-    this.demand((await old.version(2, '.new')) === 0, 'the old server gets nothing');
+    this.expect(namesOfLoad(await files.getFileInfoMap()).length === count, 'the old server adds nothing');
+    this.expect((await old.version(2, '.new')) === 0, 'the old server gets nothing');
   }
 
-  private demand(holds: boolean, what: string): void {
+  private expect(holds: boolean, what: string): void {
     if (!holds) this.problems.push(`not true: ${what}`);
   }
 
@@ -232,7 +234,7 @@ class Load {
     private readonly clients: number,
   ) {
     const acknowledged = (): number => this.acknowledged.length;
-    this.runner = new LoadRunner(cluster, { clients, deadlineMs: PATIENCE_MS, acknowledged });
+    this.runner = new LoadRunner(cluster, { clients, deadlineMs: LONG_TIMEOUT_MS, acknowledged });
     const client = this.runner.newClient({});
     this.runner.start(() => async () => {
       const name = `${LOAD}${(this.sent += 1)}`;
@@ -242,7 +244,7 @@ class Load {
   }
 
   progress(): Promise<void> {
-    return this.runner.progress(10 * this.clients, PATIENCE_MS);
+    return this.runner.progress(10 * this.clients, LONG_TIMEOUT_MS);
   }
 
   end(): Promise<void> {
@@ -257,7 +259,7 @@ function namesOfLoad(files: ReadonlyMap<string, unknown>): string[] {
 
 function clientsOf({ ports }: Cluster): { files: SurfStoreClient; keys: KeyValueClient } {
   const servers = ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
-  const options = { servers, deadlineMs: PATIENCE_MS };
+  const options = { servers, deadlineMs: LONG_TIMEOUT_MS };
   const clients = { files: new SurfStoreClient(options), keys: new KeyValueClient(options) };
   atEnd(() => Object.values(clients).forEach((client) => client.close()));
   return clients;

@@ -4,7 +4,7 @@ import {
   atEnd,
   Cluster,
   ELECTION_MS,
-  PATIENCE_MS,
+  LONG_TIMEOUT_MS,
   stopEverything,
   type PeerRoute,
 } from '../cluster/cluster.js';
@@ -121,14 +121,14 @@ interface Block {
 }
 
 async function loseLeaders(servers: number, loss: Loss, { count, main, result, prng }: Block): Promise<void> {
-  const options = { main, durable: loss === 'kill', flags: roleLogFlags, startMs: PATIENCE_MS };
+  const options = { main, durable: loss === 'kill', flags: roleLogFlags, startMs: LONG_TIMEOUT_MS };
   const cluster = await Cluster.start(servers, options);
-  await cluster.heal(PATIENCE_MS);
+  await cluster.heal(LONG_TIMEOUT_MS);
   const roles = new RoleLog(cluster);
   const writes = await SteadyWrites.start(cluster, prng.fork(servers));
   for (let done = 0; done < count; done += 1) {
-    const leader = await cluster.heal(PATIENCE_MS);
-    await writes.progress(FLOWING_WRITES, PATIENCE_MS);
+    const leader = await cluster.heal(LONG_TIMEOUT_MS);
+    await writes.progress(FLOWING_WRITES, LONG_TIMEOUT_MS);
     const termBefore = roles.highestTerm;
     // Heartbeats and timers are at a random point of their cycle.
     await sleep(prng.between(0, 300));
@@ -138,16 +138,16 @@ async function loseLeaders(servers: number, loss: Loss, { count, main, result, p
     const { at } = await until(
       'another server leads',
       () => roles.since(lostAt).find(({ role, server }) => role === 'leader' && server !== leader),
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
-    await writes.progress(FLOWING_WRITES, PATIENCE_MS);
+    await writes.progress(FLOWING_WRITES, LONG_TIMEOUT_MS);
     const gapMs = writes.takeLongestGapMs();
     if (loss === 'kill') await cluster.restart(leader);
     if (loss === 'stop') cluster.process(leader).signal('SIGCONT');
-    await cluster.heal(PATIENCE_MS);
+    await cluster.heal(LONG_TIMEOUT_MS);
     result.add({ replacedMs: at - lostAt, gapMs, terms: roles.highestTerm - termBefore });
   }
-  await writes.judge();
+  await writes.verify();
   writes.close();
 }
 
@@ -170,8 +170,8 @@ async function idleRates(servers: number, main: string | undefined): Promise<num
     atEnd(() => before.forEach((proxy) => proxy.close()));
     return (_from, to) => portOf(before[to]);
   };
-  const cluster = await Cluster.start(servers, { main, routes, startMs: PATIENCE_MS });
-  await cluster.heal(PATIENCE_MS);
+  const cluster = await Cluster.start(servers, { main, routes, startMs: LONG_TIMEOUT_MS });
+  await cluster.heal(LONG_TIMEOUT_MS);
   await pause();
   const counted = before.map(({ requests }) => requests);
   const { tookMs } = await timed(() => sleep(IDLE_MS));

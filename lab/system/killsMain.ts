@@ -46,7 +46,7 @@ try {
     rounds.push(round);
     say(progressOf(round));
   }
-  await load.judge();
+  await load.verify();
 } catch (error) {
   violation = error instanceof Error ? error.message : String(error);
 }
@@ -65,7 +65,7 @@ const summary = {
   silenceMsMaxAfterRestart: longest(rounds.filter((round) => !majorityStayed(round))),
   violation,
 };
-say(verdictOf());
+say(resultText());
 say(JSON.stringify(summary));
 process.exitCode = violation === null ? 0 : 1;
 await load.end().catch(() => undefined);
@@ -82,7 +82,7 @@ function progressOf({ victims, killed, outageUpdates, silenceMs }: Round): strin
   ].join('  ');
 }
 
-function verdictOf(): string {
+function resultText(): string {
   const rows: readonly (readonly [string, string | number])[] = [
     ['kills', `${summary.kills} in ${summary.rounds} rounds, ${summary.seconds} s, seed ${flags.seed}`],
     [

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { Cluster, PATIENCE_MS, temporaryFolder } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../cluster/cluster.js';
 import { Program, root } from '../cluster/program.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 import { until, within } from '../cluster/waiting.js';
@@ -77,13 +77,13 @@ export async function runLanguages(
   main: string | undefined,
   report: (result: LanguageResult) => void,
 ): Promise<void> {
-  const cluster = await Cluster.prepare(1, [], { main, startMs: PATIENCE_MS });
-  const [secrets, stranger, token] = [new ClusterSecrets(cluster), new ClusterSecrets(cluster), newToken()];
-  await stranger.certs();
+  const cluster = await Cluster.prepare(1, [], { main, startMs: LONG_TIMEOUT_MS });
+  const [secrets, unrelated, token] = [new ClusterSecrets(cluster), new ClusterSecrets(cluster), newToken()];
+  await unrelated.certs();
   for (const flags of [[], ['--new-ca'], ['--renew']]) await secrets.certs(...flags);
   secrets.copyTo(0, [`peer ${newToken()}`, `write ${token}`]);
   const server = await cluster.startServer(0, secrets.flagsOf(0));
-  await until('the server leads', () => server.stderr.includes('this server leads'), PATIENCE_MS);
+  await until('the server leads', () => server.stderr.includes('this server leads'), LONG_TIMEOUT_MS);
   const cases = [
     { what: 'its token and authority', env: {}, expected: /^0 1\n$/ },
     {
@@ -91,7 +91,7 @@ export async function runLanguages(
       env: { SURFSTORE_TOKEN: newToken() },
       expected: /^[1-9].*(?:401|notAllowed|Unauthorized|Authorization)/s,
     },
-    { what: 'another authority', env: { SURFSTORE_CA: stranger.ca }, expected: /^[1-9].*certificat/is },
+    { what: 'another authority', env: { SURFSTORE_CA: unrelated.ca }, expected: /^[1-9].*certificat/is },
   ];
   for (const { name, packages, prepare } of languages) {
     const command = prepare();
@@ -104,7 +104,7 @@ export async function runLanguages(
       const client = new Program([...command, `localhost:${cluster.port(0)}`, `${name}.txt`], {
         env: { SURFSTORE_TOKEN: token, SURFSTORE_CA: secrets.ca, ...env },
       });
-      const status = await within(client.closed, 2 * PATIENCE_MS, `the end of the client in ${name}`);
+      const status = await within(client.closed, 2 * LONG_TIMEOUT_MS, `the end of the client in ${name}`);
       const outcome = `${status} ${client.stdout}${status === 0 ? '' : client.stderr}`;
       if (!expected.test(outcome)) problems.push(`with ${what}: exit code and output are ${outcome}`);
     }

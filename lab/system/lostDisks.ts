@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../src/raft/config.js';
 import { Prng } from '../sim/prng.js';
 import { copyDataDir } from '../cluster/dataCopies.js';
-import { Cluster, PATIENCE_MS, quickElections, temporaryFolder } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, quickElections, temporaryFolder } from '../cluster/cluster.js';
 import { UniqueWrites } from '../cluster/uniqueWrites.js';
 import { until } from '../cluster/waiting.js';
 import { Partition } from './partition.js';
@@ -11,13 +11,13 @@ import { get, isReady, versionsAt } from './probes.js';
 const ROUNDS = 2;
 const SETTLE_MS = 30_000;
 /** Longer than an election takes. */
-const TEMPTATION_MS_MAX = 2_500;
+const ELECTION_WINDOW_MS_MAX = 2_500;
 
 export interface LostDisksRun {
   readonly seed: number;
   readonly acknowledged: number;
   /** The actions of the run. */
-  readonly story: string;
+  readonly actions: string;
   readonly violation: string | null;
 }
 
@@ -27,7 +27,7 @@ export interface LostDisksRun {
  * be lost, whichever server comes back first.
  */
 export class LostDisks {
-  private readonly story: string[] = [];
+  private readonly actions: string[] = [];
   private readonly partition: Partition;
 
   private constructor(
@@ -45,13 +45,13 @@ export class LostDisks {
       flags: quickElections,
       durable: true,
       main,
-      startMs: PATIENCE_MS,
+      startMs: LONG_TIMEOUT_MS,
     });
     const writes = new UniqueWrites(cluster, prng.fork(1));
     const disks = new LostDisks(cluster, prng.fork(2), writes);
     const violation = await disks.play().catch((error: unknown) => String(error));
-    const story = `${servers} servers: ${disks.story.join(', ')}`;
-    return { seed, acknowledged: writes.acknowledged.length, story, violation };
+    const actions = `${servers} servers: ${disks.actions.join(', ')}`;
+    return { seed, acknowledged: writes.acknowledged.length, actions, violation };
   }
 
   /** The loss that was found, or null. @throws Error when the cluster does not serve its clients again */
@@ -82,10 +82,10 @@ export class LostDisks {
     await this.takeAway(behind);
     await writes.progress(prng.between(5, 30));
     await cluster.kill(...damaged);
-    for (const id of damaged) this.damage(id, copies.get(id));
+    for (const id of damaged) this.loseDisk(id, copies.get(id));
     await this.takeAway(rest);
     for (const id of prng.shuffle([...damaged, ...behind])) await this.bringBack(id);
-    await sleep(prng.between(0, TEMPTATION_MS_MAX));
+    await sleep(prng.between(0, ELECTION_WINDOW_MS_MAX));
     for (const id of prng.shuffle(rest)) {
       await this.bringBack(id);
       await sleep(prng.between(0, 300));
@@ -101,26 +101,26 @@ export class LostDisks {
     return folder;
   }
 
-  private damage(id: number, copy: string | undefined): void {
+  private loseDisk(id: number, copy: string | undefined): void {
     this.cluster.wipe(id);
     if (copy !== undefined) copyDataDir(copy, this.cluster.dataDir(id));
-    this.tell(copy === undefined ? 'emptied' : 'set back', [id]);
+    this.record(copy === undefined ? 'emptied' : 'set back', [id]);
   }
 
   private async takeAway(ids: readonly number[]): Promise<void> {
     const isKilled = this.prng.chance(0.5);
     await (isKilled ? this.cluster.kill(...ids) : this.partition.cutOff(ids));
-    this.tell(isKilled ? 'killed' : 'cut off', ids);
+    this.record(isKilled ? 'killed' : 'cut off', ids);
   }
 
   private async bringBack(id: number): Promise<void> {
     if (!this.cluster.running.includes(id)) await this.cluster.restart(id);
     await this.partition.reconnect(id);
-    this.tell('back', [id]);
+    this.record('back', [id]);
   }
 
-  private tell(what: string, ids: readonly number[]): void {
-    this.story.push(`${ids.join('+')} ${what}`);
+  private record(what: string, ids: readonly number[]): void {
+    this.actions.push(`${ids.join('+')} ${what}`);
   }
 
   /** Waits until all servers are there and have what the others have; returns what was lost by then, or null. */

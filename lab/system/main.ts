@@ -7,10 +7,10 @@ import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
-import { runCrowds } from './crowd.js';
+import { runHandshakeBursts } from './handshakeBurst.js';
 import { measureFailover } from './failover.js';
 import { Printer } from './figures.js';
-import { rollingRestarts } from './handover.js';
+import { rollingRestarts } from './rollingRestarts.js';
 import { runLanguages } from './languages.js';
 import { falseElections, NoiseRun, noiseTable } from './noise.js';
 import { LostDisks, type LostDisksRun } from './lostDisks.js';
@@ -145,7 +145,7 @@ command('lost-disks', 'disks emptied or replaced by older copies while others ar
       const result = await LostDisks.run(run, main);
       results.push(result);
       process.stdout.write(
-        `seed ${run}  ${result.story}\n    ${result.acknowledged} acknowledged  ${result.violation ?? 'nothing lost'}\n`,
+        `seed ${run}  ${result.actions}\n    ${result.acknowledged} acknowledged  ${result.violation ?? 'nothing lost'}\n`,
       );
       await stopEverything();
     }
@@ -255,7 +255,7 @@ command('crowd', 'handshakes of TLS that reach the leader at once: all are answe
   .option('--handshakes <n>', 'how many come at once', wholeNumber, 1_000)
   .option('--rounds <n>', 'how often they come', wholeNumber, 5)
   .action(async (flags: Flags & { handshakes: number; rounds: number }) => {
-    const { figures, problems } = await runCrowds(flags);
+    const { figures, problems } = await runHandshakeBursts(flags);
     finish(problems, figures);
   });
 

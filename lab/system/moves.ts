@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
-import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { DurableLoad } from '../cluster/durableLoad.js';
 import { until } from '../cluster/waiting.js';
 import { get, isReady } from './probes.js';
 
 const BLOCKS = 20;
 /** A server that could not fetch a block tries again after a minute. */
-const BLOCKS_BACK_MS = 3 * PATIENCE_MS;
+const BLOCKS_BACK_MS = 3 * LONG_TIMEOUT_MS;
 
 interface MovesOptions {
   readonly servers: number;
@@ -40,22 +40,22 @@ export async function runMoves(
   { servers, clients, moves, prng, main }: MovesOptions,
   report: (move: Move) => void,
 ): Promise<Figures> {
-  const cluster = await Cluster.start(servers, { durable: true, main, startMs: PATIENCE_MS });
+  const cluster = await Cluster.start(servers, { durable: true, main, startMs: LONG_TIMEOUT_MS });
   await untilReady(cluster, cluster.ids);
-  const load = await DurableLoad.start(cluster, prng.fork(1), { clients, patienceMs: PATIENCE_MS });
+  const load = await DurableLoad.start(cluster, prng.fork(1), { clients, deadlineMs: LONG_TIMEOUT_MS });
   const blocks = await storeBlocks(cluster, load);
   for (const server of prng.shuffle(cluster.ids).slice(0, moves)) {
     const hasLed = (await cluster.leaders()).includes(server);
     const begunAt = performance.now();
     await replace(cluster, server, prng.shuffle(cluster.others(server)));
     const endedAt = performance.now();
-    await load.progress(clients, PATIENCE_MS);
+    await load.progress(clients, LONG_TIMEOUT_MS);
     const longestSilenceMs = Math.round(load.longestSilenceMs(begunAt, performance.now()));
     const fetched = await blocksOnceComplete(cluster, server);
     report({ server, hasLed, tookMs: Math.round(endedAt - begunAt), longestSilenceMs, blocks: fetched });
     load.renewClients();
   }
-  await load.judge();
+  await load.verify();
   for (const [hash, content] of blocks) {
     const block = await cluster.call(0, 'getblock', [hash]);
     if (!(block instanceof Uint8Array) || !content.equals(block))
@@ -87,7 +87,7 @@ export async function untilReady(cluster: Cluster, ids: readonly number[]): Prom
     await until(
       `server ${id} is ready`,
       async () => (await isVoter()) && isReady(cluster.port(id)),
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
   }
 }
@@ -99,7 +99,7 @@ async function storeBlocks(cluster: Cluster, load: DurableLoad): Promise<Map<str
     const content = Buffer.from(`block ${number}`);
     const hash = createHash('sha256').update(content).digest('hex');
     await cluster.call(0, 'putblock', [content]);
-    await load.keep(`file of block ${number}`, hash);
+    await load.writeFixedFile(`file of block ${number}`, hash);
     blocks.set(hash, content);
   }
   return blocks;

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
-import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { startRelays, type Relays } from '../cluster/relays.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { Starvation } from '../cluster/starvation.js';
@@ -10,7 +10,7 @@ import { heavyKinds, lightKinds, NoiseMaker, noiseKinds, type NoiseKind } from '
 
 /** Noise within this time before an election may have led to it: the longest election timeout, and two elections. */
 const BEFORE_MS = 2_500;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 interface NoiseOptions {
   readonly servers: number;
@@ -92,7 +92,7 @@ export class NoiseRun {
     const cluster = await Cluster.prepare(servers, [...roleLogFlags, ...flags], {
       main,
       durable: true,
-      startMs: PATIENCE_MS,
+      startMs: LONG_TIMEOUT_MS,
       routes: async (ports) => {
         relays = await startRelays(ports);
         return relays.route;
@@ -100,29 +100,29 @@ export class NoiseRun {
     });
     if (relays === undefined) throw new Error('the cluster has no relays');
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
-    await cluster.heal(PATIENCE_MS);
+    await cluster.heal(LONG_TIMEOUT_MS);
     const writes = await SteadyWrites.start(cluster, prng.fork(0), { clients: 3, pauseMsMax: 60 });
     // Each server writes what the others know of its directory first: only then it is left alone.
-    const leader = await cluster.heal(PATIENCE_MS);
+    const leader = await cluster.heal(LONG_TIMEOUT_MS);
     const run = new NoiseRun(cluster, relays, writes, leader, options);
-    return run.toItsEnd();
+    return run.runToEnd();
   }
 
-  private async toItsEnd(): Promise<NoiseResult> {
+  private async runToEnd(): Promise<NoiseResult> {
     const watching = this.watch();
     let violation: string | null = null;
     try {
-      await (this.options.forMs === undefined ? this.eachKindOnce() : this.forSoLong(this.options.forMs));
+      await (this.options.forMs === undefined ? this.eachKindOnce() : this.injectFor(this.options.forMs));
       await this.writes.progress(10);
-      await this.cluster.heal(PATIENCE_MS);
-      this.look();
-      await this.writes.judge();
+      await this.cluster.heal(LONG_TIMEOUT_MS);
+      this.recordElections();
+      await this.writes.verify();
     } catch (error) {
       violation = error instanceof Error ? error.message : String(error);
     }
     this.isEnding = true;
     await watching;
-    this.look();
+    this.recordElections();
     this.writes.close();
     const changes = this.roles.since(this.beganAt);
     return {
@@ -151,18 +151,21 @@ export class NoiseRun {
     }
   }
 
-  private async forSoLong(ms: number): Promise<void> {
+  private async injectFor(ms: number): Promise<void> {
     const { prng, servers, refusalAtAll = false } = this.options;
     const endsAt = performance.now() + ms;
     const heavy: readonly NoiseKind[] = refusalAtAll ? [...heavyKinds, 'refusal at all'] : heavyKinds;
-    const mayBeAway = servers - majorityOf(servers);
+    const minority = servers - majorityOf(servers);
     // All lanes end when one fails: a lane that kept making noise would start servers that are never stopped.
     let failure: Error | undefined;
     const isOver = (): boolean => failure !== undefined || performance.now() >= endsAt;
-    const lanes = Array.from({ length: mayBeAway }, (_, lane) =>
+    const lanes = Array.from({ length: minority }, (_, lane) =>
       this.lane(heavy, [300, 2_000], prng.fork(10 + lane), isOver),
     );
-    lanes.push(this.lane(lightKinds, [50, 800], prng.fork(20), isOver), this.lulls(prng.fork(30), isOver));
+    lanes.push(
+      this.lane(lightKinds, [50, 800], prng.fork(20), isOver),
+      this.pauseWritesPeriodically(prng.fork(30), isOver),
+    );
     await Promise.all(
       lanes.map((lane) =>
         lane.catch(
@@ -187,10 +190,10 @@ export class NoiseRun {
   }
 
   /** Writes renew what followers know of their leader every few milliseconds: without them it depends on heartbeats. */
-  private async lulls(prng: Prng, isOver: () => boolean): Promise<void> {
+  private async pauseWritesPeriodically(prng: Prng, isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       await sleep(prng.between(3_000, 15_000));
-      this.writes.rest();
+      this.writes.pause();
       await sleep(prng.between(1_000, 6_000));
       this.writes.resume();
     }
@@ -198,13 +201,13 @@ export class NoiseRun {
 
   private async watch(): Promise<void> {
     while (!this.isEnding) {
-      await sleep(LOOK_MS);
-      this.look();
+      await sleep(POLL_MS);
+      this.recordElections();
     }
   }
 
   /** Writes down each new term at once, while it is known what the servers did before it. */
-  private look(): void {
+  private recordElections(): void {
     for (const { at, role, term, server } of this.roles.since(this.beganAt).toSorted((a, b) => a.at - b.at)) {
       if (role === 'leader' && term >= this.term) this.leader = server;
       if (role !== 'candidate' || term <= this.term) continue;
@@ -238,7 +241,7 @@ export class NoiseRun {
     return this.cluster.others(leader).map((id) => {
       const sent = relays
         .between(leader, id)
-        .passed.filter((passage) => passage.at <= at && passage.at > at - BEFORE_MS);
+        .recentRequests.filter((passage) => passage.at <= at && passage.at > at - BEFORE_MS);
       const times = sent
         .toReversed()
         .map((passage) => `${at - passage.at}${passage.isTorn ? ' (torn)' : ''}`);

@@ -88,7 +88,7 @@ export class NoiseMaker {
       case 'refusal at all':
         return this.withAll((ids) => this.refuse(ids, prng));
       case 'reset in a message':
-        return this.tear(prng);
+        return this.truncate(prng);
       case 'reset between messages':
         return this.endBetweenMessages('reset', prng);
       case 'idle close':
@@ -146,19 +146,19 @@ export class NoiseMaker {
   }
 
   /** A message of the leader, or an answer to it, arrives only in part, then both ends get a reset. */
-  private async tear(prng: Prng): Promise<void> {
+  private async truncate(prng: Prng): Promise<void> {
     const followers = this.chooseLinks(prng);
     const direction = prng.chance(0.5) ? 'request' : 'answer';
     const ways = followers.map((id) => this.relays.between(this.leader(), id));
-    for (const way of ways) way.tearNext(direction);
+    for (const way of ways) way.truncateNext(direction);
     this.note('reset in a message', `a ${direction} of the leader's link to ${followers.join(', ')}`);
     try {
-      await until('a message to be torn', () => ways.every((way) => !way.isTearing), MESSAGE_MS);
+      await until('a message to be torn', () => ways.every((way) => !way.isTruncationPending), MESSAGE_MS);
     } catch {
       // A server that is away has no messages.
       this.misses += 1;
     }
-    for (const way of ways) way.tearNext(null);
+    for (const way of ways) way.truncateNext(null);
   }
 
   private async endBetweenMessages(way: 'reset' | 'finish', prng: Prng): Promise<void> {
@@ -185,7 +185,7 @@ export class NoiseMaker {
     const back = ids.map((id) => this.relays.between(id, this.leader()));
     const asked = back.map(({ questions }) => questions);
     for (const way of back) {
-      if (isReset) way.resetNextQuestion(true);
+      if (isReset) way.resetNextProbe(true);
       else way.refuse();
     }
     this.note(
@@ -196,8 +196,8 @@ export class NoiseMaker {
     await sleep(REFUSE_MS);
     for (const [place, way] of back.entries()) {
       if (isReset && way.questions === asked[place]) this.misses += 1;
-      way.resetNextQuestion(false);
-      await way.admit();
+      way.resetNextProbe(false);
+      await way.listen();
     }
   }
 

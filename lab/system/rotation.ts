@@ -4,7 +4,7 @@ import { ClientError, SurfStoreClient, type SurfStoreClientOptions } from '../..
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import type { Prng } from '../sim/prng.js';
 import { ClientHistory, type Figures } from '../cluster/clientHistory.js';
-import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 
@@ -55,7 +55,7 @@ export class Rotation {
       clients: options.clients,
       prng: options.prng,
       pauseMsMax: PAUSE_MS_MAX,
-      deadlineMs: PATIENCE_MS,
+      deadlineMs: LONG_TIMEOUT_MS,
       acknowledged: () => this.history.figures.acknowledged,
     });
   }
@@ -63,20 +63,20 @@ export class Rotation {
   /** @throws Error when the history is not linearizable, or an old secret still works at the end */
   static async run(options: RotationOptions, report: (step: RotationStep) => void): Promise<Figures> {
     const { servers, main } = options;
-    const cluster = await Cluster.start(servers, { durable: true, main, startMs: PATIENCE_MS });
+    const cluster = await Cluster.start(servers, { durable: true, main, startMs: LONG_TIMEOUT_MS });
     const rotation = new Rotation(cluster, options, report);
     rotation.runner.start((number, prng) => rotation.operationOf(number, prng));
     const [peer, writer] = [newToken(), newToken()];
-    await rotation.goOver(peer, writer);
+    await rotation.enableTls(peer, writer);
     await rotation.replaceSecrets(peer, writer);
     await rotation.runner.end();
     rotation.runner.close();
-    const verdict = rotation.history.verdict();
+    const verdict = rotation.history.checkLinearizability();
     if (!verdict.ok) throw new Error(`the history is not linearizable: ${JSON.stringify(verdict)}`);
     return rotation.history.figures;
   }
 
-  private async goOver(peer: string, writer: string): Promise<void> {
+  private async enableTls(peer: string, writer: string): Promise<void> {
     const { cluster, secrets } = this;
     const tokens = [`peer ${peer}`, `write ${writer}`];
     await this.step('plain', () => secrets.certs());
@@ -194,7 +194,7 @@ export class Rotation {
   }
 
   private until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    return this.runner.until(what, holds, 2 * PATIENCE_MS);
+    return this.runner.until(what, holds, 2 * LONG_TIMEOUT_MS);
   }
 
   private operationOf(number: number, prng: Prng): Operation {
@@ -219,7 +219,7 @@ export class Rotation {
 
   private newClient(options: Partial<SurfStoreClientOptions>): SurfStoreClient {
     const { servers } = readClusterFile(this.cluster.configFile);
-    return new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, ...this.credentials, ...options });
+    return new SurfStoreClient({ servers, deadlineMs: LONG_TIMEOUT_MS, ...this.credentials, ...options });
   }
 
   private async withClient<T>(

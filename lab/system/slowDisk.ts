@@ -1,5 +1,5 @@
 import type { Prng } from '../sim/prng.js';
-import { Cluster, ELECTION_MS, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, ELECTION_MS, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { slowSyncs } from '../cluster/slowSyncs.js';
 import { timed, until } from '../cluster/waiting.js';
 import { Times } from './figures.js';
@@ -43,7 +43,7 @@ export async function runSlowDisk(options: SlowDiskOptions): Promise<SlowDiskRes
     durable: true,
     env: slowSyncs(delayMs),
     main,
-    startMs: PATIENCE_MS,
+    startMs: LONG_TIMEOUT_MS,
   });
   let lost = 0;
   let violation: string | null = null;

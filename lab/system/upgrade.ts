@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
-import { Cluster, PATIENCE_MS, patientElections } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { DurableLoad } from '../cluster/durableLoad.js';
 import { KeyLoad } from '../cluster/keyLoad.js';
 import { root, surfstore } from '../cluster/program.js';
@@ -22,7 +22,7 @@ interface UpgradeOptions {
 }
 
 /** Often enough for each program to load snapshots of the other, as well as to replay its log. */
-const flags = [...patientElections, '--snapshot-entries', '300'];
+const flags = [...slowElections, '--snapshot-entries', '300'];
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -48,10 +48,10 @@ export class Upgrade {
   /** @throws when anything is lost, differs, or does not happen */
   static async run(options: UpgradeOptions): Promise<Figures & { readonly appends: number }> {
     const { older, servers, clients, durable, prng } = options;
-    const cluster = await Cluster.start(servers, { flags, durable, main: older, startMs: PATIENCE_MS });
-    await cluster.leader(PATIENCE_MS);
+    const cluster = await Cluster.start(servers, { flags, durable, main: older, startMs: LONG_TIMEOUT_MS });
+    await cluster.leader(LONG_TIMEOUT_MS);
     const half = Math.ceil(clients / 2);
-    const load = { clients: half, files: 2 * half, patienceMs: PATIENCE_MS, pauseMsMax: 20 };
+    const load = { clients: half, files: 2 * half, deadlineMs: LONG_TIMEOUT_MS, pauseMsMax: 20 };
     const files = await DurableLoad.start(cluster, prng.fork(0), load);
     const keys = new KeyLoad(cluster, prng.fork(1), half);
     await new Upgrade(options, cluster, files, keys).play();
@@ -69,20 +69,20 @@ export class Upgrade {
     for (const id of cluster.ids) await this.change(id, older);
     say('all servers run the older version again');
     const [last = 0, ...others] = cluster.ids;
-    const impatient = ['--level-after', '0'];
-    for (const id of others) await this.change(id, newer, impatient);
+    const noLevelDelay = ['--level-after', '0'];
+    for (const id of others) await this.change(id, newer, noLevelDelay);
     if (hasLowerLevel)
       await this.statusSays(`server ${last}: runs an older version, and holds the cluster at level 0`);
-    await this.change(last, newer, impatient);
+    await this.change(last, newer, noLevelDelay);
     for (const id of cluster.ids) {
       const hasRisen = async (): Promise<boolean> => (await cluster.status(id))['clusterLevel'] === 1;
-      await until(`server ${id} is at level 1`, hasRisen, PATIENCE_MS);
+      await until(`server ${id} is at level 1`, hasRisen, LONG_TIMEOUT_MS);
     }
     say('the level has risen');
-    await (hasLowerLevel ? this.shutOut(last) : this.change(last, older));
+    await (hasLowerLevel ? this.expectFenced(last) : this.change(last, older));
     await this.change(last, newer);
     await keys.end();
-    await files.judge();
+    await files.verify();
     for (const id of cluster.ids) await keys.isHeldBy(id);
   }
 
@@ -93,12 +93,12 @@ export class Upgrade {
     await this.progress();
     cluster.main = main;
     await cluster.startServer(id, [...flags, ...more]);
-    await cluster.founded([id]);
+    await cluster.waitForVoters([id]);
     await this.progress();
     await this.keys.isHeldBy(id);
   }
 
-  private async shutOut(id: number): Promise<void> {
+  private async expectFenced(id: number): Promise<void> {
     const { cluster } = this;
     const { older, durable, say } = this.options;
     await cluster.stop(id);
@@ -112,14 +112,14 @@ export class Upgrade {
     }
     await cluster.startServer(id);
     const warning = `server ${id} runs an older version, of level 0, and is fenced`;
-    await until('the leader warns of it', () => cluster.stderr.includes(warning), PATIENCE_MS);
+    await until('the leader warns of it', () => cluster.stderr.includes(warning), LONG_TIMEOUT_MS);
     await this.statusSays(`server ${id}: runs an older version, and is fenced at feature level 1`);
     await this.progress();
     expect((await cluster.status(id))['lastIndex'], 'the log of the older program').to.equal(0);
   }
 
   private async progress(): Promise<void> {
-    await Promise.all([this.files.progress(WRITES, PATIENCE_MS), this.keys.progress(WRITES)]);
+    await Promise.all([this.files.progress(WRITES, LONG_TIMEOUT_MS), this.keys.progress(WRITES)]);
   }
 
   private async statusSays(line: string): Promise<void> {
@@ -128,7 +128,7 @@ export class Upgrade {
       await status.closed;
       return status.stdout.includes(line);
     };
-    await until(`status says: ${line}`, says, PATIENCE_MS);
+    await until(`status says: ${line}`, says, LONG_TIMEOUT_MS);
     this.options.say(line);
   }
 }

@@ -6,7 +6,7 @@ import { BackupError } from '../../src/protocol/backupFormat.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import { encodePut, encodeRaiseEpoch } from '../../src/server/stateMachine/commandText.js';
 import { rejection } from '../server/blocks/suite.js';
-import { damages } from '../../lab/system/backupCorruptions.js';
+import { corruptions } from '../../lab/system/backupCorruptions.js';
 import { applyTo, cleanUp, newFolder, SavedServer, sealed } from './savedServer.js';
 
 const HELLO = '2cf24dba5fb0a30e26e83b2ac5b9e29e1b161e5c1fa7425e73043362938b9824';
@@ -90,7 +90,7 @@ describe('a backup file', () => {
       whole = readFileSync((await server.save(newFolder())).file);
     });
 
-    for (const [what, damage] of Object.entries(damages))
+    for (const [what, damage] of Object.entries(corruptions))
       it(`is refused as damaged when it ${what}`, async () => {
         const { kind, message } = await refusalOf(damage(whole));
         expect(kind).to.equal('damaged');

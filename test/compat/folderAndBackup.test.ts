@@ -3,7 +3,7 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   Cluster,
-  PATIENCE_MS,
+  LONG_TIMEOUT_MS,
   quickElections,
   stopEverything,
   temporaryFolder,
@@ -29,7 +29,7 @@ for (const release of releasesWithData('backup.tar.gz'))
       const cluster = await Cluster.prepareDurable(1, quickElections);
       await succeeds('backup', 'restore', backup, cluster.configFile, '0', '--data-dir', cluster.dataDir(0));
       await cluster.restart(0);
-      await cluster.leader(PATIENCE_MS);
+      await cluster.leader(LONG_TIMEOUT_MS);
       const { files } = readingOf(release);
       expect(await filesOn(cluster, 0)).to.deep.equal(files);
 

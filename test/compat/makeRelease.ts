@@ -245,7 +245,7 @@ async function keepRaisedLevel(
   await cluster.kill(replaced);
   cluster.wipe(replaced);
   await cluster.startServer(replaced, flags);
-  await cluster.founded();
+  await cluster.waitForVoters();
 
   // The made-up hash lists of the story are no files that a folder could hold.
   for (const [name, version] of await filesOn(cluster, leader))

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { basename, dirname, join } from 'node:path';
 import { Prng } from '../../lab/sim/prng.js';
 import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
@@ -45,7 +45,7 @@ describe('surfstore forget', function () {
     await until(
       'the level has risen',
       async () => (await cluster.status(0))['clusterLevel'] === 1,
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     expect(await forget('--older-than', '30')).to.match(/^2 .*with its unit, such as 90d/);
     expect(await forget('--older-than', '90d')).to.equal('0 forgot 0 deleted files\n');

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { FakeS3 } from '../support/fakeS3.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { DescribedApi } from '../../lab/cluster/describedApi.js';
 import { type ExitStatus, surfstore } from '../../lab/cluster/program.js';
 import { within } from '../../lab/cluster/waiting.js';
@@ -14,7 +14,7 @@ const hash = keyOf(block);
 
 async function backup(...args: string[]): Promise<{ status: ExitStatus; stdout: string; stderr: string }> {
   const program = surfstore(['backup', ...args], { env });
-  const status = await within(program.closed, PATIENCE_MS, 'the end of the command');
+  const status = await within(program.closed, LONG_TIMEOUT_MS, 'the end of the command');
   return { status, stdout: program.stdout, stderr: program.stderr };
 }
 
@@ -34,8 +34,8 @@ describe('surfstore backup', function () {
 
   before(async () => {
     s3 = await FakeS3.start();
-    old = await Cluster.start(1, { flags: blocksAt('old'), env, startMs: PATIENCE_MS });
-    await old.leader(PATIENCE_MS);
+    old = await Cluster.start(1, { flags: blocksAt('old'), env, startMs: LONG_TIMEOUT_MS });
+    await old.leader(LONG_TIMEOUT_MS);
     await old.call(0, 'putblock', [block]);
     await old.update(0, 'a.txt', 1, [hash]);
     folder = join(temporaryFolder(), 'not', 'there');
@@ -60,7 +60,11 @@ describe('surfstore backup', function () {
   });
 
   it('restores under a new prefix, and not under that of the old cluster', async () => {
-    const restored = await Cluster.prepare(1, blocksAt('new'), { durable: true, env, startMs: PATIENCE_MS });
+    const restored = await Cluster.prepare(1, blocksAt('new'), {
+      durable: true,
+      env,
+      startMs: LONG_TIMEOUT_MS,
+    });
     const command = ['restore', file, restored.configFile, '0', '--data-dir', restored.dataDir(0)];
     const refused = await backup(...command, ...blocksAt('old'));
     expect(refused.status).to.equal(2);
@@ -68,7 +72,7 @@ describe('surfstore backup', function () {
     expect(await backup(...command, ...blocksAt('new'))).to.include({ status: 0, stderr: '' });
     s3.objects.delete(`old/${hash.slice(0, 2)}/${hash}`);
     await restored.startServer(0);
-    await restored.leader(PATIENCE_MS);
+    await restored.leader(LONG_TIMEOUT_MS);
     expect(await restored.update(0, 'a.txt', 2, [hash])).to.equal(true);
     expect(Buffer.from((await restored.call(0, 'getblock', [hash])) as Uint8Array)).to.deep.equal(block);
   });

@@ -26,7 +26,7 @@ describe('blocks on real servers', function () {
 
   let api: DescribedApi;
   let cluster: Cluster;
-  let drawn = 0;
+  let generated = 0;
 
   before(async () => {
     api = await DescribedApi.load();
@@ -37,8 +37,8 @@ describe('blocks on real servers', function () {
 
   /** A block that no other test has. */
   const newBlock = (text = ''): { block: Buffer; hash: string; homes: number[] } => {
-    drawn += 1;
-    const block = Buffer.from(`block ${drawn} ${text}`);
+    generated += 1;
+    const block = Buffer.from(`block ${generated} ${text}`);
     return { block, hash: hashOf(block), homes: placementOf(hashOf(block), cluster.ids).slice(0, 2) };
   };
   const url = (server: number, path: string): string => `http://127.0.0.1:${cluster.port(server)}${path}`;

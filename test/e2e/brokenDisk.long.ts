@@ -31,7 +31,7 @@ describe('a server whose disk breaks', function () {
     mkdirSync(join(cluster.dataDir(0), 'lost+found'));
     writeFileSync(join(cluster.dataDir(0), 'lost+found', 'filler'), Buffer.alloc(700 * 1024));
     await cluster.restart(...cluster.ids);
-    await cluster.founded();
+    await cluster.waitForVoters();
     const load = await DurableLoad.start(cluster, new Prng(1), { contentBytes: CONTENT_BYTES });
     const readOnly = await leaderBut(0, cluster);
     makeReadOnly(cluster.dataDir(readOnly));
@@ -50,7 +50,7 @@ describe('a server whose disk breaks', function () {
     resizeDisk(cluster.dataDir(0), 256);
     unmount(cluster.dataDir(readOnly));
     await cluster.restart(0, readOnly);
-    await load.judge();
+    await load.verify();
   });
 
   it('does not start on a directory in which it may not write, and says why, with exit code 1', async function () {
@@ -72,7 +72,7 @@ describe('a server whose disk breaks', function () {
   });
 
   /** Each changes the file that it is given. */
-  const damages: Readonly<Record<string, { of: RegExp; by: (file: string) => void }>> = {
+  const corruptions: Readonly<Record<string, { of: RegExp; by: (file: string) => void }>> = {
     'a segment of the log without its end': { of: /^log-/, by: (file) => truncateSync(file, half(file)) },
     'a flipped bit in the log': { of: /^log-/, by: flipBit },
     'a segment that is missing': { of: /^log-/, by: (file) => rmSync(file) },
@@ -86,12 +86,12 @@ describe('a server whose disk breaks', function () {
   it('refuses to start on damaged files with a clear message and exit code 1, or has exactly what it had', async () => {
     const { cluster } = await Cluster.startWithLeader(1, { durable: true });
     const before = await fill(cluster);
-    const whole = `${cluster.dataDir(0)} whole`;
-    copyDataDir(cluster.dataDir(0), whole);
+    const intact = `${cluster.dataDir(0)} whole`;
+    copyDataDir(cluster.dataDir(0), intact);
     const outcomes: string[] = [];
-    for (const [what, { of, by }] of Object.entries(damages)) {
+    for (const [what, { of, by }] of Object.entries(corruptions)) {
       rmSync(cluster.dataDir(0), { recursive: true });
-      copyDataDir(whole, cluster.dataDir(0));
+      copyDataDir(intact, cluster.dataDir(0));
       by(fileOf(cluster.dataDir(0), of));
       outcomes.push(`${what}: ${await outcomeOf(cluster, before)}`);
     }

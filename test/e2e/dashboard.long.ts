@@ -4,7 +4,7 @@ import type { Page } from 'playwright-core';
 import type { ClusterSample } from '../../src/server/health/sample.js';
 import { axeProblems } from '../lab/playground/raftPage.js';
 import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../../lab/cluster/browser.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
@@ -19,8 +19,8 @@ describe('the dashboard in a browser', function () {
 
   before(async function () {
     requireBrowser(this);
-    cluster = await Cluster.start(3, { flags: patientElections });
-    await cluster.leader(PATIENCE_MS);
+    cluster = await Cluster.start(3, { flags: slowElections });
+    await cluster.leader(LONG_TIMEOUT_MS);
   });
   after(async () => {
     await closeBrowser();
@@ -204,14 +204,14 @@ describe('the dashboard in a browser', function () {
     // It must not end by itself before it is called back.
     await page.getByLabel('Seconds').selectOption('300');
     await page.locator('.chaos').getByRole('button', { name: 'Start' }).click();
-    const told = (): Promise<string> => textOf('.chaos .outcome');
+    const outcome = (): Promise<string> => textOf('.chaos .outcome');
     await until(
       'its progress',
-      async () => /^rolling-leaders: \d+ s, [1-9]\d* operations/.test(await told()),
+      async () => /^rolling-leaders: \d+ s, [1-9]\d* operations/.test(await outcome()),
       25_000,
     );
     await page.locator('.chaos').getByRole('button', { name: 'Stop' }).click();
-    await until('its verdict', async () => (await told()).startsWith('rolling-leaders: passed'), 25_000);
+    await until('its verdict', async () => (await outcome()).startsWith('rolling-leaders: passed'), 25_000);
     expect(await page.locator('.chaos .checks li').allTextContents()).to.include('✓ PASS linearizable');
     expect(await axeProblems(page)).to.deep.equal([]);
     const opened = page.waitForEvent('popup');
@@ -284,8 +284,8 @@ describe('the dashboard with ten viewers', function () {
   endProgramsWithTheirTest();
 
   it('asks the other servers no more than two questions a second in all, and costs little', async () => {
-    const cluster = await Cluster.start(3, { flags: patientElections });
-    const watched = ((await cluster.leader(PATIENCE_MS)) + 1) % 3;
+    const cluster = await Cluster.start(3, { flags: slowElections });
+    const watched = ((await cluster.leader(LONG_TIMEOUT_MS)) + 1) % 3;
     const viewers = new AbortController();
     const quiet = await measure(cluster, watched, 2_000);
     const streams = await Promise.all(

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { Cluster, PATIENCE_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
@@ -8,14 +8,18 @@ describe('a durable cluster in which one server is restarted without --data-dir'
   after(stopEverything);
 
   it('loses no acknowledged write, logs the reason, and is degraded until the flag is back', async () => {
-    const cluster = await Cluster.start(3, { durable: true, flags: quickElections, startMs: PATIENCE_MS });
+    const cluster = await Cluster.start(3, {
+      durable: true,
+      flags: quickElections,
+      startMs: LONG_TIMEOUT_MS,
+    });
     const health = async (...flags: readonly string[]): Promise<string> => {
       const program = surfstore(['health', cluster.configFile, ...flags]);
       return `${await program.closed} ${program.stdout}`;
     };
     expect(await health('--wait', '60s')).to.match(/^0 /);
     await cluster.kill(2);
-    expect(await cluster.update(await cluster.leader(PATIENCE_MS), 'x', 1)).to.equal(true);
+    expect(await cluster.update(await cluster.leader(LONG_TIMEOUT_MS), 'x', 1)).to.equal(true);
     await cluster.kill(0, 1);
 
     const diskless = surfstore(['server', cluster.configFile, '1', ...quickElections]);
@@ -23,10 +27,10 @@ describe('a durable cluster in which one server is restarted without --data-dir'
     const bothLog = (): boolean =>
       diskless.stderr.includes('this server runs without --data-dir') &&
       lagging.stderr.includes('server 1 runs without --data-dir');
-    await until('both servers log the reason', bothLog, PATIENCE_MS);
+    await until('both servers log the reason', bothLog, LONG_TIMEOUT_MS);
     await cluster.restart(0);
-    expect(await cluster.leader(PATIENCE_MS)).to.equal(0);
-    await until('server 2 has the write', async () => (await cluster.version(2, 'x')) === 1, PATIENCE_MS);
+    expect(await cluster.leader(LONG_TIMEOUT_MS)).to.equal(0);
+    await until('server 2 has the write', async () => (await cluster.version(2, 'x')) === 1, LONG_TIMEOUT_MS);
     expect(await health()).to.match(/^[1-9].*server 1 runs without --data-dir/s);
 
     await diskless.kill();

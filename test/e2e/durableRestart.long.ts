@@ -70,7 +70,7 @@ describe('a server with --data-dir', function () {
     await cluster.restart(wiped);
     await load.progress(50);
     await until('a snapshot is installed', () => serverEvents(cluster.process(wiped)).snapshotsInstalled > 0);
-    await load.judge();
+    await load.verify();
     expect(await cluster.leaders()).to.deep.equal([leader]);
     expect((await cluster.status(leader))['term']).to.equal(term);
     expect((await cluster.status(wiped))['term']).to.equal(term);
@@ -148,7 +148,7 @@ describe('a server with --data-dir', function () {
     await until('the table', () => together.stdout.includes('Ctrl-C'), 15_000);
     const update = surfstore(['update', cluster.configFile, 'kept', '1', 'h']);
     expect(await update.closed).to.equal(0);
-    await cluster.founded(cluster.ids);
+    await cluster.waitForVoters(cluster.ids);
     together.signal('SIGINT');
     expect(await within(together.closed, 5_000, 'the end of all servers')).to.equal(0);
     expect(readdirSync(parent).sort()).to.deep.equal(['server0', 'server1', 'server2']);

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FoldersRun } from '../../lab/system/folders/foldersRun.js';
-import { BrokenRule, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
+import { GuaranteeViolation, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
 import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
@@ -62,7 +62,10 @@ describe('the ledger of two folders', () => {
     ledger.checkKept(before, await view.kept(), 'a sync');
     rmSync(join(view.path, 'two'));
     const kept = await view.kept();
-    expect(() => ledger.checkKept(before, kept, 'a sync')).to.throw(BrokenRule, /content of two is neither/);
+    expect(() => ledger.checkKept(before, kept, 'a sync')).to.throw(
+      GuaranteeViolation,
+      /content of two is neither/,
+    );
   });
 
   it('notices a changed byte, even when size and time of the file are as before', async () => {
@@ -79,11 +82,11 @@ describe('the ledger of two folders', () => {
         ledger.checkEqual(folders);
     const without = new Map([...files].filter(([name]) => name !== 'two'));
     expect(check(files, files)).not.to.throw();
-    expect(check(files, without)).to.throw(BrokenRule, 'differ in two');
-    expect(check(without, without)).to.throw(BrokenRule, 'lost: two');
+    expect(check(files, without)).to.throw(GuaranteeViolation, 'differ in two');
+    expect(check(without, without)).to.throw(GuaranteeViolation, 'lost: two');
     ledger.release(files.get('two') ?? '');
     expect(check(without, without)).not.to.throw();
     const more = new Map([...files, ['three', 'ff']]);
-    expect(check(more, more)).to.throw(BrokenRule, 'nobody wrote the content of three');
+    expect(check(more, more)).to.throw(GuaranteeViolation, 'nobody wrote the content of three');
   });
 });

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Scrape } from '../server/metrics/scrape.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { logLinesOf } from '../../lab/cluster/logLines.js';
 import { mountSmallDisk, resizeDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -11,16 +11,16 @@ const DISK_MIB = 16;
 const VALUE = 'x'.repeat(100_000);
 
 describe('three servers on equal disks that fill up', function () {
-  this.timeout(4 * PATIENCE_MS);
+  this.timeout(4 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
 
   before(async function () {
     if (whyNoMounts() !== undefined) this.skip();
-    cluster = await Cluster.prepareDurable(3, patientElections);
+    cluster = await Cluster.prepareDurable(3, slowElections);
     for (const id of cluster.ids) mountSmallDisk(cluster.dataDir(id), DISK_MIB);
     await cluster.restart(...cluster.ids);
-    await cluster.founded();
-    await cluster.leader(PATIENCE_MS);
+    await cluster.waitForVoters();
+    await cluster.leader(LONG_TIMEOUT_MS);
   });
   after(stopEverything);
 
@@ -31,7 +31,7 @@ describe('three servers on equal disks that fill up', function () {
     const body = JSON.stringify({ type: 'PUT', value: [value] });
     const put = { method: 'POST', body, headers: { 'Content-Type': 'application/json' } };
     const reply = await fetch(
-      url(0, `/keys/${key}?timeout_ms=${PATIENCE_MS}`),
+      url(0, `/keys/${key}?timeout_ms=${LONG_TIMEOUT_MS}`),
       value === undefined ? { method: 'DELETE' } : put,
     );
     return `${reply.status} ${await reply.text()}`.trim();
@@ -52,7 +52,7 @@ describe('three servers on equal disks that fill up', function () {
     await until(
       'the warning',
       () => cluster.stderr.includes('writes are refused: the disk of server'),
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     for (const id of cluster.ids) {
       const warnings = logLinesOf(cluster.process(id).stderr).filter(({ msg }) => msg.includes('MiB left'));
@@ -75,7 +75,7 @@ describe('three servers on equal disks that fill up', function () {
           const free = await Promise.all(cluster.ids.map((id) => gauge(id, 'storage_free_bytes')));
           return free.every((bytes) => bytes > 2 ** 20 === has);
         },
-        PATIENCE_MS,
+        LONG_TIMEOUT_MS,
       );
     for (const filler of fillers) {
       const { bavail, bsize } = statfsSync(dirname(filler));
@@ -93,12 +93,12 @@ describe('three servers on equal disks that fill up', function () {
   });
 
   it('go on growing when only the disk of the leader is small', async () => {
-    const leader = await cluster.leader(PATIENCE_MS);
+    const leader = await cluster.leader(LONG_TIMEOUT_MS);
     for (const id of cluster.others(leader)) resizeDisk(cluster.dataDir(id), 10 * DISK_MIB);
     await until(
       'a write beyond the limit',
       async () => (await write('beyond', VALUE.repeat(5))) === '204',
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
   });
 });

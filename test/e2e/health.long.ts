@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { keyOf } from '../../src/protocol/blocks.js';
 import {
   Cluster,
-  PATIENCE_MS,
+  LONG_TIMEOUT_MS,
   stopEverything,
   temporaryFile,
   temporaryFolder,
@@ -14,11 +14,11 @@ import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 describe('a loop that waits for surfstore health', function () {
-  this.timeout(5 * PATIENCE_MS);
+  this.timeout(5 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('may replace one disk after another, and loses neither a file nor a block', async () => {
-    const cluster = await Cluster.start(3, { durable: true, startMs: PATIENCE_MS });
+    const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
     const untilHealthy = async (): Promise<void> => {
       const { status, text } = await health(cluster.configFile, ['--wait', '60s']);
       expect(status, text).to.equal(0);
@@ -44,7 +44,7 @@ describe('a loop that waits for surfstore health', function () {
 });
 
 describe('surfstore health on a secured cluster', function () {
-  this.timeout(5 * PATIENCE_MS);
+  this.timeout(5 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('needs a token that may read, and warns of the certificate without holding up a restart', async () => {
@@ -52,7 +52,7 @@ describe('surfstore health on a secured cluster', function () {
     const tokens = temporaryFile('tokens', `peer s3cret-of-the-servers servers\nread ${reader} monitor\n`);
     const tls = join(temporaryFolder(), 'tls');
     const flags = ['--tokens', tokens, '--tls', tls, '--tls-only'];
-    const cluster = await Cluster.prepare(1, flags, { startMs: PATIENCE_MS });
+    const cluster = await Cluster.prepare(1, flags, { startMs: LONG_TIMEOUT_MS });
     const { configFile } = cluster;
     expect(await surfstore(['certs', configFile, tls, '--days', '5']).closed).to.equal(0);
     await cluster.startServer(0);
@@ -70,12 +70,12 @@ describe('surfstore health on a secured cluster', function () {
 });
 
 describe('surfstore demo', function () {
-  this.timeout(3 * PATIENCE_MS);
+  this.timeout(3 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('runs five servers that the commands it suggests can use, and leaves nothing behind', async () => {
     const demo = surfstore(['demo']);
-    await demo.firstLine(PATIENCE_MS);
+    await demo.firstLine(LONG_TIMEOUT_MS);
     const config = await until('the suggestions', () => /surfstore health (\S+)\n/.exec(demo.stdout)?.[1]);
     const { status, text } = await health(config, ['--wait', '60s']);
     expect(text).to.match(/^healthy: .* 5 of 5 answer/);

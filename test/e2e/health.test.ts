@@ -1,21 +1,23 @@
 import { expect } from 'chai';
-import { Cluster, PATIENCE_MS, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, writeClusterFile } from '../../lab/cluster/cluster.js';
 import { health } from '../../lab/cluster/health.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 describe('surfstore health', function () {
-  this.timeout(3 * PATIENCE_MS);
+  this.timeout(3 * LONG_TIMEOUT_MS);
   after(stopEverything);
   endProgramsWithTheirTest();
 
   it('exits with 0 while all servers count, with 1 when one is down, and with 3 without a majority', async () => {
-    const cluster = await Cluster.start(3, { startMs: PATIENCE_MS });
+    const cluster = await Cluster.start(3, { startMs: LONG_TIMEOUT_MS });
     const { configFile } = cluster;
-    const whole = await health(configFile, ['--wait', '60s']);
-    expect(whole.text).to.match(/^healthy: server \d leads in term \d+, 3 of 3 answer, one more may fail\n/);
-    expect(whole.status).to.equal(0);
+    const healthy = await health(configFile, ['--wait', '60s']);
+    expect(healthy.text).to.match(
+      /^healthy: server \d leads in term \d+, 3 of 3 answer, one more may fail\n/,
+    );
+    expect(healthy.status).to.equal(0);
 
     const balanced = await health(writeClusterFile([cluster.port(1)]));
     expect(balanced.text).to.match(/^not judged: .* a cluster of 3 servers.*\nnext: .* load balancer/);
@@ -28,10 +30,10 @@ describe('surfstore health', function () {
     const degraded = await until(
       'the verdict is degraded',
       async () => {
-        const told = await health(configFile);
-        return told.text.startsWith('degraded: ') && told;
+        const result = await health(configFile);
+        return result.text.startsWith('degraded: ') && result;
       },
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     expect(degraded.text).to.include('\n  server 0 does not answer: ').and.to.include('\nnext: ');
     expect(degraded.status).to.equal(1);

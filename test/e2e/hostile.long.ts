@@ -5,9 +5,9 @@ import { hostileKeyValues } from './hostile/keyValues.js';
 import { hostileRequests } from './hostile/requests.js';
 import { HEAD_MS, neverFinishHead } from './hostile/slowHead.js';
 import type { Target } from './hostile/target.js';
-import { Cluster, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
-import { Witness } from '../../lab/cluster/witness.js';
+import { AckedUpdates } from '../../lab/cluster/ackedUpdates.js';
 
 describe('nothing that comes over the network ends a server or loses an update', function () {
   this.timeout(40_000);
@@ -19,8 +19,8 @@ describe('nothing that comes over the network ends a server or loses an update',
     get cluster() {
       return current().cluster;
     },
-    get witness() {
-      return current().witness;
+    get acked() {
+      return current().acked;
     },
   };
 
@@ -30,8 +30,8 @@ describe('nothing that comes over the network ends a server or loses an update',
   }
 
   before(async () => {
-    const cluster = await Cluster.start(3, { flags: patientElections });
-    running = { cluster, witness: await Witness.begin(cluster) };
+    const cluster = await Cluster.start(3, { flags: slowElections });
+    running = { cluster, acked: await AckedUpdates.begin(cluster) };
     slowHead = new OpenCall(neverFinishHead(cluster.port(0)));
   });
   after(stopEverything);
@@ -45,7 +45,7 @@ describe('nothing that comes over the network ends a server or loses an update',
     it('a client that never finishes the head of its request is hung up on', async () => {
       const afterMs = await slowHead.value(2 * HEAD_MS, 'the end of the connection');
       expect(afterMs).to.be.within(HEAD_MS - 500, HEAD_MS + 5_000);
-      await target.witness.prove();
+      await target.acked.verify();
     });
   });
 });

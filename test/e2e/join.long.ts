@@ -1,20 +1,20 @@
 import { expect } from 'chai';
 import { untilReady } from '../../lab/system/moves.js';
-import { Cluster, PATIENCE_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 describe('--join', function () {
-  this.timeout(3 * PATIENCE_MS);
+  this.timeout(3 * LONG_TIMEOUT_MS);
   afterEach(stopEverything);
 
   it('lets a majority of empty directories wait, and then follow a recovered server', async () => {
-    const cluster = await Cluster.prepare(3, quickElections, { durable: true, startMs: PATIENCE_MS });
+    const cluster = await Cluster.prepare(3, quickElections, { durable: true, startMs: LONG_TIMEOUT_MS });
     await Promise.all(
       cluster.ids.map((id) => cluster.startServer(id, [...quickElections, ...(id > 0 ? ['--join'] : [])])),
     );
     const hasCampaigned = async (): Promise<boolean> => (await cluster.status(0))['role'] !== 'follower';
-    await until('the server without the flag asks for votes', hasCampaigned, PATIENCE_MS);
+    await until('the server without the flag asks for votes', hasCampaigned, LONG_TIMEOUT_MS);
     await cluster.kill(0);
     for (const id of [1, 2]) {
       const answer = await fetch(`http://127.0.0.1:${cluster.port(id)}/readyz`);

@@ -38,7 +38,7 @@ describe('servers with a data directory, killed under load', function () {
       const { silenceMs } = await killing.round(kind);
       longestMs = Math.max(longestMs, silenceMs);
     }
-    await load.judge();
+    await load.verify();
     const { elections, snapshotsTaken, snapshotsInstalled } = serverEvents(cluster);
     expect(snapshotsTaken, 'snapshots taken').to.be.greaterThan(0);
     console.log(

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { ask } from '../../lab/cluster/describedApi.js';
 
 describe('the largest writes', function () {
@@ -9,9 +9,9 @@ describe('the largest writes', function () {
   after(stopEverything);
 
   it('reach a server that was down by a snapshot, are read back unchanged, and a little more is refused', async () => {
-    const cluster = await Cluster.prepareDurable(3, patientElections);
+    const cluster = await Cluster.prepareDurable(3, slowElections);
     await cluster.restart(...cluster.ids);
-    const leader = await cluster.leader(PATIENCE_MS);
+    const leader = await cluster.leader(LONG_TIMEOUT_MS);
     const [follower = -1, absent = -1] = cluster.others(leader);
     await cluster.kill(absent);
     const hashes = Array.from({ length: 65_536 }, (_, at) => String(at).padStart(64, 'f'));

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { ClientError, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { atEnd, Cluster, PATIENCE_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
@@ -10,12 +10,12 @@ import { until } from '../../lab/cluster/waiting.js';
  * how long is left to the tests with a simulated clock.
  */
 describe('handing over between real servers', function () {
-  this.timeout(3 * PATIENCE_MS);
+  this.timeout(3 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
   let client: SurfStoreClient;
 
   before(async () => {
-    cluster = await Cluster.start(3, { durable: true, startMs: PATIENCE_MS });
+    cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
     client = new SurfStoreClient({ servers: readClusterFile(cluster.configFile).servers });
     atEnd(() => client.close());
   });
@@ -26,14 +26,14 @@ describe('handing over between real servers', function () {
   }
 
   it('surfstore transfer makes the server that it names the leader', async () => {
-    const to = ((await cluster.heal(PATIENCE_MS)) + 1) % 3;
+    const to = ((await cluster.heal(LONG_TIMEOUT_MS)) + 1) % 3;
     const stdout = await until(
       'a transfer succeeds',
       async () => {
         const command = surfstore(['transfer', cluster.configFile, String(to)]);
         return (await command.closed) === 0 ? command.stdout : undefined;
       },
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     expect(stdout).to.equal(`server ${to} leads\n`);
     expect(await traceOf(to)).to.include('elected in term');
@@ -51,7 +51,7 @@ describe('handing over between real servers', function () {
     await until(
       'a server is asked to take over',
       async () => {
-        const leader = await cluster.heal(PATIENCE_MS);
+        const leader = await cluster.heal(LONG_TIMEOUT_MS);
         const offers = async (): Promise<number> => {
           const traces = await Promise.all(cluster.others(leader).map(traceOf));
           return traces.join().split('the leader requested a leadership transfer').length;
@@ -63,14 +63,14 @@ describe('handing over between real servers', function () {
         await cluster.restart(leader);
         return false;
       },
-      2 * PATIENCE_MS,
+      2 * LONG_TIMEOUT_MS,
     );
   });
 
   it('a transfer to the server that has stopped is refused with fault 24', async () => {
     const stopped = cluster.ids.find((id) => !cluster.running.includes(id));
     const error = await client
-      .transfer(stopped, { deadlineMs: PATIENCE_MS })
+      .transfer(stopped, { deadlineMs: LONG_TIMEOUT_MS })
       .catch((thrown: unknown) => thrown);
     expect(error).to.be.instanceOf(ClientError).and.include({ code: 'refused', outcome: 'notDone' });
     expect((error as ClientError).cause).to.include({ faultCode: 24 });

@@ -2,7 +2,12 @@ import { chownSync, existsSync, mkdirSync, readdirSync, statSync } from 'node:fs
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { PATIENCE_MS, stopEverything, temporaryFolder, writeClusterFile } from '../../lab/cluster/cluster.js';
+import {
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFolder,
+  writeClusterFile,
+} from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -61,14 +66,18 @@ describe('the paths that commands are given', function () {
 
   it('creates private data directories, backups and restores, and leaves other modes alone', async () => {
     const cluster = start('cluster', config, '--data-dir', 'data', '--snapshot-entries', '2');
-    await until('the cluster', () => cluster.stdout.includes('Ctrl-C'), PATIENCE_MS);
+    await until('the cluster', () => cluster.stdout.includes('Ctrl-C'), LONG_TIMEOUT_MS);
     const client = new XmlRpcClient({ host: '127.0.0.1', port, keepAlive: false });
     await client.call('surfstore.putblock', [Buffer.from('kelp')]);
     const hashes = namesIn('data').flatMap((name) => /[0-9a-f]{64}$/.exec(name) ?? []);
     // The second block is absent, which makes a save write its file twice.
     for (const version of [1, 2, 3])
       await client.call('surfstore.updatefile', ['a', version, [...hashes, '0'.repeat(64)]]);
-    await until('a snapshot', () => namesIn('data').some((name) => name.includes('snapshot-')), PATIENCE_MS);
+    await until(
+      'a snapshot',
+      () => namesIn('data').some((name) => name.includes('snapshot-')),
+      LONG_TIMEOUT_MS,
+    );
 
     mkdirSync(join(cwd, 'existing'), 0o750);
     const existingMode = modeOf('existing');
@@ -92,7 +101,7 @@ describe('the paths that commands are given', function () {
     if (process.getuid?.() !== 0) this.skip();
     const others = (await freePorts(3)).filter((other) => other !== port).slice(0, 2);
     const server = start('server', writeClusterFile([port, ...others]), '0', '--data-dir', 'data');
-    await server.firstLine(PATIENCE_MS);
+    await server.firstLine(LONG_TIMEOUT_MS);
     server.signal('SIGTERM');
     await server.closed;
     const user = 12_345;

@@ -184,8 +184,8 @@ describe('a server process', function () {
         for (const line of lines) expect(line).to.include({ peer: down, server: id });
       }
       expect(apartFromLeaders(cluster.process(down).stderr)).to.deep.equal([]);
-      const told = apartFromLeaders(cluster.process(leader).stderr);
-      if (down !== leader) expect(told, 'the leader tells').not.to.deep.equal([]);
+      const logged = apartFromLeaders(cluster.process(leader).stderr);
+      if (down !== leader) expect(logged, 'the leader tells').not.to.deep.equal([]);
     });
   }
 

@@ -5,8 +5,8 @@ import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import {
   atEnd,
   Cluster,
-  PATIENCE_MS,
-  patientElections,
+  LONG_TIMEOUT_MS,
+  slowElections,
   stopEverything,
   temporaryFolder,
   writeClusterFile,
@@ -21,8 +21,8 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   let balancer: TcpProxy;
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: patientElections, startMs: PATIENCE_MS });
-    await cluster.heal(PATIENCE_MS);
+    cluster = await Cluster.start(3, { flags: slowElections, startMs: LONG_TIMEOUT_MS });
+    await cluster.heal(LONG_TIMEOUT_MS);
     balancer = await TcpProxy.start(cluster.ports);
     atEnd(() => balancer.close());
   });
@@ -52,7 +52,7 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   });
 
   it('shows the balancer which server leads', async () => {
-    const leader = await cluster.heal(PATIENCE_MS);
+    const leader = await cluster.heal(LONG_TIMEOUT_MS);
     for (const method of ['GET', 'OPTIONS'])
       for (const id of cluster.ids) {
         const { status } = await fetch(`http://127.0.0.1:${cluster.port(id)}/leader`, { method });
@@ -61,7 +61,7 @@ describe('a cluster behind a TCP load balancer with round robin', function () {
   });
 
   it('serves them while a crashed server still accepts connections', async () => {
-    await cluster.crash(await cluster.leader(PATIENCE_MS));
+    await cluster.crash(await cluster.leader(LONG_TIMEOUT_MS));
     await useNewClients('one crashed');
   });
 });
@@ -76,8 +76,8 @@ describe('servers with different cluster files, behind slow proxies', function (
       atEnd(() => proxies.flat().forEach((proxy) => proxy.close()));
       return (from, to) => portOf(proxies[from]?.[to]);
     };
-    const flags = [...patientElections, '--rpc-timeout-ms', '900'];
-    const cluster = await Cluster.start(3, { routes, isNamed: false, flags, startMs: PATIENCE_MS });
-    expect(await cluster.update(await cluster.leader(PATIENCE_MS), 'a', 1)).to.equal(true);
+    const flags = [...slowElections, '--rpc-timeout-ms', '900'];
+    const cluster = await Cluster.start(3, { routes, isNamed: false, flags, startMs: LONG_TIMEOUT_MS });
+    expect(await cluster.update(await cluster.leader(LONG_TIMEOUT_MS), 'a', 1)).to.equal(true);
   });
 });

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { expect } from 'chai';
-import { Cluster, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { apartFromLeaders } from '../../lab/cluster/logLines.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
@@ -14,7 +14,7 @@ describe('surfstore recover', function () {
   /** A cluster that has stopped after some writes, more of them than fit in one snapshot when asked for. */
   async function stoppedCluster(size: number, flags: readonly string[] = []): Promise<Cluster> {
     const { cluster, leader } = await Cluster.startWithLeader(size, {
-      flags: [...patientElections, ...flags],
+      flags: [...slowElections, ...flags],
       durable: true,
     });
     for (let version = 1; version <= 30; version += 1)

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { exchangeRaw } from '../../lab/cluster/xmlrpcServer.js';
-import { Cluster, PATIENCE_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 describe('requests that a server must not execute', function () {
@@ -10,8 +10,8 @@ describe('requests that a server must not execute', function () {
   before(async () => {
     const tokens = temporaryFile('tokens', `peer ${'p'.repeat(32)}\nwrite *\n`);
     const flags = ['--allowed-hosts', 'Store.example,bücher.example', '--tokens', tokens];
-    cluster = await Cluster.start(1, { flags, startMs: PATIENCE_MS });
-    await cluster.leader(PATIENCE_MS);
+    cluster = await Cluster.start(1, { flags, startMs: LONG_TIMEOUT_MS });
+    await cluster.leader(LONG_TIMEOUT_MS);
   });
   after(stopEverything);
 

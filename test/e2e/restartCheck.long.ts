@@ -8,8 +8,8 @@ import { Scrape } from '../server/metrics/scrape.js';
 import { removeFolders, TestFolder } from '../server/listener/tls/folders.js';
 import {
   Cluster,
-  PATIENCE_MS,
-  patientElections,
+  LONG_TIMEOUT_MS,
+  slowElections,
   quickElections,
   stopEverything,
 } from '../../lab/cluster/cluster.js';
@@ -30,7 +30,7 @@ class Operator {
     const credentials = { token: () => token, ca: ca === undefined ? ca : () => readFileSync(ca, 'utf8') };
     const question = questionTo({ host: 'localhost', port: this.cluster.port(id) }, path);
     const client = new HttpClient({ keepAlive: false, credentials });
-    const answer = await requestWithIdleTimeout(client, question, { silenceMs: PATIENCE_MS });
+    const answer = await requestWithIdleTimeout(client, question, { silenceMs: LONG_TIMEOUT_MS });
     if (answer instanceof HttpError) throw answer;
     return `${answer.status}\n${answer.body.toString()}`;
   }
@@ -42,7 +42,11 @@ class Operator {
   }
 
   async expectHealthy(): Promise<string> {
-    const { status, text } = await health(this.cluster.configFile, ['--wait', `${PATIENCE_MS}ms`], this.env);
+    const { status, text } = await health(
+      this.cluster.configFile,
+      ['--wait', `${LONG_TIMEOUT_MS}ms`],
+      this.env,
+    );
     expect(status, text).to.equal(0);
     return text;
   }
@@ -56,7 +60,7 @@ class Operator {
 }
 
 describe('the restart check of surfstore health', function () {
-  this.timeout(4 * PATIENCE_MS);
+  this.timeout(4 * LONG_TIMEOUT_MS);
   after(stopEverything);
   after(removeFolders);
 
@@ -71,12 +75,12 @@ describe('the restart check of surfstore health', function () {
     const pathOf = (id: number, ...names: string[]): string => join(secrets.folder, `server${id}`, ...names);
 
     before(async () => {
-      cluster = await Cluster.prepare(3, [], { durable: true, startMs: PATIENCE_MS });
+      cluster = await Cluster.prepare(3, [], { durable: true, startMs: LONG_TIMEOUT_MS });
       secrets = new ClusterSecrets(cluster);
       await secrets.certs();
       for (const id of cluster.ids) secrets.copyTo(id, lines);
       await Promise.all(
-        cluster.ids.map((id) => cluster.startServer(id, [...secrets.flagsOf(id), ...patientElections])),
+        cluster.ids.map((id) => cluster.startServer(id, [...secrets.flagsOf(id), ...slowElections])),
       );
       operator = new Operator(cluster, { SURFSTORE_TOKEN: token, SURFSTORE_CA: secrets.ca });
       leader = Number(/server (\d) leads/.exec(await operator.expectHealthy())?.[1]);
@@ -163,13 +167,13 @@ describe('the restart check of surfstore health', function () {
       const { cluster } = await Cluster.startWithLeader(1, {
         flags: ['--blocks', `s3://bucket/?endpoint=${store.endpoint}`],
         env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },
-        startMs: PATIENCE_MS,
+        startMs: LONG_TIMEOUT_MS,
       });
       const operator = new Operator(cluster);
       await until(
         'the gauge shows it',
         async () => (await operator.gauge(0, 'block_store_failing')) === 1,
-        PATIENCE_MS,
+        LONG_TIMEOUT_MS,
       );
       store.mishapOf = () => undefined;
       expect((await health(cluster.configFile)).text).not.to.include('block store');
@@ -187,11 +191,11 @@ describe('the restart check of surfstore health', function () {
   it('counts a lost leader on a server that has restarted since', async () => {
     const { cluster, leader } = await Cluster.startWithLeader(3, {
       flags: quickElections,
-      startMs: PATIENCE_MS,
+      startMs: LONG_TIMEOUT_MS,
     });
-    await cluster.heal(PATIENCE_MS);
+    await cluster.heal(LONG_TIMEOUT_MS);
     await cluster.kill(leader);
-    await cluster.leader(PATIENCE_MS);
+    await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.restart(leader);
     const lost = (): Promise<number | undefined> =>
       new Operator(cluster).gauge(leader, 'server_recent_leaders_lost');

@@ -15,9 +15,9 @@ describe('a leader that stands still (SIGSTOP) for longer than an election, unde
   for (const durable of [false, true]) {
     it(`gives no stale read and loses no write when it goes on, ${durable ? 'with a data directory' : 'in memory'}`, async () => {
       const { cluster } = await Cluster.startWithLeader(3, { flags: quickElections, durable });
-      const load = await DurableLoad.start(cluster, new Prng(durable ? 1 : 2), { patienceMs: 1_000 });
+      const load = await DurableLoad.start(cluster, new Prng(durable ? 1 : 2), { deadlineMs: 1_000 });
       for (let stop = 1; stop <= STOPS; stop += 1) await standStill(cluster, load);
-      await load.judge();
+      await load.verify();
     });
   }
 

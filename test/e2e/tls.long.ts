@@ -3,13 +3,19 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
-import { atEnd, Cluster, PATIENCE_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import {
+  atEnd,
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
 import { surfstore, type ExitStatus } from '../../lab/cluster/program.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 describe('a cluster with tokens and TLS', function () {
-  this.timeout(5 * PATIENCE_MS);
+  this.timeout(5 * LONG_TIMEOUT_MS);
   const token = newToken();
   let cluster: Cluster;
   let secrets: ClusterSecrets;
@@ -22,7 +28,7 @@ describe('a cluster with tokens and TLS', function () {
 
   // Server 2 has another token for its peers.
   before(async () => {
-    cluster = await Cluster.prepare(3, [], { startMs: PATIENCE_MS });
+    cluster = await Cluster.prepare(3, [], { startMs: LONG_TIMEOUT_MS });
     secrets = new ClusterSecrets(cluster);
     await secrets.certs();
     const peer = newToken();
@@ -94,7 +100,7 @@ describe('a cluster with tokens and TLS', function () {
 
   it('logs which peers do not accept its token', async () => {
     const warning = /"peer":0,"reason":"[^"]*notAllowed: .*a peer does not accept this server's token/;
-    await until('server 2 warns', () => warning.test(cluster.process(2).stderr), PATIENCE_MS);
+    await until('server 2 warns', () => warning.test(cluster.process(2).stderr), LONG_TIMEOUT_MS);
     expect(cluster.stderr).not.to.include(token);
   });
 });

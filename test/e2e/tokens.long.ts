@@ -6,8 +6,8 @@ import { closeBrowser, openProfile, requireBrowser } from '../../lab/cluster/bro
 import {
   atEnd,
   Cluster,
-  PATIENCE_MS,
-  patientElections,
+  LONG_TIMEOUT_MS,
+  slowElections,
   stopEverything,
   temporaryFile,
 } from '../../lab/cluster/cluster.js';
@@ -20,12 +20,12 @@ const LAPTOP = 's3cret-of-the-laptop';
 const TOKENS = `peer ${PEER} servers\noperate ${ADMIN} admin\nwrite ${LAPTOP} laptop\n`;
 
 describe('a cluster that gets tokens while it runs', function () {
-  this.timeout(5 * PATIENCE_MS);
+  this.timeout(5 * LONG_TIMEOUT_MS);
 
   let cluster: Cluster;
 
   before(async () => {
-    cluster = await Cluster.start(3, { flags: patientElections, durable: true, startMs: PATIENCE_MS });
+    cluster = await Cluster.start(3, { flags: slowElections, durable: true, startMs: LONG_TIMEOUT_MS });
   });
   after(async () => {
     await closeBrowser();
@@ -43,7 +43,7 @@ describe('a cluster that gets tokens while it runs', function () {
       await response.arrayBuffer();
       return response.status === status;
     };
-    return until(`server ${id} answers ${path} with ${status}`, isSo, PATIENCE_MS);
+    return until(`server ${id} answers ${path} with ${status}`, isSo, LONG_TIMEOUT_MS);
   }
 
   it('refuses to start with a file that is not usable: exit code 2, line and reason', async () => {
@@ -58,8 +58,8 @@ describe('a cluster that gets tokens while it runs', function () {
     const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
     let version = 0;
     let isEnding = false;
-    const without = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS });
-    const withToken = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, token: LAPTOP });
+    const without = new SurfStoreClient({ servers, deadlineMs: LONG_TIMEOUT_MS });
+    const withToken = new SurfStoreClient({ servers, deadlineMs: LONG_TIMEOUT_MS, token: LAPTOP });
     atEnd(() => [without, withToken].forEach((each) => each.close()));
     let client = without;
     const write = async (): Promise<void> => {
@@ -72,13 +72,13 @@ describe('a cluster that gets tokens while it runs', function () {
     const writesGoOn = (): Promise<boolean> => {
       // The write under way may have been sent before the last change.
       const goal = version + 2;
-      return until('writes go on', () => version >= goal, PATIENCE_MS);
+      return until('writes go on', () => version >= goal, LONG_TIMEOUT_MS);
     };
     const goOver = async (): Promise<void> => {
       for (const id of cluster.ids) {
         cluster.process(id).signal('SIGTERM');
         await cluster.process(id).closed;
-        await cluster.startServer(id, [...patientElections, '--tokens', file]);
+        await cluster.startServer(id, [...slowElections, '--tokens', file]);
         await answers(id, '/readyz', 200);
         await writesGoOn();
       }
@@ -87,7 +87,7 @@ describe('a cluster that gets tokens while it runs', function () {
       writeFileSync(file, TOKENS);
       for (const id of cluster.ids) {
         const hasRead = (): boolean => cluster.process(id).stderr.includes('the new tokens are in use');
-        await until(`server ${id} has read the file`, hasRead, PATIENCE_MS);
+        await until(`server ${id} has read the file`, hasRead, LONG_TIMEOUT_MS);
         expect((await ask(id, '/keys')).status).to.equal(401);
       }
       await writesGoOn();
@@ -110,7 +110,7 @@ describe('a cluster that gets tokens while it runs', function () {
         way === 'typed' ? { httpCredentials: { username: 'me', password } } : {},
       );
       const page = await profile.newPage();
-      page.setDefaultTimeout(PATIENCE_MS);
+      page.setDefaultTimeout(LONG_TIMEOUT_MS);
       await page.goto(`http://${way === 'typed' ? '' : `me:${password}@`}localhost:${cluster.port(0)}/ui/`);
       await page.getByText(/^healthy: .* 3 of 3 answer/).waitFor();
       return page;
@@ -128,7 +128,11 @@ describe('a cluster that gets tokens while it runs', function () {
     it('whose buttons and monkey work for an operator', async () => {
       const page = await dashboardFor(ADMIN, 'typed');
       await page.getByRole('button', { name: 'crash server 1' }).click();
-      await until('it is crashed', async () => (await cluster.call(1, 'isCrashed')) === true, PATIENCE_MS);
+      await until(
+        'it is crashed',
+        async () => (await cluster.call(1, 'isCrashed')) === true,
+        LONG_TIMEOUT_MS,
+      );
       await page.getByRole('button', { name: 'restore server 1' }).click();
       await page.getByText(/^healthy: /).waitFor();
       await page.getByText('Let the chaos monkey loose').click();

@@ -1,11 +1,16 @@
 import { expect } from 'chai';
 import { redactUrls } from '../../src/wire/net/credentials.js';
-import { PATIENCE_MS, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
+import {
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { newToken } from '../../lab/cluster/secrets.js';
 
 describe('a token in a URL', function () {
-  this.timeout(2 * PATIENCE_MS);
+  this.timeout(2 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
   it('is hidden, and the rest of a message is not', () => {

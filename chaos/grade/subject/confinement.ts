@@ -85,7 +85,7 @@ export function confinedEnvironment({ user }: Confinement, home: string): NodeJS
 }
 
 /** Gives one of the grader's folders to the submission's user, who will create everything in it. */
-export function handOver(folder: string, { user }: Confinement): void {
+export function giveToUser(folder: string, { user }: Confinement): void {
   if (user !== undefined) chownSync(folder, user, user);
 }
 

@@ -16,7 +16,7 @@ interface Flaws {
 }
 
 /** Undoes that damage to a script or program in the copy of a submission. */
-export function mendScript(file: Buffer): void {
+export function fixScript(file: Buffer): void {
   const { isNotExecutable, isWindowsText } = flawsOf(file);
   if (isWindowsText) writeFileSync(file, decodeText(readFileSync(file)).replaceAll('\r\n', '\n'));
   if (isNotExecutable) chmodSync(file, statSync(file).mode | EXECUTABLE);

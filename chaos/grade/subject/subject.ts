@@ -7,7 +7,7 @@ import { asTruth, asVersion, inWords, replyText, type Reply } from './reply.js';
 /** The time limit for calls that a server answers without its peers. */
 export const OWN_CALL_MS = 2_000;
 /** The time limit for asking a server whether it is the leader. */
-const LOOK_MS = 1_000;
+const IS_LEADER_MS = 1_000;
 /** Python writes the class of an exception in front of its text. */
 const CLASS_OF_EXCEPTION = /^<class '(?:\w+\.)*(\w+)'>:/;
 
@@ -53,7 +53,7 @@ export class Subject {
   }
 
   /** Whether it claims to be the leader. This is polled very often, and is not traced. */
-  async leads(timeoutMs = LOOK_MS): Promise<boolean | undefined> {
+  async leads(timeoutMs = IS_LEADER_MS): Promise<boolean | undefined> {
     return asTruth(await this.ask('isLeader', [], timeoutMs));
   }
 
@@ -86,12 +86,12 @@ export class Subject {
  */
 export async function until<T>(
   withinMs: number,
-  look: () => Promise<T | undefined>,
+  probe: () => Promise<T | undefined>,
   everyMs = 60,
 ): Promise<T | undefined> {
   const end = performance.now() + withinMs;
   for (;;) {
-    const found = await look();
+    const found = await probe();
     if (found !== undefined) return found;
     if (performance.now() >= end) return undefined;
     await sleep(everyMs);

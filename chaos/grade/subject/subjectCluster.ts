@@ -9,7 +9,7 @@ import { UsageError } from '../../flags.js';
 import { scriptAdvice } from './scripts.js';
 import { FLUSH_HINT, isErrorLine, ServerLog } from './serverLog.js';
 import { SubjectProcess, MemoryWatch } from './subjectProcess.js';
-import { handOver, letRead } from './confinement.js';
+import { giveToUser, letRead } from './confinement.js';
 import { shellLine, type Submission } from './template.js';
 
 export interface SubjectClusterOptions {
@@ -157,7 +157,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   private folderOf(server: ServerId): string {
     const folder = join(this.layout.folder, `server${server}`);
     mkdirSync(folder, { recursive: true });
-    handOver(folder, this.options.submission.confinement);
+    giveToUser(folder, this.options.submission.confinement);
     return folder;
   }
 }

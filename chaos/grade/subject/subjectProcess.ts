@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ProcessGroup } from '../../cluster/processGroup.js';
 import { type Confinement, confinedCommand, confinedEnvironment } from './confinement.js';
 
-const LOOK_EVERY_MS = 25;
+const POLL_MS = 25;
 const CONNECT_MS = 500;
 /** Linux counts the time of a process in hundredths of a second. */
 const TICK_MS = 10;
@@ -57,7 +57,7 @@ export class SubjectProcess extends ProcessGroup {
         return `ended with ${this.deathCause ?? 'a signal'} before it listened on its port`;
       if (waitedMs > withinMs)
         return `does not listen on port ${port} of 127.0.0.1, ${Math.round(withinMs / 1_000)} s after it was started`;
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_MS);
       const now = performance.now();
       // A poll never takes that long unless the machine stalled, and that time does not count.
       waitedMs += Math.min(now - lookedAt, 2 * CONNECT_MS);
@@ -76,7 +76,7 @@ export class SubjectProcess extends ProcessGroup {
   processorTime(): ProcessorTime | undefined {
     const members = this.members();
     if (members === undefined) return undefined;
-    const threads = members.flatMap(({ id }) => figuresIn(`/proc/${id}/task`));
+    const threads = members.flatMap(({ id }) => statsIn(`/proc/${id}/task`));
     return {
       totalMs: members.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
       threads: new Map(threads.map(({ id, name, cpuMs }) => [id, { name, ms: cpuMs }])),
@@ -88,15 +88,15 @@ export class SubjectProcess extends ProcessGroup {
     return this.members()?.reduce((sum, { pages }) => sum + (pages * PAGE_BYTES) / MIB, 0);
   }
 
-  private members(): Figures[] | undefined {
+  private members(): ProcessStat[] | undefined {
     const { pid } = this.child;
     if (process.platform !== 'linux' || pid === undefined) return undefined;
-    return figuresIn('/proc').filter(({ group }) => group === pid);
+    return statsIn('/proc').filter(({ group }) => group === pid);
   }
 }
 
 /** The figures of a process or a thread. */
-interface Figures {
+interface ProcessStat {
   readonly id: string;
   readonly name: string;
   readonly group: number;
@@ -105,17 +105,17 @@ interface Figures {
 }
 
 /** Reads the processes in /proc, or the threads in /proc/PID/task. Any of them may end while it is being read. */
-function figuresIn(folder: string): Figures[] {
+function statsIn(folder: string): ProcessStat[] {
   try {
     return readdirSync(folder)
       .filter((id) => /^\d+$/.test(id))
-      .flatMap((id) => figuresOf(folder, id) ?? []);
+      .flatMap((id) => statOf(folder, id) ?? []);
   } catch {
     return [];
   }
 }
 
-function figuresOf(folder: string, id: string): Figures | undefined {
+function statOf(folder: string, id: string): ProcessStat | undefined {
   try {
     const text = readFileSync(`${folder}/${id}/stat`, 'utf8');
     // The name may have anything in it; what comes after it begins with the state.
@@ -148,7 +148,7 @@ async function accepts(port: number): Promise<boolean> {
   }
 }
 
-const WEIGHED_EVERY_MS = 1_000;
+const MEMORY_POLL_MS = 1_000;
 
 /**
  * Kills servers that use more memory than they may. A system limit would count what a process maps, and Java and
@@ -164,7 +164,7 @@ export class MemoryWatch {
         if (used > memoryMb)
           process.endFor(`ended by the grader: it used ${used} MiB of memory, and ${memoryMb} are allowed`);
       }
-    }, WEIGHED_EVERY_MS);
+    }, MEMORY_POLL_MS);
     this.timer.unref();
   }
 

@@ -20,7 +20,7 @@ import {
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
 import { decodeText } from '../../../src/config/savedText.js';
-import { handOver, type Confinement } from './confinement.js';
+import { giveToUser, type Confinement } from './confinement.js';
 
 const CHUNK_BYTES = 1_048_576;
 const PATH_LENGTH_MAX = 200;
@@ -100,7 +100,7 @@ export class SubmissionFolder {
         copy(source, inCopy(path), stats);
         if (user !== undefined) lchownSync(inCopy(path), user, user);
       });
-    handOver(folder, confinement);
+    giveToUser(folder, confinement);
     return this.entries.filter(({ stats }) => stats.isFile()).map(({ path }) => inCopy(path));
   }
 

@@ -5,7 +5,7 @@ const STATUS_LINE_LENGTH = 12;
 const HEAD_END = '\r\n\r\n';
 
 /** How much of a body is checked. */
-const BODY_BYTES_JUDGED = 400;
+const BODY_BYTES_CHECKED = 400;
 
 const HASHES = ['a', 'b', 'c'].map((digit) => digit.repeat(64));
 
@@ -38,7 +38,7 @@ export class HttpConversation implements Conversation {
   takeReply(reply: Buffer): boolean {
     const bodyStart = reply.indexOf(HEAD_END) + HEAD_END.length;
     const status = reply.toString('latin1', 0, STATUS_LINE_LENGTH);
-    return `${status}\n${reply.toString('latin1', bodyStart, bodyStart + BODY_BYTES_JUDGED)}`.includes(
+    return `${status}\n${reply.toString('latin1', bodyStart, bodyStart + BODY_BYTES_CHECKED)}`.includes(
       this.expected,
     );
   }

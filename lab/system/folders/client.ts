@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { root, Program, surfstoreCommand, type ExitStatus } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';
 import { killedAtStep, lastStep, type KillMoment, type KillMoments } from './killMoment.js';
-import { BrokenRule, FolderView } from './ledger.js';
+import { GuaranteeViolation, FolderView } from './ledger.js';
 
 /** How a sync ended. */
 export interface SyncEnd {
@@ -22,7 +22,7 @@ interface Line {
 }
 
 /** A sync of 10,000 files and some gigabytes under faults takes minutes; one that hangs must end. */
-const PATIENCE_MS = 45 * 60_000;
+const SYNC_TIMEOUT_MS = 45 * 60_000;
 
 /** One folder and the command that syncs it. */
 export class FolderClient {
@@ -44,7 +44,7 @@ export class FolderClient {
     this.home = join(base, `${name}-home`);
   }
 
-  /** Syncs once, to the end. @throws BrokenRule when it ends in another way than the documented ones */
+  /** Syncs once, to the end. @throws GuaranteeViolation when it ends in another way than the documented ones */
   async sync(): Promise<SyncEnd> {
     return this.run(['bash', join(root, 'run-client.sh')], undefined);
   }
@@ -70,7 +70,7 @@ export class FolderClient {
     const program = new Program([...command, ...args], { env });
     this.running = program;
     const timer = moment?.kind === 'time' && setTimeout(() => program.signal('SIGKILL'), moment.afterMs);
-    const exit = await within(program.closed, PATIENCE_MS, `the end of a sync of ${this.name}`);
+    const exit = await within(program.closed, SYNC_TIMEOUT_MS, `the end of a sync of ${this.name}`);
     if (timer !== false) clearTimeout(timer);
     this.running = undefined;
     const tookMs = performance.now() - startedAt;
@@ -90,7 +90,7 @@ export class FolderClient {
     }
     const documented = end.left.length > 0 ? 6 : end.conflicts > 0 ? 5 : 0;
     if (summary?.['exitCode'] !== exit || exit !== documented)
-      throw new BrokenRule(
+      throw new GuaranteeViolation(
         `a sync of ${this.name} ended with ${exit}, and ${documented} was due: ${program.stdout.slice(-1_000)} ${program.stderr}`,
       );
     return { ...end, killedAt: undefined };

@@ -6,7 +6,7 @@ import { Program, surfstoreCommand } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';
 import { FolderClient, type SyncEnd } from './client.js';
 import { KillMoments, whyNoSteps } from './killMoment.js';
-import { BrokenRule, Ledger } from './ledger.js';
+import { GuaranteeViolation, Ledger } from './ledger.js';
 import { MemoryCurve } from './memory.js';
 import { LARGE, User } from './user.js';
 
@@ -101,7 +101,7 @@ export class FoldersRun {
     return new FoldersRun(plan, cluster);
   }
 
-  /** @throws BrokenRule */
+  /** @throws GuaranteeViolation */
   async run(): Promise<void> {
     const { rounds, kills, largeMib, files, fileBytes, faults, say } = this.plan;
     const chaos = faults === undefined ? undefined : this.startChaos(faults);
@@ -153,7 +153,8 @@ export class FoldersRun {
       if (isTogether) await Promise.all(this.clients.map(sync));
       else for (const client of this.clients) await sync(client);
       if (ends.every(({ operations, left }) => operations + left.length === 0)) break;
-      if (syncs === SYNCS_MAX) throw new BrokenRule(`the clients still find work after ${syncs} syncs each`);
+      if (syncs === SYNCS_MAX)
+        throw new GuaranteeViolation(`the clients still find work after ${syncs} syncs each`);
     }
     this.ledger.checkEqual(await Promise.all(this.clients.map(({ view }) => view.files())));
     this.figures.contents = this.ledger.contents;
@@ -218,7 +219,7 @@ export class FoldersRun {
     this.figures.elections = result.elections.length;
     for (const { name, verdict, summary } of result.checks) {
       if (verdict !== 'fail') continue;
-      if (name !== OWN_CALLS) throw new BrokenRule(`the chaos monkey: ${name}: ${summary}`);
+      if (name !== OWN_CALLS) throw new GuaranteeViolation(`the chaos monkey: ${name}: ${summary}`);
       this.plan.say(`the chaos monkey: ${name}: ${summary}`);
     }
   }

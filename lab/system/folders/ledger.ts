@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 
 /** Thrown when the sync client violates one of its guarantees. */
-export class BrokenRule extends Error {
-  override readonly name = 'BrokenRule';
+export class GuaranteeViolation extends Error {
+  override readonly name = 'GuaranteeViolation';
 }
 
 const OWN_FOLDER = '.surfstore';
@@ -83,7 +83,9 @@ export class Ledger {
   checkKept(before: ReadonlyMap<string, string>, kept: ReadonlySet<string>, where: string): void {
     for (const [name, hash] of before)
       if (hash !== EMPTY && !kept.has(hash))
-        throw new BrokenRule(`${where}: the content of ${name} is neither in the folder nor in its trash`);
+        throw new GuaranteeViolation(
+          `${where}: the content of ${name} is neither in the folder nor in its trash`,
+        );
   }
 
   /** Folders in step are equal, have all that no user took away, and nothing that no user wrote. */
@@ -92,12 +94,12 @@ export class Ledger {
     for (const other of others)
       for (const name of new Set([...first.keys(), ...other.keys()]))
         if (first.get(name) !== other.get(name))
-          throw new BrokenRule(`the folders differ in ${name}, though no client has anything to do`);
+          throw new GuaranteeViolation(`the folders differ in ${name}, though no client has anything to do`);
     const there = new Set(first.values());
     for (const [hash, where] of this.written)
       if (hash !== EMPTY && !this.released.has(hash) && !there.has(hash))
-        throw new BrokenRule(`lost: ${where}`);
+        throw new GuaranteeViolation(`lost: ${where}`);
     for (const [name, hash] of first)
-      if (!this.written.has(hash)) throw new BrokenRule(`nobody wrote the content of ${name}`);
+      if (!this.written.has(hash)) throw new GuaranteeViolation(`nobody wrote the content of ${name}`);
   }
 }

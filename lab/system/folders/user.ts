@@ -48,7 +48,7 @@ export class User {
   makeLarge(mebibytes: number): void {
     const hash = createHash('sha256');
     const file = openSync(this.at(LARGE), 'w');
-    const stream = this.bytesWithout(this.nextText());
+    const stream = this.cipherFor(this.nextText());
     const zeros = Buffer.alloc(MIB);
     for (let written = 0; written < mebibytes; written += 1) {
       const piece = stream.update(zeros);
@@ -65,7 +65,7 @@ export class User {
     const file = openSync(this.at(LARGE), 'r+');
     writeSync(file, this.nextText(), this.prng.between(0, mebibytes * MIB - 100));
     closeSync(file);
-    await this.tell(LARGE);
+    await this.record(LARGE);
   }
 
   private async change(isCareful: boolean): Promise<void> {
@@ -74,21 +74,21 @@ export class User {
       (name) => !name.startsWith('.') && name !== 'index.txt' && name !== LARGE,
     );
     const fresh = `new-${prng.between(1, NEW_NAMES)}`;
-    const draw = prng.next();
-    if (names.length === 0 || draw < 0.25) {
+    const choice = prng.next();
+    if (names.length === 0 || choice < 0.25) {
       await this.release(fresh);
       this.save(fresh, this.size());
       return;
     }
     const name = prng.pick(names);
-    if (draw < 0.5 || this.vanished >= VANISHING_MAX) {
+    if (choice < 0.5 || this.vanished >= VANISHING_MAX) {
       await this.release(name);
       this.save(name, this.size());
-    } else if (draw < 0.65 && !isCareful) {
+    } else if (choice < 0.65 && !isCareful) {
       await this.release(name);
       appendFileSync(this.at(name), this.nextText());
-      await this.tell(name);
-    } else if (draw < 0.85) {
+      await this.record(name);
+    } else if (choice < 0.85) {
       this.vanished += 1;
       const to = prng.chance(0.7) ? fresh : prng.pick(names);
       if (to === name) return;
@@ -107,7 +107,7 @@ export class User {
     const content =
       bytes === 0
         ? Buffer.alloc(0)
-        : Buffer.concat([Buffer.from(text), this.bytesWithout(text).update(Buffer.alloc(bytes))]);
+        : Buffer.concat([Buffer.from(text), this.cipherFor(text).update(Buffer.alloc(bytes))]);
     const beside = this.at(`.${name}.saving`);
     writeFileSync(beside, content);
     renameSync(beside, this.at(name));
@@ -126,7 +126,7 @@ export class User {
     if (hash !== undefined) this.ledger.release(hash);
   }
 
-  private async tell(name: string): Promise<void> {
+  private async record(name: string): Promise<void> {
     const hash = await this.view.content(name);
     if (hash !== undefined) this.ledger.wrote(hash, `${name} of user ${this.name}, text ${this.texts}`);
   }
@@ -138,7 +138,7 @@ export class User {
   }
 
   /** Turns zeros into pseudo-random bytes, different for each text. */
-  private bytesWithout(text: string): ReturnType<typeof createCipheriv> {
+  private cipherFor(text: string): ReturnType<typeof createCipheriv> {
     const key = createHash('sha256').update(text).digest();
     return createCipheriv('aes-256-ctr', key, Buffer.alloc(16));
   }

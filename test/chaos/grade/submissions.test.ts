@@ -19,7 +19,7 @@ import { join } from 'node:path';
 import { UsageError } from '../../../chaos/flags.js';
 import { courseIn } from '../../../chaos/grade/course/submissions.js';
 import { unconfined } from '../../../chaos/grade/subject/confinement.js';
-import { mendScript, scriptAdvice } from '../../../chaos/grade/subject/scripts.js';
+import { fixScript, scriptAdvice } from '../../../chaos/grade/subject/scripts.js';
 import {
   enclosedFolder,
   SubmissionError,
@@ -34,7 +34,7 @@ const listed = (folder: string): SubmissionFolder => new SubmissionFolder(Buffer
 
 function copyOf(folder: string): string {
   const copy = temporaryFolder();
-  listed(folder).copyTo(copy, unconfined).forEach(mendScript);
+  listed(folder).copyTo(copy, unconfined).forEach(fixScript);
   return copy;
 }
 

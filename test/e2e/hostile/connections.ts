@@ -146,12 +146,12 @@ export function hostileConnections(target: Target): void {
     await Promise.all(idle.map((socket) => once(socket, 'connect')));
     // A head that stops in the middle holds no more than a silent connection does.
     for (const socket of idle.slice(0, 300)) socket.write('POST /RPC2 HTTP/1.1\r\nHost: te');
-    await target.witness.prove();
+    await target.acked.verify();
     for (const socket of idle) socket.destroy();
     if (descriptors !== undefined) {
       await until('as many open files as before', () => (openDescriptors() ?? 0) < descriptors + 50);
     }
-    await target.witness.prove();
+    await target.acked.verify();
   });
 
   it('an answer to 100-continue comes before the body, and the call after it', async () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { XmlRpcFault, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { ELECTION_MS } from '../../../lab/cluster/cluster.js';
-import { garbage, heartbeat, spoiled, vote } from './forgery.js';
+import { garbage, heartbeat, corrupted, vote } from './forgery.js';
 import { until } from '../../../lab/cluster/waiting.js';
 import type { Target } from './target.js';
 
@@ -22,12 +22,12 @@ export function forgedPeers(target: Target): void {
     leader = await target.cluster.heal();
     term = Number((await target.cluster.status(leader))['term']);
   });
-  afterEach(() => target.witness.prove());
+  afterEach(() => target.acked.verify());
 
   const methods = ['appendEntries', 'requestVote'] as const;
 
   /** The answer, or the fault. */
-  async function tell(to: number, message: object | string): Promise<ParsedValue | XmlRpcFault> {
+  async function sendTo(to: number, message: object | string): Promise<ParsedValue | XmlRpcFault> {
     const text = typeof message === 'string' ? message : JSON.stringify(message);
     const method = text.includes('appendEntries') ? 'appendEntries' : 'requestVote';
     return target.cluster.call(to, method, [text]).catch((error: unknown) => {
@@ -65,7 +65,7 @@ export function forgedPeers(target: Target): void {
         [id, other],
       ] as const) {
         for (const message of [heartbeat(from, to, term + 1), vote('requestVote', from, to, term + 1)]) {
-          const answer = await tell(id, message);
+          const answer = await sendTo(id, message);
           expect(answer, JSON.stringify(message)).to.be.instanceOf(XmlRpcFault);
         }
       }
@@ -98,7 +98,7 @@ export function forgedPeers(target: Target): void {
         { ...valid, term: 2 ** 53 },
         { ...valid, term: '1' },
       ]) {
-        const answer = await tell(to, bad);
+        const answer = await sendTo(to, bad);
         expect(answer, JSON.stringify(bad)).to.be.instanceOf(XmlRpcFault).and.include({ faultCode: -32_602 });
       }
     }
@@ -110,8 +110,8 @@ export function forgedPeers(target: Target): void {
     for (const absurd of [term + 1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 1, 2 ** 52, 2 ** 53 - 1]) {
       for (const to of target.cluster.ids) {
         for (const from of target.cluster.others(to)) {
-          await tell(to, vote('preVote', from, to, absurd));
-          await tell(to, vote('requestVote', from, to, absurd));
+          await sendTo(to, vote('preVote', from, to, absurd));
+          await sendTo(to, vote('requestVote', from, to, absurd));
         }
       }
     }
@@ -128,7 +128,7 @@ export function forgedPeers(target: Target): void {
           { ...heartbeat(from, to, term), prevLogIndex: 3, prevLogTerm: 0 },
           { ...heartbeat(from, to, term), sequence: 2 ** 53 - 1, readRound: 2 ** 53 - 1 },
         ]) {
-          await tell(to, forged);
+          await sendTo(to, forged);
         }
       }
     }
@@ -141,7 +141,7 @@ export function forgedPeers(target: Target): void {
     ['2^31 terms ahead', 2 ** 31],
   ] as const) {
     it(`a leader of a later term, ${name}, deposes the real one: the cluster elects within five seconds`, async () => {
-      for (const to of target.cluster.ids) await tell(to, heartbeat((to + 1) % 3, to, term + jump));
+      for (const to of target.cluster.ids) await sendTo(to, heartbeat((to + 1) % 3, to, term + jump));
       await until(
         'a leader of a later term',
         async () => {
@@ -157,9 +157,9 @@ export function forgedPeers(target: Target): void {
     for (const absurd of [term + 2 ** 33, 2 ** 52, 2 ** 53 - 2, 2 ** 53 - 1]) {
       for (const to of target.cluster.ids) {
         for (const from of target.cluster.others(to)) {
-          await tell(to, heartbeat(from, to, absurd));
-          await tell(to, vote('preVote', from, to, absurd));
-          await tell(to, vote('requestVote', from, to, absurd));
+          await sendTo(to, heartbeat(from, to, absurd));
+          await sendTo(to, vote('preVote', from, to, absurd));
+          await sendTo(to, vote('requestVote', from, to, absurd));
         }
       }
     }
@@ -182,9 +182,9 @@ export function forgedPeers(target: Target): void {
           vote('preVote', from, to, forgedTerm),
           vote('requestVote', from, to, forgedTerm),
         ]);
-        await tell(to, spoiled(valid, prng));
+        await sendTo(to, corrupted(valid, prng));
       }
-      await target.witness.prove();
+      await target.acked.verify();
     } catch (error) {
       throw new Error(`with SURFSTORE_SEED=${seed}`, { cause: error });
     }

@@ -55,12 +55,12 @@ export function vote(
 }
 
 /** A valid message with one field, at any depth, replaced by nonsense or left out. */
-export function spoiled(valid: object, prng: Prng): object {
+export function corrupted(valid: object, prng: Prng): object {
   const copy = structuredClone(valid) as Record<string, unknown>;
   const entries = copy['entries'];
   if (Array.isArray(entries) && entries.length > 0 && prng.chance(0.5)) {
     const position = prng.between(0, entries.length - 1);
-    entries[position] = spoiled(entries[position] as object, prng);
+    entries[position] = corrupted(entries[position] as object, prng);
     return copy;
   }
   const field = prng.pick(Object.keys(copy));

@@ -1,10 +1,10 @@
 import type { Cluster } from '../../../lab/cluster/cluster.js';
-import type { Witness } from '../../../lab/cluster/witness.js';
+import type { AckedUpdates } from '../../../lab/cluster/ackedUpdates.js';
 
 /** The target of attacks, and the client that proves afterwards that it still works. */
 export interface Target {
   readonly cluster: Cluster;
-  readonly witness: Witness;
+  readonly acked: AckedUpdates;
 }
 
 /** Makes tests that do something to every server, one after another, and then have the cluster proven whole. */
@@ -14,7 +14,7 @@ export function toEveryServer(
   return (title, attack) => {
     it(title, async () => {
       for (const port of target.cluster.ports) await attack(port);
-      await target.witness.prove();
+      await target.acked.verify();
     });
   };
 }

@@ -5,7 +5,7 @@ import { putValue, updateFile } from '../../../lab/bench/protocols/http.js';
 import { setData, syncAndGetData } from '../../../lab/bench/protocols/zookeeper.js';
 
 /** A reply is complete with its last byte and not before, and what comes after it is left alone. */
-function expectWhole(conversation: Conversation, reply: Buffer): void {
+function expectComplete(conversation: Conversation, reply: Buffer): void {
   for (let length = 0; length < reply.length; length += 1)
     expect(conversation.replyLength(reply.subarray(0, length)), `${length} bytes`).to.equal(undefined);
   expect(conversation.replyLength(Buffer.concat([reply, Buffer.from('more')]))).to.equal(reply.length);
@@ -15,14 +15,14 @@ describe('the protocols of the benchmark: HTTP', () => {
   it('takes head and body as one reply', () => {
     const conversation = updateFile('f');
     conversation.nextRequest();
-    expectWhole(conversation, Buffer.from('HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nabcde'));
+    expectComplete(conversation, Buffer.from('HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nabcde'));
   });
 
   it('takes an answer without a body', () => {
     const conversation = putValue('k');
     conversation.nextRequest();
     const reply = Buffer.from('HTTP/1.1 204 No Content\r\nDate: today\r\n\r\n');
-    expectWhole(conversation, reply);
+    expectComplete(conversation, reply);
     expect(conversation.takeReply(reply)).to.equal(true);
   });
 
@@ -62,7 +62,7 @@ describe('the protocols of the benchmark: gRPC', () => {
     const conversation = putOverGrpc('k');
     conversation.nextRequest();
     const settings = frame(types.settings, 0, 0);
-    expectWhole(conversation, Buffer.concat([settings, frame(types.settings, ACK, 0), reply(1, 10)]));
+    expectComplete(conversation, Buffer.concat([settings, frame(types.settings, ACK, 0), reply(1, 10)]));
   });
 
   it('uses an odd stream for each call, and opens the connection once', () => {
@@ -124,7 +124,7 @@ describe('the protocols of the benchmark: ZooKeeper', () => {
     const conversation = setData('k');
     const opened = (timeoutMs: number): Buffer =>
       packet(int(0), int(timeoutMs), Buffer.alloc(8 + 4 + 16 + 1));
-    expectWhole(conversation, opened(40_000));
+    expectComplete(conversation, opened(40_000));
     expect(conversation.takeReply(opened(40_000))).to.equal(true);
     expect(conversation.takeReply(opened(0))).to.equal(false);
   });
@@ -134,7 +134,7 @@ describe('the protocols of the benchmark: ZooKeeper', () => {
     const request = conversation.nextRequest();
     expect(request.readInt32BE(0)).to.equal(request.length - 4);
     expect(request.readInt32BE(request.length - 4)).to.equal(-1);
-    expectWhole(conversation, replyTo(0, Buffer.alloc(68)));
+    expectComplete(conversation, replyTo(0, Buffer.alloc(68)));
     expect(conversation.takeReply(replyTo(0, Buffer.alloc(68)))).to.equal(true);
     expect(conversation.takeReply(replyTo(-101))).to.equal(false);
   });
@@ -144,7 +144,7 @@ describe('the protocols of the benchmark: ZooKeeper', () => {
     conversation.nextRequest();
     const synced = replyTo(0, Buffer.alloc(10));
     const read = replyTo(0, Buffer.alloc(VALUE_BYTES));
-    expectWhole(conversation, Buffer.concat([synced, read]));
+    expectComplete(conversation, Buffer.concat([synced, read]));
     expect(conversation.takeReply(Buffer.concat([synced, read]))).to.equal(true);
     expect(conversation.takeReply(Buffer.concat([replyTo(-4), read]))).to.equal(false);
   });

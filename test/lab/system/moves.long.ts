@@ -2,11 +2,11 @@ import { expect } from 'chai';
 import { KeyValueClient, SurfStoreClient } from '../../../src/client/index.js';
 import { readClusterFile } from '../../../src/config/clusterFile.js';
 import { Prng } from '../../../lab/sim/prng.js';
-import { atEnd, Cluster, PATIENCE_MS, stopEverything } from '../../../lab/cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../../lab/cluster/cluster.js';
 import { replace, runMoves, untilReady, type Move } from '../../../lab/system/moves.js';
 
 describe('field: a server is replaced by one at another address', function () {
-  this.timeout(10 * PATIENCE_MS);
+  this.timeout(10 * LONG_TIMEOUT_MS);
   afterEach(stopEverything);
 
   it('under load: the history is linearizable, and its blocks come back', async () => {
@@ -17,9 +17,9 @@ describe('field: a server is replaced by one at another address', function () {
   });
 
   it('clients with the old cluster file find it when it leads', async () => {
-    const cluster = await Cluster.start(3, { durable: true, startMs: PATIENCE_MS });
+    const cluster = await Cluster.start(3, { durable: true, startMs: LONG_TIMEOUT_MS });
     await untilReady(cluster, cluster.ids);
-    const options = { servers: readClusterFile(cluster.configFile).servers, deadlineMs: PATIENCE_MS };
+    const options = { servers: readClusterFile(cluster.configFile).servers, deadlineMs: LONG_TIMEOUT_MS };
     const [files, keys] = [new SurfStoreClient(options), new KeyValueClient(options)];
     atEnd(() => [files, keys].forEach((client) => client.close()));
     await replace(cluster, 2, [0, 1]);

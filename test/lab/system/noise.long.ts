@@ -9,7 +9,7 @@ import { noiseKinds } from '../../../lab/system/noiseKinds.js';
  * Where cores are scarce, a leader may be silent for lack of one. Evidence does not wait for the election timeout, so
  * what it leads to is seen with long timeouts, too.
  */
-const patience: readonly string[] = [
+const longTimeouts: readonly string[] = [
   ...['--election-min-ms', '1500', '--election-max-ms', '3000', '--rpc-timeout-ms', '1000'],
 ];
 
@@ -20,7 +20,7 @@ describe('noise around a leader that lives: restarts, cuts, resets, closed conne
 
   it('leads to no election and loses no update', async () => {
     const seed = randomInt(2 ** 31);
-    const result = await NoiseRun.run({ servers: 3, prng: new Prng(seed), flags: patience });
+    const result = await NoiseRun.run({ servers: 3, prng: new Prng(seed), flags: longTimeouts });
     const which = `seed ${seed}: ${JSON.stringify(result)}`;
     expect(result.violation, which).to.equal(null);
     expect(falseElections(result), which).to.deep.equal([]);

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { Prng } from '../../../lab/sim/prng.js';
-import { PATIENCE_MS, stopEverything } from '../../../lab/cluster/cluster.js';
+import { LONG_TIMEOUT_MS, stopEverything } from '../../../lab/cluster/cluster.js';
 import { Rotation } from '../../../lab/system/rotation.js';
 
 describe('field: secrets change under load', function () {
-  this.timeout(10 * PATIENCE_MS);
+  this.timeout(10 * LONG_TIMEOUT_MS);
   afterEach(stopEverything);
 
   it('a plain cluster goes over to TLS and replaces all its secrets, without a failed call', async () => {

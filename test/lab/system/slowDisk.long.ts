@@ -35,7 +35,7 @@ describe('servers whose disks take long for a sync', function () {
     const writes = await SteadyWrites.start(cluster, new Prng(seed), { pauseMsMax: 2 });
     await writes.progress(WRITES, 40_000);
     const gapMs = Math.round(writes.takeLongestGapMs());
-    await writes.judge();
+    await writes.verify();
     expect(gapMs, `longest time without a write, seed ${seed}`).to.be.below(ELECTION_MS);
     console.log(`      ${WRITES} writes, ${gapMs} ms without one at most`);
   });

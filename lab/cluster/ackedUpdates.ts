@@ -4,7 +4,7 @@ import { ELECTION_MS, type Cluster } from './cluster.js';
 import { until } from './waiting.js';
 
 /** Records every acknowledged update, and verifies after the faults that none was lost. */
-export class Witness {
+export class AckedUpdates {
   private readonly acknowledged = new Map<string, [number, XmlRpcValue]>();
   private readonly pids: readonly number[];
 
@@ -12,15 +12,15 @@ export class Witness {
     this.pids = cluster.running.map((id) => cluster.process(id).pid);
   }
 
-  static async begin(cluster: Cluster): Promise<Witness> {
-    const witness = new Witness(cluster);
+  static async begin(cluster: Cluster): Promise<AckedUpdates> {
+    const acked = new AckedUpdates(cluster);
     const leader = await cluster.leader();
-    for (let file = 0; file < 10; file += 1) await witness.write(leader, `witness ${file}`);
-    return witness;
+    for (let file = 0; file < 10; file += 1) await acked.write(leader, `acked ${file}`);
+    return acked;
   }
 
   /** All servers live on, the cluster answers within the time of an election, and knows all that it acknowledged. */
-  async prove(): Promise<void> {
+  async verify(): Promise<void> {
     const { cluster } = this;
     expect(
       cluster.running.map((id) => cluster.process(id).pid),

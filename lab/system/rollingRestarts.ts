@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { timed, until } from '../cluster/waiting.js';
 import { Times } from './figures.js';
@@ -12,7 +12,7 @@ const GAP_MARGIN_MS = 50;
 /** The clients are watched for this long after a server has ended; it is started only then. */
 const AFTER_STOP_MS = 200;
 
-interface HandoverOptions {
+interface RestartOptions {
   /** Restarts of the leader; a follower is restarted as often, in turn with it. */
   readonly restarts: number;
   readonly servers: number;
@@ -42,10 +42,10 @@ class RestartFigures {
 
 /** Stops and starts leaders and followers in turn, while clients of the library write and read. */
 export async function rollingRestarts(
-  { restarts, servers, clients, main }: HandoverOptions,
+  { restarts, servers, clients, main }: RestartOptions,
   say: (line: string) => void,
 ): Promise<{ figures: Record<string, unknown>; problems: string[] }> {
-  const cluster = await Cluster.start(servers, { main, durable: true, startMs: PATIENCE_MS });
+  const cluster = await Cluster.start(servers, { main, durable: true, startMs: LONG_TIMEOUT_MS });
   await whenSettled(cluster);
   const load = new Load(cluster, clients);
   const [leader, follower] = [new RestartFigures(), new RestartFigures()];
@@ -89,8 +89,8 @@ async function restart(cluster: Cluster, load: Load, figures: RestartFigures, of
 async function whenSettled(cluster: Cluster): Promise<{ leader: number; term: number }> {
   const areReady = async (): Promise<boolean> =>
     (await Promise.all(cluster.ports.map(isReady))).every(Boolean);
-  await until('all servers are ready', areReady, PATIENCE_MS);
-  const leader = await cluster.heal(PATIENCE_MS);
+  await until('all servers are ready', areReady, LONG_TIMEOUT_MS);
+  const leader = await cluster.heal(LONG_TIMEOUT_MS);
   return { leader, term: Number((await cluster.status(leader))['term']) };
 }
 
@@ -129,7 +129,7 @@ class Load {
     this.rounds = Array.from({ length: clients }, () => 0);
     this.runner = new LoadRunner(cluster, {
       clients,
-      deadlineMs: PATIENCE_MS,
+      deadlineMs: LONG_TIMEOUT_MS,
       acknowledged: () => this.writes,
     });
     this.runner.start((number) => {
@@ -151,7 +151,7 @@ class Load {
   async allServed(): Promise<void> {
     const before = [...this.rounds];
     const haveMoved = (): boolean => this.rounds.every((rounds, number) => rounds > (before[number] ?? 0));
-    await this.runner.until('all clients are served', haveMoved, PATIENCE_MS);
+    await this.runner.until('all clients are served', haveMoved, LONG_TIMEOUT_MS);
   }
 
   /** The longest gap between two writes, of any clients, and the longest call, since this was last asked. */

@@ -15,7 +15,7 @@ type Request = Readonly<Record<string, unknown>>;
 type Answer = (response: ServerResponse, request: Request) => void;
 
 /** Every way to answer a request that no server of this service has. */
-export const evilAnswers: Readonly<Record<string, Answer>> = {
+export const faultyAnswers: Readonly<Record<string, Answer>> = {
   'nothing, ever': () => undefined,
   'the end of the connection': (response) => void response.socket?.destroy(),
   'half an answer': (response) => {
@@ -73,7 +73,7 @@ export const evilAnswers: Readonly<Record<string, Answer>> = {
 };
 
 /** A fake peer: listens at the address of a cluster member, and sends a configurable response to every request. */
-export class EvilPeer {
+export class FaultyPeer {
   answer: Answer = () => undefined;
   requests = 0;
 
@@ -92,11 +92,11 @@ export class EvilPeer {
     });
   }
 
-  static async start(port: number): Promise<EvilPeer> {
+  static async start(port: number): Promise<FaultyPeer> {
     const server = createServer();
     server.listen(port, '127.0.0.1');
     await once(server, 'listening');
-    return new EvilPeer(server);
+    return new FaultyPeer(server);
   }
 
   get port(): number {

@@ -5,12 +5,12 @@ import { connect as connectTls } from 'node:tls';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { ignore } from '../../src/wire/net/connections.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 import { timed } from '../cluster/waiting.js';
 import { Times } from './figures.js';
 
-interface CrowdOptions {
+interface BurstOptions {
   readonly handshakes: number;
   readonly rounds: number;
   readonly main?: string | undefined;
@@ -23,16 +23,16 @@ interface CrowdOptions {
  * The crowd only sends its hellos. That is the server's costly part, while whole handshakes would cost this process twice
  * as much as the server, which would then never see a queue.
  */
-export async function runCrowds({
+export async function runHandshakeBursts({
   handshakes,
   rounds,
   main,
-}: CrowdOptions): Promise<{ figures: Record<string, unknown>; problems: string[] }> {
+}: BurstOptions): Promise<{ figures: Record<string, unknown>; problems: string[] }> {
   const { cluster, newClient } = await secureCluster(main);
-  const atWork = newClient();
-  await atWork.updateFile('first', 1, ['h']);
-  const leader = (await atWork.findLeader()).id;
-  const { term } = await atWork.status(leader);
+  const connected = newClient();
+  await connected.updateFile('first', 1, ['h']);
+  const leader = (await connected.findLeader()).id;
+  const { term } = await connected.status(leader);
   const hello = await clientHello();
   const [crowd, newcomer, write] = [new Times(), new Times(), new Times()];
   let [unanswered, version] = [0, 0];
@@ -44,13 +44,13 @@ export async function runCrowds({
     const both = Promise.all([answers, served]).finally(() => (progress.isOver = true));
     both.catch(ignore);
     while (!progress.isOver)
-      write.add((await timed(() => atWork.updateFile('work', (version += 1), ['h']))).tookMs);
+      write.add((await timed(() => connected.updateFile('work', (version += 1), ['h']))).tookMs);
     const [{ value, tookMs }, late] = await both;
     unanswered += value.filter((answered) => !answered).length;
     crowd.add(tookMs);
     newcomer.add(late.tookMs);
   }
-  const newTerms = (await atWork.status(leader)).term - term;
+  const newTerms = (await connected.status(leader)).term - term;
   const problems = [];
   if (unanswered > 0) problems.push(`${unanswered} handshakes had no answer`);
   if (newTerms > 0) problems.push('the leader lost its office');
@@ -58,7 +58,7 @@ export async function runCrowds({
 }
 
 async function secureCluster(main?: string): Promise<{ cluster: Cluster; newClient: () => SurfStoreClient }> {
-  const cluster = await Cluster.prepare(3, [], { durable: true, main, startMs: PATIENCE_MS });
+  const cluster = await Cluster.prepare(3, [], { durable: true, main, startMs: LONG_TIMEOUT_MS });
   const [secrets, token] = [new ClusterSecrets(cluster), newToken()];
   await secrets.certs();
   for (const id of cluster.ids) secrets.copyTo(id, [`peer ${token}`]);
