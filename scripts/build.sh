@@ -83,7 +83,7 @@ take_lock() {
   trap 'exit 143' TERM
 }
 
-# Only one process at a time may judge the holder, or a second one could remove the lock of the next holder.
+# Only one process at a time may check whether the holder is alive, or a second one could remove the lock of the next holder.
 break_abandoned_lock() {
   local holder
   if ! mkdir "$lock_folder/judging" 2>/dev/null; then

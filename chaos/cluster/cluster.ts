@@ -4,9 +4,9 @@ import type { ServerId } from '../../lab/runRecord.js';
 
 /** The faults that are possible when the monkey owns the server processes. */
 export interface Processes {
-  /** SIGKILL; it is gone when this resolves. */
+  /** Sends SIGKILL, and waits until the server has exited. */
   kill(server: ServerId): Promise<void>;
-  /** Starts a server that is not running; it answers when this resolves. */
+  /** Starts a server that is not running, and waits until it answers. */
   start(server: ServerId): Promise<void>;
   /** SIGSTOP: the server freezes in the middle of whatever it is doing. */
   pause(server: ServerId): Promise<void>;
@@ -19,7 +19,7 @@ export interface Processes {
 /** How many messages each server has received from the others so far. */
 export type MessageCounts = ReadonlyMap<ServerId, number>;
 
-/** The servers that the monkey is let loose on. */
+/** The servers that the monkey tests. */
 export interface Cluster {
   readonly servers: readonly ServerAddress[];
   /** The calls that they offer. Only servers with this product's own calls have links that can be cut, and keys. */

@@ -32,8 +32,8 @@ interface ManagedOptions {
 }
 
 /**
- * Servers on free local ports that the monkey starts and stops. If the monkey is killed, they exit by themselves, because
- * their IPC channel closes.
+ * Servers on free local ports that the monkey starts and stops. If the monkey is killed, they exit by themselves,
+ * because their IPC channel closes.
  */
 export class ManagedCluster extends ProxiedCluster<ProcessGroup> implements Cluster, Processes {
   readonly processes: Processes = this;

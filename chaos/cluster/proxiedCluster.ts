@@ -7,8 +7,8 @@ import type { ProcessGroup } from './processGroup.js';
 import { TcpProxy } from './tcpProxy.js';
 
 /**
- * A local cluster of the chaos monkey or the grader. Peers reach each server through a proxy that counts their requests;
- * clients connect directly. If our own process exits before {@link close} is called, the servers are killed.
+ * A local cluster of the chaos monkey or the grader. Peers reach each server through a proxy that counts their
+ * requests; clients connect directly. If our own process exits before {@link close} is called, the servers are killed.
  */
 export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalCluster<Server> {
   readonly servers: readonly ServerAddress[];

@@ -14,13 +14,18 @@ interface Flags {
   readonly rounds: number;
 }
 
-/** Elections would disturb the measurement of turns, which must also work for a version that loses its leader. */
+/**
+ * Elections would disturb the measurement of event-loop iterations, which must also work for a version that loses its
+ * leader.
+ */
 const NO_ELECTIONS = ['--election-min-ms', '6000', '--election-max-ms', '7000'];
 /** A cluster is at rest when no server uses a twentieth of this time as CPU time. */
 const REST_MS = 500;
 
 async function turns(names: readonly string[], { main, rounds }: Flags): Promise<void> {
-  console.log(`The longest turn of a round in ms of CPU: median (least to most) of ${rounds} rounds`);
+  console.log(
+    `The longest event-loop iteration of a round in ms of CPU: median (min to max) of ${rounds} rounds`,
+  );
   for (const [name, call] of callsOf(names)) {
     const cluster = await BenchCluster.start({
       servers: 3,
@@ -56,7 +61,10 @@ function loadText(): string {
   return `load ${loadavg()[0]?.toFixed(1) ?? ''}`;
 }
 
-/** The longest turn of each server since the last call, until all have applied the log and taken their snapshots. */
+/**
+ * The longest event-loop iteration of each server since the last call, until all have applied the log and taken their
+ * snapshots.
+ */
 async function turnsUntilRest(cluster: BenchCluster): Promise<number[]> {
   const longest = cluster.ids.map(() => 0);
   for (let isAtRest = false; !isAtRest;) {
@@ -151,7 +159,7 @@ function* callsOf(names: readonly string[]): Generator<[string, LargeCall]> {
 
 const program = new Command('large-writes');
 for (const [name, description, measure] of [
-  ['turns', 'the longest turn of the event loop on three servers, the snapshot that follows included', turns],
+  ['turns', 'the longest event-loop iteration on three servers, including the snapshot that follows', turns],
   [
     'leaders',
     `the leaders that five servers with ${CLIENTS} clients lose, with a write and without`,

@@ -18,7 +18,7 @@ export class Observations {
   unanswered = 0;
 }
 
-/** An open loop waits this long for the calls that are still under way at its end. */
+/** An open loop waits this long for the calls that are still in flight at its end. */
 const DRAIN_TIMEOUT_MS = 10_000;
 
 /** The longest sleep between two readings of the clock shortly before a call is due. */

@@ -39,7 +39,7 @@ const program = new Command('bench')
   .option('--against <main.js>', 'measure another build in turn with this one, and print the ratios')
   .option('--secure', 'with tokens and TLS; the build of --against, which may be this one, runs without')
   .option('--cpu-profile <dir>', 'write CPU profiles of the servers there')
-  .option('--open-loop <rate>', 'so many calls a second, latencies counted from when they were due', Number)
+  .option('--open-loop <rate>', 'calls per second; latencies are counted from when a call was due', Number)
   .addOption(
     new Option(
       '--peers',

@@ -195,13 +195,13 @@ async function termOf(client: SurfStoreClient): Promise<number> {
 }
 
 const program = new Command('soak')
-  .description('writes to a cluster of this build for long, restarts it, and replaces a disk')
+  .description('writes to a cluster of this build for a long time, restarts it, and replaces a disk')
   .option('--servers <n>', 'size of the cluster', Number, 3)
   .option('--updates <n>', 'how many updates', Number, 1_000_000)
   .option('--files <n>', 'to how many files', Number, 1_000)
   .option('--clients <n>', 'calls at the same time', Number, 64)
   .option('--points <n>', 'points of the curve', Number, 20)
-  .option('--snapshot-entries <n>', 'as the flag of the servers')
+  .option('--snapshot-entries <n>', 'passed to the servers')
   .option(
     '--values-mib <n>',
     'instead: large values under keys, so many MiB together, and the memory they take',

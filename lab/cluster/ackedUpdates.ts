@@ -19,7 +19,10 @@ export class AckedUpdates {
     return acked;
   }
 
-  /** All servers live on, the cluster answers within the time of an election, and knows all that it acknowledged. */
+  /**
+   * Checks that no server has exited, that an update succeeds within the time of an election, and that no update is
+   * lost.
+   */
   async verify(): Promise<void> {
     const { cluster } = this;
     expect(

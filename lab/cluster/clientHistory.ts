@@ -22,7 +22,7 @@ export interface Figures {
 export class ClientHistory {
   readonly figures: Figures = { acknowledged: 0, refused: 0, failed: 0, unknown: 0, reads: 0 };
   private readonly recorder = new HistoryRecorder(() => performance.now());
-  /** The highest version of each file that any client was told of. */
+  /** The highest version of each file that any client has seen. */
   private readonly knownVersions = new Map<string, number>();
   private readonly answeredAt: number[] = [];
   private writes = 0;
@@ -30,7 +30,7 @@ export class ClientHistory {
   /**
    * A read of the map; undefined when it ended without one.
    *
-   * @throws Error when a version is lower than one that a client had been told of before
+   * @throws Error when a version is lower than one that a client has already seen
    */
   async read(client: string, ask: () => Promise<FileMap>): Promise<FileMap | undefined> {
     const floor = new Map(this.knownVersions);
@@ -42,7 +42,9 @@ export class ClientHistory {
     for (const [file, version] of floor) {
       const seen = map.get(file)?.version ?? 0;
       if (seen < version)
-        throw new Error(`a read gave version ${seen} of "${file}" after version ${version} had been told`);
+        throw new Error(
+          `a read gave version ${seen} of "${file}" after a client had seen version ${version}`,
+        );
     }
     for (const [file, { version }] of map) this.note(file, version);
     return map;
@@ -69,12 +71,12 @@ export class ClientHistory {
     if (applied) this.note(file, version);
   }
 
-  /** Whether there is one order in which all of this can have happened. */
+  /** Checks whether the recorded history is linearizable. */
   checkLinearizability(): Verdict {
     return checkFiles(this.recorder.operations());
   }
 
-  /** The longest time in which no client was told of any version, within this stretch of time. */
+  /** The longest time within this interval in which no client received a version. */
   longestSilenceMs(from: number, to: number): number {
     const moments = [from, ...this.answeredAt.filter((at) => at > from && at < to), to];
     return Math.max(...moments.slice(1).map((at, place) => at - (moments[place] ?? at)));

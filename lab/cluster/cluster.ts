@@ -16,7 +16,7 @@ import { until, within } from './waiting.js';
 /** The contract's limit: a leader is elected this long after a majority is up. */
 export const ELECTION_MS = 5_000;
 
-/** Flags that halve the time of an election, where time is not the subject. */
+/** Flags that halve the time of an election, for tests that do not check timing. */
 export const quickElections: readonly string[] = [
   ...[
     '--heartbeat-ms',
@@ -30,12 +30,12 @@ export const quickElections: readonly string[] = [
   ],
 ];
 
-/** Longer timers than usual: on a busy machine no server should campaign without a cause. */
+/** Longer election timeouts than usual, so that a busy machine causes no spurious elections. */
 export const slowElections: readonly string[] = [
   ...['--election-min-ms', '1000', '--election-max-ms', '2000'],
 ];
 
-/** How long servers may take on a busy machine for what is not judged, such as their start. */
+/** The timeout for steps whose duration is not checked, such as a server's start. It allows for a busy machine. */
 export const LONG_TIMEOUT_MS = 60_000;
 
 const cleanups: (() => void)[] = [];
@@ -53,9 +53,9 @@ interface ClusterOptions {
   readonly main?: string | undefined;
   /** How long a server may take to become ready. @default 15000 */
   readonly startMs?: number;
-  /** Makes the ports where servers find each other, when those are not where they listen. */
+  /** Starts proxies between the servers, and returns the ports at which the servers reach each other. */
   readonly routes?: (ports: readonly number[]) => Promise<PeerRoute>;
-  /** Whether a name tells servers with different files that they belong together. @default true */
+  /** Whether servers with `routes`, whose cluster files differ, get a common `--cluster-name`. @default true */
   readonly isNamed?: boolean;
 }
 
@@ -96,7 +96,7 @@ export class Cluster extends LocalCluster<Program> {
     return Cluster.prepare(size, flags, { durable: true });
   }
 
-  /** A cluster whose servers answer. If all of them are started on directories, it is also {@link waitForVoters}. */
+  /** Starts the servers. If all of them are started with data directories, also waits until they are voters. */
   static async start(size: number, { flags, up, ...options }: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(size, flags, options);
     await Promise.all((up ?? cluster.ids).map((id) => cluster.startServer(id)));
@@ -104,7 +104,7 @@ export class Cluster extends LocalCluster<Program> {
     return cluster;
   }
 
-  /** A cluster whose servers answer, and one of them leads. */
+  /** Starts the servers, and waits for a leader. */
   static async startWithLeader(
     size: number,
     options?: ClusterOptions,
@@ -150,7 +150,7 @@ export class Cluster extends LocalCluster<Program> {
     return program;
   }
 
-  /** Ends servers with a signal that they can see, and returns their exit codes. */
+  /** Stops servers gracefully with SIGTERM, and returns their exit codes. */
   async stop(...ids: readonly number[]): Promise<ExitStatus[]> {
     for (const id of ids) this.process(id).signal('SIGTERM');
     return within(Promise.all(ids.map((id) => this.process(id).closed)), 5_000, 'the end of the servers');
@@ -161,7 +161,9 @@ export class Cluster extends LocalCluster<Program> {
     await Promise.all(ids.map((id) => this.startServer(id)));
   }
 
-  /** Changes the line of a server that is down to another port. Servers that run keep the list that they have read. */
+  /**
+   * Gives a server that is down another port in the cluster file. Running servers keep the list that they have read.
+   */
   async givePort(id: number): Promise<void> {
     const [port = 0] = await freePorts(1);
     this.ports = this.ports.with(id, port);
@@ -195,7 +197,7 @@ export class Cluster extends LocalCluster<Program> {
     }
   }
 
-  /** The servers that say that they lead. */
+  /** The servers that claim to be the leader. */
   async leaders(): Promise<number[]> {
     const answers = await Promise.all(
       this.running.map(async (id) => ((await this.call(id, 'isLeader')) === true ? [id] : [])),
@@ -203,7 +205,7 @@ export class Cluster extends LocalCluster<Program> {
     return answers.flat();
   }
 
-  /** The leader, once exactly one server of those that run says that it leads. */
+  /** Waits until exactly one running server claims to be the leader, and returns its id. */
   async leader(deadlineMs = ELECTION_MS): Promise<number> {
     return until(
       'exactly one server leads',
@@ -217,7 +219,7 @@ export class Cluster extends LocalCluster<Program> {
 
   /**
    * Waits until the servers are voters. A server that starts late, or is killed before it has stored the
-   * founding entry, is a learner for a while, and until then the cluster survives one failure less than its size says.
+   * bootstrap entry, is a learner for a while, and until then the cluster survives one failure less than its size says.
    */
   async waitForVoters(ids = this.running): Promise<void> {
     await until(
@@ -307,7 +309,8 @@ export function atEnd(cleanup: () => void): void {
 }
 
 /**
- * Ends all processes, closes all connections and removes all files of the tests so far, the last first: for `after`.
+ * Kills all processes, then runs the clean-ups in reverse order to close connections and remove files. Use it in
+ * `after`.
  */
 export async function stopEverything(): Promise<void> {
   await killPrograms();

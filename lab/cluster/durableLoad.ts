@@ -9,7 +9,7 @@ import { atEnd, type Cluster } from './cluster.js';
 import { LoadRunner } from './loadRunner.js';
 import { until } from './waiting.js';
 
-/** A call that waits in a server that is stopped is not given up. */
+/** Long enough that a call to a paused server does not time out. */
 const LONG_MS = 60_000;
 
 interface LoadOptions {
@@ -21,7 +21,7 @@ interface LoadOptions {
   readonly contentBytes?: number;
   /** A client pauses for up to this long between two operations. @default 8 */
   readonly pauseMsMax?: number;
-  /** A client gives an operation up after this long. @default 4000 */
+  /** The deadline of one operation. @default 4000 */
   readonly deadlineMs?: number;
 }
 
@@ -57,7 +57,7 @@ export class DurableLoad {
     atEnd(() => this.connections.close());
   }
 
-  /** Begins, and waits until the clients are served. */
+  /** Starts the clients, and waits for their first acknowledged writes. */
   static async start(cluster: Cluster, prng: Prng, options: LoadOptions = {}): Promise<DurableLoad> {
     const load = new DurableLoad(cluster, prng, options);
     await load.progress(10);
@@ -72,7 +72,7 @@ export class DurableLoad {
     return this.runner.progress(updates, deadlineMs);
   }
 
-  /** The longest time in which no client was told anything, within this stretch of time. */
+  /** The longest time within this interval in which no client received a version. */
   longestSilenceMs(from: number, to: number): number {
     return this.history.longestSilenceMs(from, to);
   }
@@ -86,7 +86,7 @@ export class DurableLoad {
   async writeFixedFile(file: string, hash: string): Promise<void> {
     const client = this.newClient(Math.random);
     await this.history
-      .update('keeper', file, hash, (version, hashes) => client.updateFile(file, version, hashes))
+      .update('fixed files', file, hash, (version, hashes) => client.updateFile(file, version, hashes))
       .finally(() => client.close());
   }
 
@@ -103,8 +103,8 @@ export class DurableLoad {
   }
 
   /**
-   * Ends the clients and judges: the history is linearizable, no version ever went back, every acknowledged update is there,
-   * and all servers, all of which must be up, have the same.
+   * Stops the clients and checks that the history is linearizable, no version ever went back, every acknowledged update
+   * is there, and all servers are up and have the same versions.
    */
   async verify(): Promise<void> {
     await this.end();
@@ -115,7 +115,10 @@ export class DurableLoad {
     for (const id of this.cluster.ids) await this.hasAll(id, map);
   }
 
-  /** Ends the clients; what they wait for is answered or given up. @throws the error of a client that failed */
+  /**
+   * Stops the clients once their calls in flight are answered or have timed out.
+   * @throws the error of a client that failed
+   */
   async end(): Promise<void> {
     await this.runner.end();
     this.runner.close();
@@ -129,8 +132,8 @@ export class DurableLoad {
     const { acknowledged } = this.figures;
     try {
       return await until('a last update and a last read', async () => {
-        if (this.figures.acknowledged === acknowledged) await this.update('judge', client, file);
-        const map = await this.read('judge', client);
+        if (this.figures.acknowledged === acknowledged) await this.update('final check', client, file);
+        const map = await this.read('final check', client);
         return this.figures.acknowledged > acknowledged && map;
       });
     } finally {

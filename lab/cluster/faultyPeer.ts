@@ -14,7 +14,7 @@ type Request = Readonly<Record<string, unknown>>;
 
 type Answer = (response: ServerResponse, request: Request) => void;
 
-/** Every way to answer a request that no server of this service has. */
+/** Invalid responses to a peer's request, which no correct server sends. */
 export const faultyAnswers: Readonly<Record<string, Answer>> = {
   'nothing, ever': () => undefined,
   'the end of the connection': (response) => void response.socket?.destroy(),
@@ -26,12 +26,12 @@ export const faultyAnswers: Readonly<Record<string, Answer>> = {
   'something that is not HTTP': (response) => void rawSocket(response)?.end('SSH-2.0-OpenSSH_9.2\r\n'),
   'an HTTP error': (response) => void response.writeHead(503).end('<html>'),
   'a redirection': (response) => void response.writeHead(301, { Location: 'http://127.0.0.1:1/' }).end(),
-  'an answer without end': (response) => {
+  'an endless answer': (response) => {
     response.writeHead(200, { 'Content-Type': 'text/xml' });
     const timer = setInterval(() => response.write('<?xml version="1.0"?>'.repeat(1_000)), 10);
     response.on('close', () => clearInterval(timer));
   },
-  'what is not XML': xml('{"granted":true}'),
+  'text that is not XML': xml('{"granted":true}'),
   'malformed XML': xml('<methodResponse><params><param><value><string>'),
   'a fault': xml(serializeFault(99, 'f'.repeat(10_000))),
   'an empty fault': xml('<methodResponse><fault></fault></methodResponse>'),
@@ -42,7 +42,7 @@ export const faultyAnswers: Readonly<Record<string, Answer>> = {
   'text that is not JSON': value(() => 'granted'),
   'JSON that is no message': value(() => '[true]'),
   'the request itself': value((request) => request),
-  'the answer to another question': value(({ type, from, to, term }) => ({
+  'the answer to another request': value(({ type, from, to, term }) => ({
     type: type === 'appendEntries' ? 'requestVoteResponse' : 'appendEntriesResponse',
     ...{ from: to, to: from, term, granted: true },
     ...{ success: true, matchIndex: 1, commitIndex: 0, sequence: 1, readRound: 0, conflict: null },

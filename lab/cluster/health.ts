@@ -1,6 +1,6 @@
 import { surfstore, type ExitStatus } from './program.js';
 
-/** Runs `surfstore health`; `text` is all that it printed. */
+/** Runs `surfstore health`; `text` is its stdout followed by its stderr. */
 export async function health(
   config: string,
   flags: readonly string[] = [],

@@ -53,7 +53,7 @@ export function faultCodeOf({ body }: HttpAnswer): number | undefined {
   return found === null ? undefined : Number(found[1]);
 }
 
-/** A whole request that asks for nothing but a sign of life. */
+/** A complete ping request. */
 export const ping = post(callXml('surfstore.ping'));
 
 function isComplete(received: string): boolean {

@@ -9,7 +9,7 @@ import { until } from './waiting.js';
 
 /**
  * Clients that append to a key each, over plain HTTP at any server and without request ids, so that the servers number
- * the writes in sessions of their own. An item is sent once, whatever becomes of it.
+ * the writes in sessions of their own. An item is sent only once, whatever the outcome.
  */
 export class KeyLoad {
   /** By client. */

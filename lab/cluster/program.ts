@@ -79,7 +79,7 @@ export async function killPrograms(spared: ReadonlySet<Program> = new Set()): Pr
 }
 
 /**
- * Ends with each test of this suite the programs that it started; those of a `before` stay for the tests that follow.
+ * After each test of this suite, kills the programs that the test started. Programs started in `before` keep running.
  * Servers that are no longer needed would together take up a core before the end of a long file.
  */
 export function endProgramsWithTheirTest(): void {

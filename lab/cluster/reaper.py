@@ -1,4 +1,4 @@
-"""Kills what a test run leaves behind, whatever ended the run: kill -9 and Ctrl-C too.
+"""Kills the processes that a test run leaves behind, however the run ended, including kill -9 and Ctrl-C.
 
 Reads lines "+PID" (a process group has been started) and "-PID" (it has ended). When the input ends, the run is over:
 every group that is still there is killed.

@@ -3,11 +3,11 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from './ports.js';
 import { ProxyMesh } from './proxyMesh.js';
 
-/** By this method a follower asks a leader, whose connection closed, whether it is there. */
+/** A follower calls this method to probe whether its leader is alive, after the leader's connection has closed. */
 const PROBE_METHOD = 'surfstore.isCrashed';
-/** Requests that a relay remembers. */
+/** The number of requests that a relay records. */
 const RECENT_REQUESTS_MAX = 40;
-/** Bytes that left for a socket are read at the other end after this long, even where cores are scarce. */
+/** Bytes written to a socket have been read at the other end after this long, even on a busy machine. */
 const ARRIVAL_MS = 5;
 
 /** `request` is what the server that connected sends, `answer` what comes back. */
@@ -17,12 +17,12 @@ type Direction = 'request' | 'answer';
 interface RelayedRequest {
   /** In milliseconds of the wall clock. */
   readonly at: number;
-  readonly isTorn: boolean;
+  readonly isTruncated: boolean;
 }
 
-/** One connection through a relay: what one end does is done to the other, reset for reset and FIN for FIN. */
+/** One connection through a relay. Data, RST and FIN are each forwarded to the other end. */
 class RelayedConnection {
-  /** Whether a follower asks over it if its leader is there. */
+  /** Whether a follower uses this connection to probe its leader. */
   isProbe = false;
   private last: Direction | null = null;
   private upstream: Socket | undefined;
@@ -33,7 +33,7 @@ class RelayedConnection {
     private readonly relay: Relay,
   ) {}
 
-  /** Whether a whole answer was the last that came through, as far as a relay can know. */
+  /** Whether the connection is idle after a complete answer, as far as a relay can know. */
   get isBetweenMessages(): boolean {
     return this.last === 'answer' && !this.isEnding && !this.isProbe;
   }
@@ -92,9 +92,9 @@ class RelayedConnection {
       }
     }
     this.last = direction;
-    const isTorn = !this.isProbe && bytes.length > 1 && this.relay.shouldTruncate(direction);
-    if (direction === 'request') this.relay.note({ at: Date.now(), isTorn });
-    if (isTorn) {
+    const isTruncated = !this.isProbe && bytes.length > 1 && this.relay.shouldTruncate(direction);
+    if (direction === 'request') this.relay.note({ at: Date.now(), isTruncated });
+    if (isTruncated) {
       this.isEnding = true;
       target.write(bytes.subarray(0, bytes.length >> 1));
       setTimeout(() => this.reset(), ARRIVAL_MS);
@@ -107,13 +107,13 @@ class RelayedConnection {
 }
 
 /**
- * A fault-injecting proxy on the path from one server to another. `TcpProxy` cannot do this job: it closes both ends of a
- * connection in the same way whatever happened, whereas these faults depend on the difference between RST, FIN and a
+ * A fault-injecting proxy on the path from one server to another. `TcpProxy` cannot do this job: it closes both ends of
+ * a connection in the same way whatever happened, whereas these faults depend on the difference between RST, FIN and a
  * refused connection.
  */
 class Relay {
-  /** How often the server asked whether the other, its leader, is there. */
-  questions = 0;
+  /** The number of probes with which the connecting server checked whether its leader is alive. */
+  probes = 0;
   /** The last requests, the newest last. */
   readonly recentRequests: RelayedRequest[] = [];
   private readonly connections = new Set<RelayedConnection>();
@@ -137,13 +137,13 @@ class Relay {
     return relay;
   }
 
-  /** Nothing comes through, and nothing tells either end: connections are silent, new ones too. */
+  /** Stops forwarding on all connections, including new ones, without notifying either end. */
   hold(): void {
     this.isHeld = true;
     for (const connection of this.connections) connection.hold();
   }
 
-  /** Lets everything held go its way, in order. */
+  /** Forwards everything that was held, in order. */
   release(): void {
     this.isHeld = false;
     for (const connection of this.connections) connection.release();
@@ -156,7 +156,7 @@ class Relay {
     this.server = undefined;
   }
 
-  /** New connections are taken again. */
+  /** Starts accepting connections. */
   async listen(): Promise<void> {
     if (this.server !== undefined) return;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (client) => {
@@ -177,7 +177,7 @@ class Relay {
     return this.betweenMessages().length;
   }
 
-  /** Ends all connections that are between two messages; gives how many. */
+  /** Ends all connections that are between two messages, and returns their number. */
   endBetweenMessages(way: 'reset' | 'finish'): number {
     const quiet = this.betweenMessages();
     for (const connection of quiet) connection[way]();
@@ -193,7 +193,7 @@ class Relay {
     return this.truncated !== null;
   }
 
-  /** The next connection over which a leader is asked if it is there is reset before it gets there. */
+  /** Sets whether the next probe's connection is reset before the probe reaches the leader. */
   resetNextProbe(isReset: boolean): void {
     this.resetsNextProbe = isReset;
   }
@@ -203,7 +203,7 @@ class Relay {
     for (const connection of this.connections) connection.reset();
   }
 
-  /** Does something now, or once what is held is released. */
+  /** Runs the action now or, while the relay is held, when it is released. */
   afterHold(action: () => void): void {
     if (this.isHeld) this.held.push(action);
     else action();
@@ -213,21 +213,21 @@ class Relay {
     this.connections.delete(connection);
   }
 
-  /** Whether this message is the one to be torn. */
+  /** Whether this message is the one to be truncated. */
   shouldTruncate(direction: Direction): boolean {
     if (this.truncated !== direction) return false;
     this.truncated = null;
     return true;
   }
 
-  note(passage: RelayedRequest): void {
-    this.recentRequests.push(passage);
+  note(request: RelayedRequest): void {
+    this.recentRequests.push(request);
     if (this.recentRequests.length > RECENT_REQUESTS_MAX) this.recentRequests.shift();
   }
 
-  /** Counts a question; whether its connection is to be reset. */
+  /** Counts a probe, and returns whether its connection is to be reset. */
   countProbe(): boolean {
-    this.questions += 1;
+    this.probes += 1;
     const isReset = this.resetsNextProbe;
     this.resetsNextProbe = false;
     return isReset;

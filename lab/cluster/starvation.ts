@@ -17,7 +17,7 @@ interface Sample {
  * election indicates a bug only if the starvation was short. Servers can be measured only on Linux.
  */
 export class Starvation {
-  /** The longest time for which this process stood still. */
+  /** The longest time for which this process stalled. */
   longestMs = 0;
   private readonly samples: Sample[] = [];
   private dueAt = performance.now() + STEP_MS;
@@ -42,7 +42,7 @@ export class Starvation {
       return `server ${id} ${Number.isNaN(waited) ? '?' : Math.round(waited)} ms`;
     });
     const late = Math.max(...window.map(({ lateMs }) => lateMs));
-    return `waited for a core: ${servers.join(', ')}; the relays stood still for ${Math.round(late)} ms`;
+    return `waited for a core: ${servers.join(', ')}; the relays stalled for ${Math.round(late)} ms`;
   }
 
   private sample(): void {
@@ -56,7 +56,7 @@ export class Starvation {
   }
 }
 
-/** NaN where the system does not tell. */
+/** NaN where the system does not report it. */
 function waitedMs(pid: number): number {
   try {
     return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e6;

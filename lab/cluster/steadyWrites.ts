@@ -58,7 +58,7 @@ export class SteadyWrites {
     });
   }
 
-  /** Begins, and waits until the clients are served. */
+  /** Starts the clients, and waits for their first acknowledged writes. */
   static async start(cluster: Cluster, prng: Prng, options: SteadyWritesOptions = {}): Promise<SteadyWrites> {
     const writes = new SteadyWrites(cluster, prng, options);
     await writes.progress(10, 3 * DEADLINE_MS);
@@ -73,14 +73,14 @@ export class SteadyWrites {
     this.runner.check();
   }
 
-  /** The longest time between two acknowledged writes, of any clients, since the last call; rests do not count. */
+  /** The longest time between two acknowledged writes, of any clients, since the last call; pauses do not count. */
   takeLongestGapMs(): number {
     const gap = this.gapMs;
     this.gapMs = 0;
     return gap;
   }
 
-  /** The clients start no more writes until they are called again. */
+  /** The clients start no more writes until {@link resume} is called. */
   pause(): void {
     if (this.wake !== undefined) return;
     this.awake = new Promise((resolve) => (this.wake = resolve));
@@ -100,7 +100,7 @@ export class SteadyWrites {
   }
 
   /**
-   * Ends the clients; every acknowledged write is there, for a linearizable read and on every server.
+   * Stops the clients, and checks that a linearizable read and every server have all acknowledged writes.
    *
    * @throws Error that names what is missing
    */
@@ -149,7 +149,7 @@ export class SteadyWrites {
     this.lastAt = now;
   }
 
-  /** Learns what became of a write without an answer. @throws Error when an acknowledged one is not there */
+  /** Resolves a write with an unknown outcome. @throws Error when an acknowledged write is missing */
   private async settle(client: SurfStoreClient, file: string): Promise<true> {
     const known = this.files.get(file);
     if (known === undefined) throw new Error(`"${file}" was never written`);

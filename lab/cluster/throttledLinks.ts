@@ -4,8 +4,8 @@ import type { PeerRoute } from './cluster.js';
 import { ProxyMesh } from './proxyMesh.js';
 
 /**
- * Limits the bandwidth between every two servers. Each direction of a link carries this many bytes per second for all its
- * connections together, and sends chunks in the order of their arrival.
+ * Limits the bandwidth between every two servers. Each direction of a link carries this many bytes per second for all
+ * its connections together, and sends chunks in the order of their arrival.
  *
  * @param ports where the servers listen, by id
  */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const STEP_MS = 20;
 
-/** The time between two looks at a condition. */
+/** Waits for one polling interval. */
 export function pause(): Promise<void> {
   return sleep(STEP_MS);
 }
@@ -22,7 +22,7 @@ export async function until<T>(
   }
 }
 
-/** The outcome of the promise, which must come in time. */
+/** Returns the result of the promise, or throws if it does not settle before the deadline. */
 export async function within<T>(promise: Promise<T>, deadlineMs: number, what: string): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_resolve, reject) => {

@@ -31,7 +31,7 @@ export async function startServer(
   return { port, internalErrors, close: () => closeServer(server) };
 }
 
-/** The fast path, with node:http behind it, and nothing else of the front. */
+/** The fast path, with node:http behind it, and no other part of the listener. */
 export function fastServer(
   serve: FastPathOptions['serve'],
   timeouts: Partial<FastPathOptions> = {},
@@ -116,7 +116,7 @@ export async function exchangeRaw(port: number, text: string | Buffer): Promise<
   };
 }
 
-/** Resolves once the condition holds, checked in every turn of the event loop; mocha's timeout is the limit. */
+/** Resolves once the condition holds, checked in every event-loop iteration; mocha's timeout is the limit. */
 export async function until(condition: () => boolean, withinMs = 15_000): Promise<void> {
   const endsAt = performance.now() + withinMs;
   while (!condition()) {

@@ -17,7 +17,7 @@ export interface BackupOptions {
   readonly clients: number;
   /** Of keys that are stored before the load begins. */
   readonly megabytes: number;
-  /** How many of the damaged copies of the backup are tried. */
+  /** The number of corrupt copies of the backup that are tried. */
   readonly damaged: number;
   /** Whether one server is restored and the others join it, or all are restored. */
   readonly joins: boolean;

@@ -18,7 +18,9 @@ function inTheMiddle(change: (copy: Buffer, at: number) => unknown): Corruption 
   };
 }
 
-/** Damage by disks, networks and people to a backup that has files, keys, and at least two lines of records. */
+/**
+ * Ways in which disks, networks and people corrupt a backup that has files, keys, and at least two lines of records.
+ */
 export const corruptions: Readonly<Record<string, Corruption>> = {
   'is empty': () => '',
   'is all zeros': (intact) => Buffer.alloc(intact.length),

@@ -19,7 +19,7 @@ const IDLE_MS = 10_000;
  * Builds are measured in turn, this many losses at a time, so that other load on the machine affects all of them alike.
  */
 const BLOCK = 10;
-/** Acknowledged by then, writes flow again: all clients have found the new leader. */
+/** After this many acknowledged writes, all clients have found the new leader. */
 const FLOWING_WRITES = 20;
 /** The longest gap that a silent leader may cause: the election timeout, and a moment for the election and the clients. */
 const SILENT_GAP_MS = 1_500;

@@ -11,16 +11,21 @@ interface Flags extends Omit<FoldersPlan, 'faults' | 'say'> {
 
 const flags = new Command('sync-folders')
   .description('syncs two folders through the real command and three servers, kills clients, crashes servers')
-  .option('--seed <n>', 'draws all but the timing; printed', wholeNumber, Date.now() % 2 ** 31)
-  .option('--rounds <n>', 'rounds of edits at least', wholeNumber, 5)
-  .option('--kills <n>', 'kills of clients at least', wholeNumber, 0)
+  .option(
+    '--seed <n>',
+    'fixes the random choices, but not the timing; it is printed',
+    wholeNumber,
+    Date.now() % 2 ** 31,
+  )
+  .option('--rounds <n>', 'minimum number of rounds of edits', wholeNumber, 5)
+  .option('--kills <n>', 'minimum number of client kills', wholeNumber, 0)
   .option('--files <n>', 'small files at the beginning', wholeNumber, 60)
-  .option('--file-bytes <n>', 'size of each', wholeNumber, 3_000)
+  .option('--file-bytes <n>', 'size of each small file', wholeNumber, 3_000)
   .option('--large-mib <n>', 'size of a large file', wholeNumber, 2)
   .option('--block-size <n>', 'third argument of run-client.sh', wholeNumber, 4_096)
   .option('--edits <n>', 'changes of each user in a round', wholeNumber, 12)
   .addOption(
-    new Option('--chaos [faults]', 'the chaos monkey is at work, with these faults').preset('leader,crash'),
+    new Option('--chaos [faults]', 'also run the chaos monkey, with these faults').preset('leader,crash'),
   )
   .exitOverride(exitOnBadUsage)
   .parse()

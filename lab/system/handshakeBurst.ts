@@ -17,11 +17,11 @@ interface BurstOptions {
 }
 
 /**
- * Many handshakes of TLS reach a leader at once, as when all clients return after a power failure. Each must be answered,
- * a client at work must be served on, and so must a new one behind the crowd; the leader must stay in office.
+ * Many TLS handshakes reach a leader at once, as when all clients return after a power failure. Each must be answered,
+ * a connected client and a new client behind the burst must both be served, and the leader must not change.
  *
- * The crowd only sends its hellos. That is the server's costly part, while whole handshakes would cost this process twice
- * as much as the server, which would then never see a queue.
+ * The burst only sends ClientHello messages. That is the server's costly part, while complete handshakes would cost
+ * this process twice as much as the server, which would then never see a queue.
  */
 export async function runHandshakeBursts({
   handshakes,
@@ -34,7 +34,7 @@ export async function runHandshakeBursts({
   const leader = (await connected.findLeader()).id;
   const { term } = await connected.status(leader);
   const hello = await clientHello();
-  const [crowd, newcomer, write] = [new Times(), new Times(), new Times()];
+  const [burst, newcomer, write] = [new Times(), new Times(), new Times()];
   let [unanswered, version] = [0, 0];
   for (let round = 1; round <= rounds; round += 1) {
     const greet = (): Promise<boolean> => isAnswered(cluster.port(leader), hello);
@@ -47,14 +47,14 @@ export async function runHandshakeBursts({
       write.add((await timed(() => connected.updateFile('work', (version += 1), ['h']))).tookMs);
     const [{ value, tookMs }, late] = await both;
     unanswered += value.filter((answered) => !answered).length;
-    crowd.add(tookMs);
+    burst.add(tookMs);
     newcomer.add(late.tookMs);
   }
   const newTerms = (await connected.status(leader)).term - term;
   const problems = [];
   if (unanswered > 0) problems.push(`${unanswered} handshakes had no answer`);
-  if (newTerms > 0) problems.push('the leader lost its office');
-  return { figures: { unanswered, newTerms, crowd, newcomer, write }, problems };
+  if (newTerms > 0) problems.push('the leader lost its leadership');
+  return { figures: { unanswered, newTerms, crowd: burst, newcomer, write }, problems };
 }
 
 async function secureCluster(main?: string): Promise<{ cluster: Cluster; newClient: () => SurfStoreClient }> {

@@ -14,13 +14,11 @@ interface Flags {
 }
 
 const flags = new Command('kills')
-  .description(
-    'kills servers with a data directory under load, starts them again, and judges what clients saw',
-  )
-  .option('--kills <n>', 'how many kills at least', wholeNumber, 100)
-  .option('--seed <n>', 'who is killed, and for how long; the moments differ', wholeNumber, 1)
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 3)
-  .option('--snapshot-entries <n>', 'as of the server command', wholeNumber, 200)
+  .description('kills and restarts durable servers under load, and checks the client history')
+  .option('--kills <n>', 'minimum number of kills', wholeNumber, 100)
+  .option('--seed <n>', 'fixes which servers are killed and for how long, but not the timing', wholeNumber, 1)
+  .option('--servers <n>', 'number of servers', wholeNumber, 3)
+  .option('--snapshot-entries <n>', 'passed to the servers', wholeNumber, 200)
   .exitOverride(exitOnBadUsage)
   .parse()
   .opts<Flags>();
@@ -94,7 +92,7 @@ function resultText(): string {
     ['snapshots', `${summary.snapshotsTaken} taken, ${summary.snapshotsInstalled} installed from a leader`],
     ['longest silence', `${summary.silenceMsMaxMajorityUp} ms with a majority up`],
     ['', `${summary.silenceMsMaxAfterRestart} ms after a majority was started again`],
-    ['verdict', violation ?? 'nothing lost, linearizable, all servers equal'],
+    ['result', violation ?? 'nothing lost, linearizable, all servers equal'],
   ];
   return rows.map(([name, value]) => `${name.padEnd(16)} ${value}`).join('\n');
 }

@@ -74,7 +74,7 @@ export class LostDisks {
 
     const copies = new Map<number, string>();
     for (const id of damaged) if (prng.chance(0.4)) copies.set(id, await this.copy(id));
-    // Copies are old from here on: all others have been in touch with the server since.
+    // After this the copies are outdated: all other servers have seen a later incarnation.
     const loss = copies.size > 0 ? await this.settle() : null;
     if (loss !== null) return loss;
     await writes.progress(prng.between(5, 20));
@@ -104,7 +104,7 @@ export class LostDisks {
   private loseDisk(id: number, copy: string | undefined): void {
     this.cluster.wipe(id);
     if (copy !== undefined) copyDataDir(copy, this.cluster.dataDir(id));
-    this.record(copy === undefined ? 'emptied' : 'set back', [id]);
+    this.record(copy === undefined ? 'wiped' : 'rolled back', [id]);
   }
 
   private async takeAway(ids: readonly number[]): Promise<void> {

@@ -27,12 +27,12 @@ import { whyNoSlowSyncs } from '../cluster/slowSyncs.js';
 
 const numbers = (text: string): number[] => text.split(',').map(wholeNumber);
 const program = new Command('field')
-  .description('proves on real servers what clusters meet in the field')
+  .description('system tests of real servers under production faults')
   .exitOverride(exitOnBadUsage);
 
-command('shapes', 'links cut so that servers reach some of the others only')
-  .option('--runs <n>', 'how often each shape', wholeNumber, 20)
-  .option('--servers <list>', 'sizes of the cluster', numbers, [3, 4, 5, 7])
+command('shapes', 'partial partitions, in which servers reach only some of their peers')
+  .option('--runs <n>', 'runs of each shape', wholeNumber, 20)
+  .option('--servers <list>', 'cluster sizes', numbers, [3, 4, 5, 7])
   .action(async ({ seed, runs, servers, main }: Flags & { runs: number; servers: number[] }) => {
     const chosen = shapes.filter((shape) => servers.includes(shape.servers));
     const table = new Printer([52, -2, -7, -9, -6]);
@@ -43,7 +43,7 @@ command('shapes', 'links cut so that servers reach some of the others only')
       new Prng(seed),
       main,
       ({ shape, isDemanded, served, times, late, violations }) => {
-        const note = isDemanded ? '' : '  no connected majority: not demanded';
+        const note = isDemanded ? '' : '  no connected majority: progress is not required';
         table.row(shape.name, shape.servers, `${served}/${runs}`, times.medianMs, `${times.maxMs}${note}`);
         if (isDemanded) for (const starvation of late) table.line(`    late; the servers ${starvation}`);
         for (const violation of new Set(violations)) table.line(`    VIOLATION: ${violation}`);
@@ -65,10 +65,10 @@ command('shapes', 'links cut so that servers reach some of the others only')
     );
   });
 
-command('slow-disk', 'leaders lost while every sync of a disk takes long')
-  .option('--losses <n>', 'leaders lost, for each delay', wholeNumber, 60)
+command('slow-disk', 'leader failures while every disk sync is slow')
+  .option('--losses <n>', 'leader failures for each delay', wholeNumber, 60)
   .option('--sync-ms <list>', 'how long a sync takes', numbers, [0, 300, 520, 700, 1000])
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 3)
+  .option('--servers <n>', 'number of servers', wholeNumber, 3)
   .action(
     async ({
       seed,
@@ -106,7 +106,7 @@ command('slow-disk', 'leaders lost while every sync of a disk takes long')
   );
 
 command('slow-links', 'values of several megabytes over slow links')
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 5)
+  .option('--servers <n>', 'number of servers', wholeNumber, 5)
   .option('--mbit <n>', 'speed of each link in each direction, in Mbit/s', wholeNumber, 50)
   .action(async ({ servers, mbit, main }: Flags & { servers: number; mbit: number }) => {
     const table = new Printer([34, -10, -13, -6, -12, -15, -13]);
@@ -132,13 +132,8 @@ command('slow-links', 'values of several megabytes over slow links')
     finish(problems, { results: figures });
   });
 
-command('lost-disks', 'disks emptied or replaced by older copies while others are away')
-  .option(
-    '--runs <n>',
-    'clusters, one after another; the seed of each is one above that of the last',
-    wholeNumber,
-    50,
-  )
+command('lost-disks', 'disks are wiped or rolled back while other servers are unavailable')
+  .option('--runs <n>', 'number of clusters, run one after another with consecutive seeds', wholeNumber, 50)
   .action(async ({ seed, runs, main }: Flags & { runs: number }) => {
     const results: LostDisksRun[] = [];
     for (let run = seed; run < seed + runs; run += 1) {
@@ -160,7 +155,7 @@ command('lost-disks', 'disks emptied or replaced by older copies while others ar
   });
 
 command('moves', 'each server is replaced once, under load, by one on another port')
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 5)
+  .option('--servers <n>', 'number of servers', wholeNumber, 5)
   .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
   .action(async ({ seed, servers, clients, main }: Flags & { servers: number; clients: number }) => {
     const table = new Printer([-6, 4, -7, -18, -14]);
@@ -176,11 +171,8 @@ command('moves', 'each server is replaced once, under load, by one on another po
     );
   });
 
-command(
-  'rotation',
-  'under load a plain cluster goes over to TLS, then gets a new authority, certificate and tokens',
-)
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 3)
+command('rotation', 'under load, a plain cluster switches to TLS, then gets a new CA, certificate and tokens')
+  .option('--servers <n>', 'number of servers', wholeNumber, 3)
   .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
   .action(async ({ seed, servers, clients, main }: Flags & { servers: number; clients: number }) => {
     const table = new Printer([36, -7, -8, -6, -18]);
@@ -195,7 +187,7 @@ command(
     );
   });
 
-command('languages', 'clients in six languages, each with a token and a private authority').action(
+command('languages', 'clients in six languages, each with a token and a private CA').action(
   async ({ main }: Flags) => {
     const table = new Printer([6, 0]);
     const problems: string[] = [];
@@ -220,8 +212,8 @@ command('wiped-majority', 'two of three servers lose their disks and start first
 );
 
 command('failover', 'how long until a lost leader is replaced, and what idle servers send')
-  .option('--losses <n>', 'crashes, kills and stops, of each as many, for each size', wholeNumber, 30)
-  .option('--servers <list>', 'sizes of the cluster', numbers, [3, 5, 10])
+  .option('--losses <n>', 'number of crashes, of kills and of pauses, for each size', wholeNumber, 30)
+  .option('--servers <list>', 'cluster sizes', numbers, [3, 5, 10])
   .option('--idle <list>', 'sizes of the idle clusters', numbers, [3, 5, 10])
   .option('--against <main>', 'the main.js of another build, measured in turn with this one')
   .action(
@@ -242,29 +234,32 @@ command('failover', 'how long until a lost leader is replaced, and what idle ser
     },
   );
 
-command('handover', 'leaders and followers stopped and started in turn, while clients work')
+command('handover', 'graceful restarts of leaders and followers under load')
   .option('--restarts <n>', 'restarts of the leader, and as many of a follower', wholeNumber, 30)
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 5)
-  .option('--clients <n>', 'clients of the library', wholeNumber, 64)
+  .option('--servers <n>', 'number of servers', wholeNumber, 5)
+  .option('--clients <n>', 'number of clients', wholeNumber, 64)
   .action(async (flags: Flags & { restarts: number; servers: number; clients: number }) => {
     const { figures, problems } = await rollingRestarts(flags, (line) => process.stdout.write(`${line}\n`));
     finish(problems, figures);
   });
 
-command('crowd', 'handshakes of TLS that reach the leader at once: all are answered, and it stays the leader')
-  .option('--handshakes <n>', 'how many come at once', wholeNumber, 1_000)
-  .option('--rounds <n>', 'how often they come', wholeNumber, 5)
+command(
+  'crowd',
+  'bursts of TLS handshakes at the leader: all must be answered, and the leader must not change',
+)
+  .option('--handshakes <n>', 'handshakes in each burst', wholeNumber, 1_000)
+  .option('--rounds <n>', 'number of bursts', wholeNumber, 5)
   .action(async (flags: Flags & { handshakes: number; rounds: number }) => {
     const { figures, problems } = await runHandshakeBursts(flags);
     finish(problems, figures);
   });
 
-command('noise', 'connections and followers disturbed around a leader that lives: it must stay the leader')
-  .option('--minutes <n>', 'how long noise is drawn, for each size', wholeNumber, 10)
-  .option('--servers <list>', 'sizes of the cluster', numbers, [3])
+command('noise', 'connection and follower faults around a healthy leader, which must not change')
+  .option('--minutes <n>', 'how long faults are injected, for each size', wholeNumber, 10)
+  .option('--servers <list>', 'cluster sizes', numbers, [3])
   .option(
     '--refusal-at-all',
-    'also tell all followers at once that their leader is down: that may cost an election',
+    'also make the leader appear down to all followers at once, which may cause an election',
   )
   .action(
     async ({
@@ -289,7 +284,9 @@ command('noise', 'connections and followers disturbed around a leader that lives
         for (const line of noiseTable(size, result)) say(line);
         if (result.violation !== null) problems.push(`${size} servers: ${result.violation}`);
         for (const { term, candidate } of falseElections(result))
-          problems.push(`${size} servers: server ${candidate} began term ${term} though the leader lived`);
+          problems.push(
+            `${size} servers: server ${candidate} began term ${term} although the leader was alive`,
+          );
         figures.push({ servers: size, ...result });
         await stopEverything();
       }
@@ -299,8 +296,8 @@ command('noise', 'connections and followers disturbed around a leader that lives
 
 command('backup', 'three servers are saved under load, and restored as five')
   .option('--clients <n>', 'clients that write meanwhile', wholeNumber, 64)
-  .option('--megabytes <n>', 'of keys in the state', wholeNumber, 100)
-  .option('--damaged <n>', 'damaged copies that must be refused, up to 20', wholeNumber, 20)
+  .option('--megabytes <n>', 'size of the stored keys and values', wholeNumber, 100)
+  .option('--damaged <n>', 'corrupt copies that must be refused, up to 20', wholeNumber, 20)
   .option('--joins', 'restore one server, and let the others join it', false)
   .action(async ({ seed, ...options }: Flags & Omit<BackupOptions, 'prng'>) => {
     const { figures, problems } = await BackupRun.run({ ...options, prng: new Prng(seed) });
@@ -308,9 +305,12 @@ command('backup', 'three servers are saved under load, and restored as five')
     finish(problems, figures);
   });
 
-command('upgrade', 'from an older program to this one and back, one server at a time, until the level rises')
+command(
+  'upgrade',
+  'rolling upgrade from an older version, downgrade, and upgrade until the feature level rises',
+)
   .option('--from <main...>', 'the older programs (default: the releases that allow it)')
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 5)
+  .option('--servers <n>', 'number of servers', wholeNumber, 5)
   .option('--clients <n>', 'clients that work meanwhile', wholeNumber, 64)
   .option('--in-memory', 'without data directories')
   .action(
@@ -351,7 +351,7 @@ function command(name: string, description: string): Command {
   return program
     .command(name)
     .description(description)
-    .option('--seed <n>', 'decides all draws, but not the moments', wholeNumber, 1)
+    .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, 1)
     .option('--main <file>', 'the main.js of another build to be tested in place of this one');
 }
 

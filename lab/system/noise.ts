@@ -15,7 +15,7 @@ const POLL_MS = 250;
 interface NoiseOptions {
   readonly servers: number;
   readonly prng: Prng;
-  /** How long noise is drawn for; undefined: each kind once. */
+  /** How long random faults are injected; undefined: each kind once. */
   readonly forMs?: number;
   /** Whether refusals may hit all followers at once, which is evidence enough for an election. */
   readonly refusalAtAll?: boolean;
@@ -29,7 +29,7 @@ interface FalseElection {
   readonly at: number;
   readonly term: number;
   readonly candidate: number;
-  /** All followers had been told that their leader is down: the architecture allows this one. */
+  /** All followers had evidence that their leader was down, so the design allows this election. */
   readonly isAllowed: boolean;
   /** The noise before it, the last first. */
   readonly noise: readonly string[];
@@ -42,7 +42,7 @@ interface FalseElection {
 interface NoiseResult {
   readonly noise: Readonly<Record<string, number>>;
   readonly misses: number;
-  /** How often a follower asked over a new connection if its leader is there. */
+  /** How often a follower probed its leader over a new connection. */
   readonly questions: number;
   /** How often a follower asked for pre-votes. */
   readonly preCampaigns: number;
@@ -102,7 +102,7 @@ export class NoiseRun {
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
     await cluster.heal(LONG_TIMEOUT_MS);
     const writes = await SteadyWrites.start(cluster, prng.fork(0), { clients: 3, pauseMsMax: 60 });
-    // Each server writes what the others know of its directory first: only then it is left alone.
+    // The cluster is quiet only after each server has written what its peers know about its data directory.
     const leader = await cluster.heal(LONG_TIMEOUT_MS);
     const run = new NoiseRun(cluster, relays, writes, leader, options);
     return run.runToEnd();
@@ -128,7 +128,7 @@ export class NoiseRun {
     return {
       noise: this.noise.counts,
       misses: this.noise.misses,
-      questions: this.relays.all.reduce((sum, { questions }) => sum + questions, 0),
+      questions: this.relays.all.reduce((sum, { probes }) => sum + probes, 0),
       preCampaigns: changes.filter(({ role }) => role === 'preCandidate').length,
       elections: this.elections,
       terms: [this.firstTerm, this.roles.highestTerm],
@@ -206,7 +206,7 @@ export class NoiseRun {
     }
   }
 
-  /** Writes down each new term at once, while it is known what the servers did before it. */
+  /** Records each new term immediately, while the events that preceded it are still available. */
   private recordElections(): void {
     for (const { at, role, term, server } of this.roles.since(this.beganAt).toSorted((a, b) => a.at - b.at)) {
       if (role === 'leader' && term >= this.term) this.leader = server;
@@ -228,23 +228,23 @@ export class NoiseRun {
       this.elections.push(election);
       const { say = () => undefined } = this.options;
       say(
-        `${new Date(at).toISOString()} server ${server} began term ${term}${election.isAllowed ? ', as it may' : ''}`,
+        `${new Date(at).toISOString()} server ${server} began term ${term}${election.isAllowed ? ', which is allowed' : ''}`,
       );
       for (const line of [...election.noise, ...election.roles, ...election.heard, election.starvation])
         say(`    ${line}`);
     }
   }
 
-  /** A leader that sent nothing, and followers that had no time to read it, are told apart by this. */
+  /** Distinguishes a leader that sent nothing from followers that had no CPU time to read its messages. */
   private heardBefore(at: number): string[] {
     const { leader, relays } = this;
     return this.cluster.others(leader).map((id) => {
       const sent = relays
         .between(leader, id)
-        .recentRequests.filter((passage) => passage.at <= at && passage.at > at - BEFORE_MS);
+        .recentRequests.filter((request) => request.at <= at && request.at > at - BEFORE_MS);
       const times = sent
         .toReversed()
-        .map((passage) => `${at - passage.at}${passage.isTorn ? ' (torn)' : ''}`);
+        .map((request) => `${at - request.at}${request.isTruncated ? ' (truncated)' : ''}`);
       return `messages of ${leader} came to ${id} ${times.join(', ')} ms before`;
     });
   }
@@ -269,15 +269,15 @@ export function noiseTable(servers: number, result: NoiseResult): string[] {
     ['servers', servers],
     ...Object.entries(noise),
     ['noise without a target', result.misses],
-    ['leaders asked for', result.questions],
-    ['campaigns for pre-votes', result.preCampaigns],
+    ['probes of the leader', result.questions],
+    ['pre-vote campaigns', result.preCampaigns],
     ['elections', `${result.elections.length}, ${falseElections(result).length} of them false`],
     ['term', `${terms[0]} at first, ${terms[1]} at last`],
     ['leader', `${leaders[0]} at first, ${leaders[1]} at last`],
     ['updates', `${result.acknowledged} acknowledged, ${result.unknown} unknown`],
     ['longest gap in writes', `${result.longestGapMs} ms`],
-    ['relays stood still', `${result.longestStallMs} ms at most`],
-    ['verdict', result.violation ?? 'nothing acknowledged is lost'],
+    ['longest relay stall', `${result.longestStallMs} ms`],
+    ['result', result.violation ?? 'nothing acknowledged is lost'],
   ];
   return rows.map(([name, value]) => `${name.padEnd(26)}${value}`);
 }

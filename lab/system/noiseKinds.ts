@@ -6,21 +6,21 @@ import { until } from '../cluster/waiting.js';
 
 /**
  * Below the shortest election timeout (600 ms): a follower that was cut off for this long may time out, since the last
- * heartbeat is older, but all others still protect the leader.
+ * heartbeat is older, but all others still refuse their votes (leader stickiness).
  */
 const CUT_MS_MAX = 590;
 /** With the interval of heartbeats (250 ms) before it, a cut of all followers stays below that timeout. */
 const CUT_ALL_MS_MAX = 250;
 const STOP_MS_MAX = 1_000;
 const DOWN_MS_MAX = 900;
-/** A server that starts takes part by then, even where others take all cores. */
+/** A restarted server has rejoined after this long, even on a busy machine. */
 const START_MS = 60_000;
-/** A leader speaks more often than that: its next message is there to be torn. */
+/** A leader sends at least one message in this time, so there is a message to truncate. */
 const MESSAGE_MS = 2_000;
-/** A follower whose connection was closed has asked, and has been refused, by then. */
+/** A follower whose connection was closed has sent its probe, and has been refused, after this long. */
 const REFUSE_MS = 300;
 
-/** Kinds of noise while the leader lives. */
+/** The faults that are injected while the leader stays alive. */
 export const noiseKinds = [
   'restart',
   'flap',
@@ -34,9 +34,9 @@ export const noiseKinds = [
 ] as const;
 export type NoiseKind = (typeof noiseKinds)[number];
 
-/** Those that take a server, or its link to the leader, away: as many at a time as may be missing. */
+/** Faults that make a follower unavailable. At most a minority of the servers is affected at a time. */
 export const heavyKinds = ['restart', 'flap', 'cut of all links', 'stop', 'refusal'] as const;
-/** Those that hurt connections only. */
+/** Faults that affect only connections. */
 export const lightKinds = ['reset in a message', 'reset between messages', 'idle close'] as const;
 
 /** A disturbance that was made, for the report. */
@@ -50,9 +50,9 @@ interface NoiseRecord {
 /** Injects each kind of network fault for one leader. */
 export class NoiseMaker {
   readonly records: NoiseRecord[] = [];
-  /** Noise that had nothing to hurt, such as a link without a connection. */
+  /** Faults that had no target, such as a link without a connection. */
   misses = 0;
-  /** Followers that noise has taken away, or has told that their leader is down. */
+  /** Followers that a fault has made unavailable, or has given false evidence that their leader is down. */
   private readonly away = new Set<number>();
 
   constructor(
@@ -96,7 +96,7 @@ export class NoiseMaker {
     }
   }
 
-  /** The process ends and is there again within about a second: its memory is gone, its directory is not. */
+  /** Restarts a follower on its data directory within about a second. */
   private async restart(id: number, prng: Prng): Promise<void> {
     const isKilled = prng.chance(0.5);
     const downMs = prng.between(0, DOWN_MS_MAX);
@@ -112,7 +112,7 @@ export class NoiseMaker {
 
   private async stop(id: number, prng: Prng): Promise<void> {
     const stopMs = prng.between(STOP_MS_MAX / 2, STOP_MS_MAX);
-    this.note('stop', `server ${id} stands still for ${stopMs} ms`);
+    this.note('stop', `server ${id} is paused for ${stopMs} ms`);
     const server = this.cluster.process(id);
     server.signal('SIGSTOP');
     try {
@@ -153,7 +153,11 @@ export class NoiseMaker {
     for (const way of ways) way.truncateNext(direction);
     this.note('reset in a message', `a ${direction} of the leader's link to ${followers.join(', ')}`);
     try {
-      await until('a message to be torn', () => ways.every((way) => !way.isTruncationPending), MESSAGE_MS);
+      await until(
+        'a message to be truncated',
+        () => ways.every((way) => !way.isTruncationPending),
+        MESSAGE_MS,
+      );
     } catch {
       // A server that is away has no messages.
       this.misses += 1;
@@ -176,14 +180,14 @@ export class NoiseMaker {
   }
 
   /**
-   * False evidence: the connection over which the leader speaks is reset, and the one that is to
-   * find out whether it is there is refused, or reset.
+   * False evidence: the connection on which the leader sends is reset, and the follower's
+   * probe of the leader is refused or reset.
    */
   private async refuse(ids: readonly number[], prng: Prng): Promise<void> {
     const isReset = prng.chance(0.5);
     const kind = ids.length > 1 ? 'refusal at all' : 'refusal';
     const back = ids.map((id) => this.relays.between(id, this.leader()));
-    const asked = back.map(({ questions }) => questions);
+    const asked = back.map(({ probes }) => probes);
     for (const way of back) {
       if (isReset) way.resetNextProbe(true);
       else way.refuse();
@@ -195,7 +199,7 @@ export class NoiseMaker {
     for (const id of ids) this.relays.between(this.leader(), id).endBetweenMessages('reset');
     await sleep(REFUSE_MS);
     for (const [place, way] of back.entries()) {
-      if (isReset && way.questions === asked[place]) this.misses += 1;
+      if (isReset && way.probes === asked[place]) this.misses += 1;
       way.resetNextProbe(false);
       await way.listen();
     }

@@ -36,7 +36,7 @@ class RestartFigures {
   get text(): string {
     const spread = ({ medianMs, maxMs }: Times): string => `median ${medianMs}, max ${maxMs} ms`;
     const terms = Object.entries(this.terms).map(([count, restarts]) => `${count} after ${restarts}`);
-    return `gap in writes ${spread(this.gap)}; slowest call ${spread(this.slowestCall)}; stop ${spread(this.stop)}; new terms: ${terms.join(', ')}; answers that leave a write in doubt: ${this.inDoubt.length}`;
+    return `gap in writes ${spread(this.gap)}; slowest call ${spread(this.slowestCall)}; stop ${spread(this.stop)}; new terms: ${terms.join(', ')}; writes with an unknown outcome: ${this.inDoubt.length}`;
   }
 }
 
@@ -96,7 +96,7 @@ async function whenSettled(cluster: Cluster): Promise<{ leader: number; term: nu
 
 /**
  * The library hides an unknown outcome by asking again. So one client without retries writes a key through this server
- * until it refuses or is gone: returns its last answer, if that leaves the write in doubt.
+ * until it refuses or is gone: returns its last answer, if that leaves the outcome of the write unknown.
  */
 async function writesInDoubtAt(cluster: Cluster, id: number): Promise<string[]> {
   const request = {

@@ -8,7 +8,9 @@ import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 
-/** Then a client is replaced by a new one: a connection that stays open would hide a certificate that nobody trusts. */
+/**
+ * A client is replaced after this many calls: a connection that stays open would hide a certificate that nobody trusts.
+ */
 const CALLS_PER_CLIENT = 20;
 const PAUSE_MS_MAX = 30;
 
@@ -40,7 +42,7 @@ export class Rotation {
   /** The clients' copy of ca.crt. */
   private readonly clientsCa: string;
   private credentials = { token: '', ca: '' };
-  /** The credentials of each client that is at work. */
+  /** The credentials that each client currently uses. */
   private readonly inUse = new Map<number, object>();
   private readonly runner: LoadRunner;
 

@@ -86,7 +86,7 @@ export class Upgrade {
     for (const id of cluster.ids) await keys.isHeldBy(id);
   }
 
-  /** Restarts a server with this program, and waits until it counts and has all that clients were told. */
+  /** Restarts a server with this program, and waits until it is a voter and has every acknowledged append. */
   private async change(id: number, main: string | undefined, more: readonly string[] = []): Promise<void> {
     const { cluster } = this;
     await cluster.stop(id);

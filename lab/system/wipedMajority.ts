@@ -15,7 +15,7 @@ interface WipedMajority {
 
 /**
  * Three servers; two of them lose their disks and are started first, then the third one, which has
- * all. What was acknowledged cannot be told from what was not any more, so it is enough that no two
+ * all data. Acknowledged writes cannot be guaranteed in this case, so it is enough that no two
  * histories are ever read, and that the third server says why it does not take part.
  */
 export async function wipedMajority(main?: string): Promise<WipedMajority> {

@@ -29,7 +29,10 @@ async function look(client, id) {
   }
 }
 
-/** Runs the story and gives what was seen: samples of every server, writes and events, all in ms since the beginning. */
+/**
+ * Runs the scenario and returns what was observed: samples of every server, writes and events, all in ms since the
+ * beginning.
+ */
 async function record(servers, processes) {
   const client = new SurfStoreClient({ servers, attemptMs: 100, backoff: { minMs: 5, maxMs: 20 } });
   const latest = servers.map(() => ({ role: 'silent', term: 0 }));

@@ -33,7 +33,7 @@ function inShell(line: string, command: readonly string[], options?: ProgramOpti
   return new Program(['bash', '-c', line, 'bash', ...command], options);
 }
 
-describe('a process in bad surroundings', function () {
+describe('a process in a faulty environment', function () {
   this.timeout(60_000);
 
   after(stopEverything);
@@ -62,7 +62,7 @@ describe('a process in bad surroundings', function () {
     }
   });
 
-  it('says that no server can be started where the system makes no process, and ends', async () => {
+  it('reports that no server can be started when the system cannot create processes, and exits', async () => {
     const config = writeClusterFile(await freePorts(2));
     const [node = '', ...main] = surfstoreCommand;
     for (const [cause, reason] of [
@@ -82,7 +82,7 @@ describe('a process in bad surroundings', function () {
     }
   });
 
-  it('serves on when its log cannot be written', async () => {
+  it('keeps serving when its log cannot be written', async () => {
     const [port = 0] = await freePorts(1);
     const server = [...surfstoreCommand, 'server', writeClusterFile([port]), '0', '--log-level', 'trace'];
     const program = inShell('exec "$@" 2>/dev/full', server);
@@ -93,7 +93,7 @@ describe('a process in bad surroundings', function () {
     expect(await within(program.closed, 5_000, 'the end')).to.equal(0);
   });
 
-  it('of a whole cluster serves on when Ctrl-S stops its terminal', async () => {
+  it('that runs a whole cluster keeps serving when Ctrl-S stops its terminal', async () => {
     const cluster = await Cluster.prepare(3);
     const terminal = new Program([
       ...['python3', '-B', join(import.meta.dirname, 'python', 'terminal.py')],
@@ -129,7 +129,7 @@ describe('a process in bad surroundings', function () {
     );
   });
 
-  it('serves on when stdout is full; a command whose answer is lost fails, and says so', async () => {
+  it('keeps serving when stdout is full; a command whose answer is lost fails, and says so', async () => {
     const [port = 0] = await freePorts(1);
     const config = writeClusterFile([port]);
     const server = inShell('exec "$@" >/dev/full', [...surfstoreCommand, 'server', config, '0']);
@@ -156,7 +156,7 @@ describe('a process in bad surroundings', function () {
     );
   });
 
-  it('says that it is still starting when its data directory takes long, in lines for people if told so', async () => {
+  it('says that it is still starting when its data directory takes long, in human-readable lines if requested', async () => {
     const dataDir = temporaryFolder();
     // Nothing ever writes to this pipe, so reading it never ends.
     expect(spawnSync('mkfifo', [join(dataDir, 'owner')]).status).to.equal(0);
@@ -169,7 +169,7 @@ describe('a process in bad surroundings', function () {
     await server.kill();
   });
 
-  it('stops in good order when its terminal is closed', async () => {
+  it('shuts down gracefully when its terminal is closed', async () => {
     const [port = 0] = await freePorts(1);
     const server = surfstore(['server', writeClusterFile([port]), '0']);
     await server.firstLine();
@@ -180,7 +180,7 @@ describe('a process in bad surroundings', function () {
     );
   });
 
-  it('lives on under nohup', async () => {
+  it('keeps running under nohup', async () => {
     const [port = 0] = await freePorts(1);
     const script = [`${root}/run-server.sh`, writeClusterFile([port]), '0'];
     const server = new Program(['nohup', ...script]);

@@ -50,7 +50,7 @@ class BlockedCluster {
 describe('calls on a leader without a majority', function () {
   this.timeout(40_000);
 
-  /** Waits for ten seconds from here on while the other tests go on; asserts that the calls did too. */
+  /** Waits for ten seconds from here on while the other tests run; asserts that the calls did too. */
   let longWait: OpenCall<{ blocked: BlockedCluster; calls: OpenCall<ParsedValue>[] }>;
 
   before(() => {
@@ -73,7 +73,7 @@ describe('calls on a leader without a majority', function () {
   });
   after(stopEverything);
 
-  it('end at once in a fault when the leader is crashed, and their outcome is not hidden', async () => {
+  it('fail immediately when the leader is crashed, and report their outcome', async () => {
     const blocked = await BlockedCluster.start();
     const calls = [blocked.open('updatefile', ['lost?', 1, []]), blocked.open('getfileinfomap')];
     await blocked.waiting(calls.length);
@@ -85,7 +85,7 @@ describe('calls on a leader without a majority', function () {
     }
   });
 
-  it('end at once in a fault when another server has become the leader', async () => {
+  it('fail immediately when another server has become the leader', async () => {
     const { cluster, leader } = await Cluster.startWithLeader(3);
     await cluster.crash(...cluster.others(leader));
     const write = new OpenCall(cluster.update(leader, 'deposed', 1));
@@ -103,7 +103,7 @@ describe('calls on a leader without a majority', function () {
     expect(await cluster.call(leader, 'isLeader')).to.equal(false);
   });
 
-  it('free their place when their client hangs up', async () => {
+  it('release their slot when their client disconnects', async () => {
     const blocked = await BlockedCluster.start();
     const clients = Array.from({ length: 20 }, () => new AbortController());
     const calls = clients.map(({ signal }, number) =>
@@ -159,7 +159,8 @@ describe('calls on a leader without a majority', function () {
     });
     const [first, second, late, listing] = restored.value;
     expect([first, second, late]).to.deep.equal([true, true, false]);
-    // Asked before the majority was back, the read may be of any moment until now: the file is whole in each.
+    // Asked before the majority was back, the read may be of any moment until now: the file is consistent at each of
+    // them.
     expect(listing).to.be.instanceOf(Map);
     expect((listing as Map<string, unknown>).get('before')).to.deep.equal([1, ['b']]);
     console.log(`      answered ${Math.round(restored.tookMs)} ms after the call of restore`);

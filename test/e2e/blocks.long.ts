@@ -95,7 +95,7 @@ describe('blocks on real servers', function () {
     }
   });
 
-  it('of 8 MiB come through, one byte more does not, and nothing does', async () => {
+  it('are accepted at 8 MiB and when empty, and refused at one byte more', async () => {
     const block = randomBytes(8 * MIB);
     expect((await put(1, block)).status).to.equal(201);
     for (const server of cluster.ids)
@@ -106,7 +106,7 @@ describe('blocks on real servers', function () {
     expect(await bytesOn(2, hashOf(Buffer.alloc(0)))).to.deep.equal(Buffer.alloc(0));
   });
 
-  it('may come many at a time, as small ones do, and lie on two servers as any other', async () => {
+  it('can be sent in batches, and are then also stored on two servers', async () => {
     const blocks = Array.from({ length: 30 }, () => newBlock());
     const putAll = (body: Buffer): Promise<Response> =>
       fetch(url(0, '/blocks/batch'), { method: 'PUT', body: new Uint8Array(body) });
@@ -136,7 +136,7 @@ describe('blocks on real servers', function () {
     }
   });
 
-  it('may be compressed on their way in', async () => {
+  it('can be uploaded compressed', async () => {
     const { block, hash } = newBlock('kelp '.repeat(10_000));
     expect((await put(0, gzipSync(block), hash, { 'Content-Encoding': 'gzip' })).status).to.equal(201);
     expect(await bytesOn(1, hash)).to.deep.equal(block);
@@ -198,7 +198,7 @@ describe('blocks on real servers', function () {
     expect((await get(1, hash, { 'If-None-Match': '"other"' })).status).to.equal(200);
   });
 
-  it('are asked for in batches', async () => {
+  it('can be requested in batches', async () => {
     const blocks = Array.from({ length: 6 }, () => newBlock());
     await Promise.all(blocks.map(({ block }, at) => put(at % SIZE, block)));
     const hashes = blocks.map(({ hash }) => hash);
@@ -216,7 +216,7 @@ describe('blocks on real servers', function () {
     for (const body of [...wrong, 'no json']) expect((await ask(0, body)).status).to.equal(400);
   });
 
-  it('that are damaged on a disk are read from the other one, and are whole again', async () => {
+  it('that are corrupt on one server are read from the other, and repaired', async () => {
     const { block, hash, homes } = newBlock();
     const [home = -1] = homes;
     await put(home, block);
@@ -254,7 +254,7 @@ describe('blocks on real servers', function () {
     for (const server of cluster.ids) expect(await bytesOn(server, hash)).to.deep.equal(block);
   });
 
-  it('do not come over a link that is cut', async () => {
+  it('are not transferred over a link that is cut', async () => {
     const { block, hash, homes } = newBlock();
     const third = cluster.ids.find((id) => !homes.includes(id)) ?? -1;
     await put(third, block);

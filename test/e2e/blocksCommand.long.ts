@@ -102,7 +102,7 @@ describe('surfstore blocks', function () {
     expect(await epochAt(leader)).to.equal(2);
   });
 
-  it('gc spares a server that is down, says so, and only one of two collections goes on', async () => {
+  it('gc spares a server that is down, says so, and only one of two collections proceeds', async () => {
     const orphan = await store('an orphan');
     const down = cluster.others(leader)[0] ?? -1;
     await cluster.kill(down);

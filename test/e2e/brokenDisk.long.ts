@@ -23,7 +23,7 @@ describe('a server whose disk breaks', function () {
   });
   afterEach(stopEverything);
 
-  it('ends with one clear message when the disk is full or refuses new files; the others go on; nothing is lost', async function () {
+  it('ends with one clear message when the disk is full or refuses new files; the others continue; nothing is lost', async function () {
     if (whyNot !== undefined) this.skip();
     const cluster = await Cluster.prepareDurable(5, quickElections);
     mountSmallDisk(cluster.dataDir(0), 1);
@@ -39,7 +39,7 @@ describe('a server whose disk breaks', function () {
     await expectFailure(cluster, 0, /no space left on device/i);
     await expectFailure(cluster, readOnly, /read-only file system/i);
     await load.progress(30);
-    expect(cluster.running, 'servers that go on').to.have.length(3);
+    expect(cluster.running, 'servers that keep running').to.have.length(3);
 
     // Restarting it again and again while there is no space makes nothing worse.
     for (let attempt = 1; attempt <= 2; attempt += 1) {
@@ -83,7 +83,7 @@ describe('a server whose disk breaks', function () {
     'no owner': { of: /^owner$/, by: (file) => rmSync(file) },
   };
 
-  it('refuses to start on damaged files with a clear message and exit code 1, or has exactly what it had', async () => {
+  it('refuses to start on corrupt files with a clear message and exit code 1, or has exactly what it had', async () => {
     const { cluster } = await Cluster.startWithLeader(1, { durable: true });
     const before = await fill(cluster);
     const intact = `${cluster.dataDir(0)} whole`;
@@ -98,7 +98,7 @@ describe('a server whose disk breaks', function () {
     console.log(outcomes.map((outcome) => `      ${outcome}`).join('\n'));
   });
 
-  /** The outcome of the start on a damaged directory; throws when it is wrong. */
+  /** The outcome of the start on a corrupt directory; throws when it is wrong. */
   async function outcomeOf(cluster: Cluster, before: ParsedValue): Promise<string> {
     const server = cluster.launch(0);
     const isUp = await Promise.race([server.firstLine().then(() => true), server.closed.then(() => false)]);

@@ -105,7 +105,7 @@ describe('the long poll for changes of files', function () {
     expect(await ask(follower, index)).to.have.property('changed', true);
   });
 
-  it('leaves with its client', async () => {
+  it('ends when its client disconnects', async () => {
     const index = await caughtUp();
     const controller = new AbortController();
     const { signal } = controller;
@@ -118,7 +118,7 @@ describe('the long poll for changes of files', function () {
     await until('its place is free', async () => (await waiting(follower)) === 0);
   });
 
-  it('wants an index', async () => {
+  it('requires an index', async () => {
     for (const query of ['', '?since=', '?since=-1', '?since=x', '?since=1&timeout_ms=0'])
       expect((await api.ask(cluster.port(leader), 'GET', `/changes${query}`)).status).to.equal(400);
   });

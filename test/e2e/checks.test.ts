@@ -46,7 +46,7 @@ describe('npm run check', function () {
     }
   });
 
-  it('passes flags on word for word, and ends with the status of the check', () => {
+  it('forwards flags unchanged, and exits with the status of the check', () => {
     const { status, stderr } = check('sync-plans', '--two words');
     expect(stderr).to.contain("unknown option '--two words'");
     expect(status).to.equal(2);

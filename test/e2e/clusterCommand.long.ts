@@ -68,7 +68,7 @@ describe('surfstore cluster', function () {
     });
   }
 
-  it('says of servers that have ended that they stay down, how to start them, and when the majority is gone', async function () {
+  it('reports that exited servers stay down, how to start them, and when the majority is lost', async function () {
     const children = `/proc/${program.pid}/task/${program.pid}/children`;
     if (!existsSync(children)) this.skip();
     await table();

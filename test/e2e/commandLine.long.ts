@@ -46,7 +46,7 @@ describe('the command line', function () {
     return stdout;
   }
 
-  it('tells of -- when a hash that begins with a dash is taken for an option', async () => {
+  it('suggests -- when a hash that begins with a dash is taken for an option', async () => {
     const { status, stderr } = await run('update', 'dash.txt', '1', '-Zq3b');
     expect(status).to.equal(2);
     expect(stderr)
@@ -107,7 +107,7 @@ describe('the command line', function () {
       expect(program.stderr).to.equal('');
     });
 
-    it('--trace tells why there was an election, also of a crashed server; exit code 2 for a server that is none', async () => {
+    it('--trace shows why there was an election, also on a crashed server; exit code 2 for an unknown server', async () => {
       const leader = await cluster.leader();
       await cluster.crash(leader);
       const next = await cluster.leader();
@@ -174,7 +174,7 @@ describe('the command line', function () {
       expect(stderr).to.match(/^surfstore: .*"missing\.txt"\n$/);
     });
 
-    it('have a version on each server, which a crashed one tells too', async () => {
+    it('have a version on each server, which a crashed server also reports', async () => {
       const leader = await cluster.leader();
       const [id = -1] = cluster.others(leader);
       expect(await output('update', 'each.txt', '1', 'h')).to.equal('true\n');

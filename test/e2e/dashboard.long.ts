@@ -63,7 +63,7 @@ describe('the dashboard in a browser', function () {
     expect(await page.locator('.table [role=row]:not(.head)').count()).to.equal(3);
   });
 
-  it('has nothing that axe would mend, in light and dark, on a desk and in a hand', async () => {
+  it('has no axe violations in light and dark mode, on a desktop and on a phone', async () => {
     for (const colorScheme of ['light', 'dark'] as const)
       for (const width of [1360, 390]) {
         await page.emulateMedia({ colorScheme });
@@ -75,7 +75,7 @@ describe('the dashboard in a browser', function () {
     await page.setViewportSize({ width: 1360, height: 900 });
   });
 
-  it('keeps its verdict in sight, gives the reason of an election room, and says where its charts begin', async () => {
+  it('keeps the health status visible, leaves space for the reason of an election, and says where its charts begin', async () => {
     await page.setViewportSize({ width: 1024, height: 768 });
     await page.locator('footer').scrollIntoViewIfNeeded();
     expect(await page.evaluate('window.scrollY')).to.be.above(768);
@@ -135,7 +135,7 @@ describe('the dashboard in a browser', function () {
     await reads(/^healthy: /);
   });
 
-  it('takes the cluster into the page that runs Raft, where it goes on', async () => {
+  it('opens the cluster state in the Raft page, where the simulation continues', async () => {
     const leader = await cluster.leader();
     const opened = page.waitForEvent('popup');
     await press('Look at it in the simulator');
@@ -179,7 +179,7 @@ describe('the dashboard in a browser', function () {
     expect(await page.evaluate('window.emptyRows')).to.equal(0);
   });
 
-  it('shows where the blocks of a file lie', async () => {
+  it('shows where the blocks of a file are stored', async () => {
     const block = Buffer.from('a picture');
     const hash = createHash('sha256').update(block).digest('hex');
     const stored = await fetch(`http://localhost:${cluster.port(0)}/blocks/${hash}`, {
@@ -198,7 +198,7 @@ describe('the dashboard in a browser', function () {
     expect(await blocks.count()).to.equal(0);
   });
 
-  it('lets the chaos monkey loose, shows what it does, and has its report when it is called back', async () => {
+  it('starts the chaos monkey, shows its progress, and offers its report when it is stopped', async () => {
     await page.getByText('Let the chaos monkey loose').click();
     await page.getByLabel('Scenario').selectOption('rolling-leaders');
     // It must not end by itself before it is called back.
@@ -271,7 +271,7 @@ describe('the dashboard in a browser', function () {
     await profile.close();
   });
 
-  it('loads nothing from elsewhere, and nothing goes wrong in it', () => {
+  it('loads nothing from other origins, and raises no errors', () => {
     expect(requests.filter((url) => !/^http:\/\/localhost:\d+\//.test(url))).to.deep.equal([]);
     // A stream that breaks with its server is no fault of the page.
     expect(problems.filter((text) => !text.includes('net::ERR_'))).to.deep.equal([]);
@@ -283,7 +283,7 @@ describe('the dashboard with ten viewers', function () {
   after(stopEverything);
   endProgramsWithTheirTest();
 
-  it('asks the other servers no more than two questions a second in all, and costs little', async () => {
+  it('sends the other servers at most two requests per second in total, and uses little CPU', async () => {
     const cluster = await Cluster.start(3, { flags: slowElections });
     const watched = ((await cluster.leader(LONG_TIMEOUT_MS)) + 1) % 3;
     const viewers = new AbortController();

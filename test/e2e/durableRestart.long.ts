@@ -56,7 +56,7 @@ describe('a server with --data-dir', function () {
     expect(await cluster.call(0, 'getfileinfomap')).to.deep.equal(new Map([['alone', [1, ['h']]]]));
   });
 
-  it('that lost its directory is caught up with a snapshot, while the others go on without an election', async () => {
+  it('that lost its directory is caught up with a snapshot, while the others continue without an election', async () => {
     const { cluster, leader } = await Cluster.startWithLeader(3, {
       flags: ['--snapshot-entries', '50', '--log-level', 'debug'],
       durable: true,

@@ -6,7 +6,7 @@ import { AckedUpdates } from '../../lab/cluster/ackedUpdates.js';
 /** Enough that the leader has met the answer of the moment, also where each attempt ends in a timeout. */
 const REQUESTS = 2;
 
-describe('a peer that answers nonsense is a peer that is not there', function () {
+describe('a peer that sends invalid responses is treated as unavailable', function () {
   this.timeout(30_000);
 
   let cluster: Cluster;

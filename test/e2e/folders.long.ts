@@ -15,7 +15,7 @@ describe('two real folders', function () {
 
   it('lose nothing and become equal, whenever their clients are killed', async () => {
     const seed = randomInt(2 ** 31);
-    // `npm run sync-folders` goes on for longer, also while servers are crashed.
+    // `npm run sync-folders` runs for longer, also while servers are crashed.
     const plan = { seed, rounds: 1, kills: 3, files: 12, fileBytes: 2_000, largeMib: 0, edits: 6 };
     try {
       const run = await FoldersRun.start({
@@ -54,7 +54,7 @@ describe('the ledger of two folders', () => {
 
   after(stopEverything);
 
-  it('finds a content that a client took away in the trash, and misses one that is nowhere', async () => {
+  it('accepts content that a client moved to the trash, and reports content that is missing', async () => {
     const before = await view.files();
     const trash = join(view.path, '.surfstore', 'trash', '2026-11-29');
     mkdirSync(trash, { recursive: true });
@@ -74,7 +74,7 @@ describe('the ledger of two folders', () => {
     expect((await view.files()).get('one')).not.to.equal(files.get('one'));
   });
 
-  it('wants equal folders, with all that no user took away and nothing else', async () => {
+  it('requires equal folders, with everything that no user removed and nothing else', async () => {
     const files = await view.files();
     const check =
       (...folders: readonly ReadonlyMap<string, string>[]) =>

@@ -41,7 +41,7 @@ describe('three servers on equal disks that fill up', function () {
     return new Scrape(await (await fetch(url(id, '/metrics'))).text()).value(`surfstore_${name}`);
   }
 
-  it('refuse writes that grow, say so, and take overwrites and deletes for ever', async () => {
+  it('refuse writes that grow, say so, and keep accepting overwrites and deletes', async () => {
     let keys = 0;
     let answer = '204';
     for (; answer === '204'; keys += 1) answer = await write(`k${keys}`, VALUE);
@@ -66,7 +66,7 @@ describe('three servers on equal disks that fill up', function () {
     expect(cluster.running).to.deep.equal(cluster.ids);
   });
 
-  it('take only deletes while other files fill the disks, and go on when those are gone', async () => {
+  it('accept only deletes while other files fill the disks, and recover when those are removed', async () => {
     const fillers = cluster.ids.map((id) => join(cluster.dataDir(id), 'filler'));
     const haveRoom = (has: boolean): Promise<boolean> =>
       until(
@@ -92,7 +92,7 @@ describe('three servers on equal disks that fill up', function () {
     expect(cluster.running).to.deep.equal(cluster.ids);
   });
 
-  it('go on growing when only the disk of the leader is small', async () => {
+  it('keep accepting new data when only the disk of the leader is small', async () => {
     const leader = await cluster.leader(LONG_TIMEOUT_MS);
     for (const id of cluster.others(leader)) resizeDisk(cluster.dataDir(id), 10 * DISK_MIB);
     await until(

@@ -10,7 +10,7 @@ describe('surfstore health', function () {
   after(stopEverything);
   endProgramsWithTheirTest();
 
-  it('exits with 0 while all servers count, with 1 when one is down, and with 3 without a majority', async () => {
+  it('exits with 0 while all servers are voters, with 1 when one is down, and with 3 without a majority', async () => {
     const cluster = await Cluster.start(3, { startMs: LONG_TIMEOUT_MS });
     const { configFile } = cluster;
     const healthy = await health(configFile, ['--wait', '60s']);

@@ -13,7 +13,7 @@ describe('nothing that comes over the network ends a server or loses an update',
   this.timeout(40_000);
 
   let running: Target | undefined;
-  /** Takes ten seconds, while the other tests go on. */
+  /** Takes ten seconds, while the other tests run. */
   let slowHead: OpenCall<number>;
   const target: Target = {
     get cluster() {
@@ -42,7 +42,7 @@ describe('nothing that comes over the network ends a server or loses an update',
   describe('connections', () => hostileConnections(target));
 
   describe('a slow client', () => {
-    it('a client that never finishes the head of its request is hung up on', async () => {
+    it('a client that never finishes the head of its request is disconnected', async () => {
       const afterMs = await slowHead.value(2 * HEAD_MS, 'the end of the connection');
       expect(afterMs).to.be.within(HEAD_MS - 500, HEAD_MS + 5_000);
       await target.acked.verify();

@@ -235,7 +235,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect(await valueOn(leader)).to.deep.equal(['once', 'two', 'two']);
   });
 
-  it('a client that numbers its requests is told when it comes too late, or is not known', async () => {
+  it('a client that numbers its requests gets an error when a request is outdated or the client is unknown', async () => {
     const opened = await api.ask(cluster.port(follower), 'POST', '/sessions');
     expect(opened.status).to.equal(201);
     const { clientId } = opened.json() as { clientId: string };
@@ -309,7 +309,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect(answer.json()).to.deep.nested.include({ code: 'fail', 'payload.error': 'invalid' });
   });
 
-  it('servers that were made unreachable pass nothing on to each other; the others do', async () => {
+  it('servers that were made unreachable forward nothing to each other; the others do', async () => {
     await put(leader, ['before']);
     const other = cluster.others(leader).find((id) => id !== follower) ?? -1;
     await cluster.call(leader, 'makeUnreachableFrom', [[follower]]);
@@ -333,7 +333,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
       .that.matches(/^This server reaches 1 of 3 servers.*majority of 2/);
   });
 
-  it('a write on a follower survives the crash of the leader that it was passed on to, and is done once', async () => {
+  it('a write on a follower survives the crash of the leader that it was forwarded to, and takes effect once', async () => {
     const writes = Array.from({ length: 20 }, (_, number) => append(follower, `w${number}`));
     await cluster.crash(leader);
     expect((await Promise.all(writes)).map(({ status }) => status)).to.deep.equal(writes.map(() => 204));
@@ -377,7 +377,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     );
   });
 
-  it('GET /admin/status tells the same story on every server', async () => {
+  it('GET /admin/status is consistent across all servers', async () => {
     const statuses = await Promise.all(
       cluster.ids.map(async (id) => (await api.ask(cluster.port(id), 'GET', '/admin/status')).json()),
     );
@@ -388,7 +388,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect(statuses[follower]).to.include({ state: 0, next_node_idx_count: 0 });
   });
 
-  it('a write adds one entry to the log, be it the first by way of its server', async () => {
+  it('a write adds one entry to the log, even if it is the first write through its server', async () => {
     const fresh = await Cluster.start(3, { flags: quickElections });
     const entries = async (): Promise<unknown> => {
       const leads = await fresh.leader();
@@ -420,7 +420,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect(api.operations).to.have.lengthOf(20);
   });
 
-  it('a client that hangs up frees its place', async () => {
+  it('a client that disconnects releases its slot', async () => {
     await cluster.crash(...cluster.others(leader));
     const controller = new AbortController();
     const hopeless = ask(cluster.port(leader), 'GET', key(), { signal: controller.signal }).catch(

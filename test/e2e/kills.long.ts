@@ -5,7 +5,7 @@ import { Cluster, quickElections, stopEverything } from '../../lab/cluster/clust
 import { DurableLoad } from '../../lab/cluster/durableLoad.js';
 import { KillRounds, serverEvents, victims, type Victims } from '../../lab/cluster/killRounds.js';
 
-/** `npm run kills` goes on for longer. */
+/** `npm run kills` runs for longer. */
 const rounds: readonly Victims[] = [...victims, 'leader'];
 const SNAPSHOT_ENTRIES = 100;
 
@@ -14,7 +14,7 @@ describe('servers with a data directory, killed under load', function () {
 
   after(stopEverything);
 
-  it('lose no acknowledged update, whoever is killed and when, and their clients see one history', async () => {
+  it('lose no acknowledged update, whichever servers are killed and when, and the client history is linearizable', async () => {
     const seed = randomInt(2 ** 31);
     try {
       await killUnderLoad(new Prng(seed));

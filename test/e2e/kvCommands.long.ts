@@ -86,7 +86,7 @@ describe('the command line: surfstore kv', function () {
     });
   });
 
-  it('put reads a file of Windows, and warns of an argument that the shell has cut out of one', async () => {
+  it('put reads a Windows text file, and warns of an argument that the shell has cut out of one', async () => {
     expect((await run('put', 'lines', 'cat\r')).stderr).to.match(
       /^surfstore: "cat\\r" is stored as it is, .*--file/,
     );

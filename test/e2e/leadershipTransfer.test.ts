@@ -6,10 +6,10 @@ import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 
 /**
- * A handover has a time limit, which a busy machine can miss. So these tests wait for one that succeeds, and what takes
- * how long is left to the tests with a simulated clock.
+ * A leadership transfer has a time limit, which a busy machine can miss. So these tests wait for one that succeeds, and
+ * what takes how long is left to the tests with a simulated clock.
  */
-describe('handing over between real servers', function () {
+describe('leadership transfer between real servers', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
   let client: SurfStoreClient;

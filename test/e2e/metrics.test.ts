@@ -6,7 +6,7 @@ import { until } from '../../lab/cluster/waiting.js';
 describe('metrics of real servers', () => {
   after(stopEverything);
 
-  it('tell one story on all servers, and of a crash', async () => {
+  it('are consistent across all servers, and show a crash', async () => {
     const { cluster, leader } = await Cluster.startWithLeader(3, { flags: quickElections, durable: true });
     const scrape = async (id: number): Promise<Scrape> =>
       new Scrape(await (await fetch(`http://localhost:${cluster.ports[id]}/metrics`)).text());
@@ -25,7 +25,7 @@ describe('metrics of real servers', () => {
     expect(all.map((one) => one.value('surfstore_server_is_leader'))).to.deep.equal(
       cluster.ids.map((id) => Number(id === leader)),
     );
-    // The entry that founds the cluster, the put, and one for each server that came after the founding.
+    // The bootstrap entry, the put, and one promotion for each server that joined after the bootstrap.
     const applied = all[0]?.value('surfstore_raft_entries_applied_total');
     expect(applied).to.be.within(2, 4);
     for (const [id, one] of all.entries()) {

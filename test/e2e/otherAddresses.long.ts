@@ -51,7 +51,7 @@ describe('servers that know each other by other addresses', function () {
     await until('the old leader has it', async () => (await cluster.version(leader, 'a')) === 2, 10_000);
   });
 
-  it('do not mix with another cluster that shares two of them by a slip in a file', async () => {
+  it('do not mix with another cluster that shares two of them because of a mistake in a cluster file', async () => {
     const [a = 0, b = 0, c = 0, d = 0] = await freePorts(4);
     const [ours, theirs] = [writeClusterFile([a, b, c]), writeClusterFile([a, b, d])];
     const programs = [

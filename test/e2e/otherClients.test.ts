@@ -8,7 +8,7 @@ import { Program } from '../../lab/cluster/program.js';
 import { python } from '../../lab/cluster/python.js';
 import { OpenCall, until, within } from '../../lab/cluster/waiting.js';
 
-describe('clients of other makers', function () {
+describe('third-party clients', function () {
   this.timeout(30_000);
 
   let cluster: Cluster;
@@ -44,7 +44,7 @@ describe('clients of other makers', function () {
       expect(await call(leader, 'tester_getversion', 'npm.txt')).to.equal(1);
     });
 
-    it('crashes and restores, and is told the fault of a crashed server and of a follower', async () => {
+    it('crashes and restores, and receives the fault of a crashed server and of a follower', async () => {
       const id = follower();
       expect(await call(id, 'isLeader')).to.equal(false);
       expect(await new OpenCall(call(id, 'updatefile', 'npm.txt', 2, [])).error(5_000)).to.include({

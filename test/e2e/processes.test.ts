@@ -23,7 +23,7 @@ const signals = ['SIGTERM', 'SIGINT'] as const;
 describe('a server process', function () {
   this.timeout(40_000);
 
-  /** Their three seconds pass while the other tests go on. */
+  /** Their three seconds pass while the other tests run. */
   const outages = new Map<string, OpenCall<Outage>>();
 
   const stopping = new Map<string, OpenCall<{ cluster: Cluster; leader: number }>>();
@@ -185,7 +185,7 @@ describe('a server process', function () {
       }
       expect(apartFromLeaders(cluster.process(down).stderr)).to.deep.equal([]);
       const logged = apartFromLeaders(cluster.process(leader).stderr);
-      if (down !== leader) expect(logged, 'the leader tells').not.to.deep.equal([]);
+      if (down !== leader) expect(logged, 'the leader logs the outage').not.to.deep.equal([]);
     });
   }
 

@@ -42,7 +42,7 @@ describe('surfstore recover', function () {
     [3, []],
     [5, ['--snapshot-entries', '10']],
   ] as const) {
-    it(`makes a cluster of one directory and ${size - 1} empty ones, which has all that the one held`, async () => {
+    it(`makes a cluster of one directory and ${size - 1} empty ones, which has all data of that directory`, async () => {
       const cluster = await stoppedCluster(size, flags);
       const [kept = 0, ...lost] = cluster.ids;
       for (const id of lost) cluster.wipe(id);
@@ -56,7 +56,7 @@ describe('surfstore recover', function () {
       await until('all have it', async () => (await cluster.versions('kept')).every((one) => one === 30));
       expect(await cluster.update(kept, 'kept', 31)).to.equal(true);
 
-      // All of them count: the new cluster does without the directory that it came from.
+      // All of them are voters: the new cluster does without the directory that it came from.
       await until('all are voters', async () => {
         const { learners } = await cluster.status(kept);
         return Array.isArray(learners) && learners.length === 0;
@@ -80,7 +80,7 @@ describe('surfstore recover', function () {
     expect(await cluster.update(await cluster.leader(), 'kept', 31)).to.equal(true);
   });
 
-  it('leaves servers of the old cluster out, in words', async () => {
+  it('rejects servers of the old cluster, and says why', async () => {
     const cluster = await stoppedCluster(3);
     cluster.wipe(1);
     expect((await recover(cluster, 0, '--accept-loss')).status).to.equal(0);
@@ -95,7 +95,7 @@ describe('surfstore recover', function () {
     expect((await cluster.versions('kept'))[2], 'it takes nothing of the new one').to.equal(0);
   });
 
-  it('changes nothing without --accept-loss, and tells what there is', async () => {
+  it('changes nothing without --accept-loss, and reports what the directory holds', async () => {
     const cluster = await stoppedCluster(3);
     const { status, stdout } = await recover(cluster, 0);
     expect(status).to.equal(0);

@@ -18,11 +18,11 @@ async function readiness(port: number): Promise<string> {
   return `${answer.status} ${(await answer.text()).trim()}`;
 }
 
-describe('a server that is started elsewhere while its old process lives on', function () {
+describe('a server that is started elsewhere while its old process is still running', function () {
   this.timeout(90_000);
   after(stopEverything);
 
-  it('counts with its new directory, and the old process asks to be stopped', async () => {
+  it('is a voter with its new directory, and the old process asks to be stopped', async () => {
     let proxies: TcpProxy[] = [];
     const { cluster, leader } = await Cluster.startWithLeader(3, {
       durable: true,

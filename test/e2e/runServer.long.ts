@@ -114,7 +114,7 @@ describe('run-server.sh', function () {
     );
   });
 
-  it('builds a source that is dated in the future once, not for ever', async () => {
+  it('builds a source that is dated in the future only once', async () => {
     const tomorrow = Date.now() / 1000 + 86_400;
     utimesSync(tree.path('src', 'cli', 'main.ts'), tomorrow, tomorrow);
     expect((await tree.build()).stderr).to.equal(firstBuild);

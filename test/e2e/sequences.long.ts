@@ -65,7 +65,7 @@ describe('what testers of the assignment run, from Python', function () {
   });
 
   for (const size of sizes) {
-    it(`a cluster of ${size} elects, goes on with ${majorityOf(size)}, blocks with fewer, and catches up`, async () => {
+    it(`a cluster of ${size} elects, continues with ${majorityOf(size)}, blocks with fewer, and catches up`, async () => {
       await ofSize.get(size)?.value(170_000);
     });
   }

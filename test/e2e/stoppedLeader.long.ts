@@ -6,14 +6,14 @@ import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
 const STOPS = 2;
 
-describe('a leader that stands still (SIGSTOP) for longer than an election, under load', function () {
+describe('a leader that is paused (SIGSTOP) for longer than an election, under load', function () {
   this.timeout(40_000);
 
   after(stopEverything);
   endProgramsWithTheirTest();
 
   for (const durable of [false, true]) {
-    it(`gives no stale read and loses no write when it goes on, ${durable ? 'with a data directory' : 'in memory'}`, async () => {
+    it(`gives no stale read and loses no write when it resumes, ${durable ? 'with a data directory' : 'in memory'}`, async () => {
       const { cluster } = await Cluster.startWithLeader(3, { flags: quickElections, durable });
       const load = await DurableLoad.start(cluster, new Prng(durable ? 1 : 2), { deadlineMs: 1_000 });
       for (let stop = 1; stop <= STOPS; stop += 1) await standStill(cluster, load);
@@ -35,7 +35,7 @@ describe('a leader that stands still (SIGSTOP) for longer than an election, unde
     } finally {
       server.signal('SIGCONT');
     }
-    await within(Promise.all(open), 10_000, 'answers to the calls at the leader that stood still');
+    await within(Promise.all(open), 10_000, 'answers to the calls at the paused leader');
     await load.progress(50);
   }
 

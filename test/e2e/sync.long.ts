@@ -144,7 +144,7 @@ describe('surfstore sync', function () {
     expect((await sync('a', '--dry-run')).stdout).to.include('upload planned v1');
   });
 
-  it('stops at a brake with 4 and names the flag that lets it through', async () => {
+  it('exits with 4 at a safety check, and names the flag that overrides it', async () => {
     await sync('a');
     for (const name of Object.keys(contents('a'))) rmSync(join(root, 'a', name));
     const { status, stderr } = await sync('a');
@@ -173,7 +173,7 @@ describe('surfstore sync', function () {
     expect((await sync('watched')).stdout).to.equal('in sync\n');
   });
 
-  it('goes on watching after a file that it cannot sync, and after a sync that fails as a whole', async () => {
+  it('keeps watching after a file that it cannot sync, and after a sync that fails as a whole', async () => {
     mkdirSync(join(root, 'patient/index.txt'), { recursive: true });
     const [address = ''] = cluster.addresses;
     const command = [...surfstoreCommand, 'sync', address, join(root, 'patient'), '4096', '--watch'];
@@ -247,7 +247,7 @@ describe('surfstore sync', function () {
     for (const id of cluster.ids.slice(1)) await client.restore(id);
   });
 
-  it('says that blocks cannot be stored, and ends at the first signal then; metrics go on', async () => {
+  it('says that blocks cannot be stored, and then exits at the first signal; metrics are still served', async () => {
     const { cluster: other } = await Cluster.startWithLeader(1, {
       flags: ['--blocks', 's3://bucket/blocks?endpoint=http://localhost:1'],
       env: { AWS_ACCESS_KEY_ID: 'key', AWS_SECRET_ACCESS_KEY: 'secret' },

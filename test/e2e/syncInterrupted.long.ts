@@ -117,7 +117,7 @@ describe('surfstore sync, slowed down and interrupted', function () {
     expect(stdout).not.to.include('\u001b');
   });
 
-  it('finishes the files in hand at Ctrl-C, and the others the next time', async () => {
+  it('finishes the files in progress at Ctrl-C, and the others the next time', async () => {
     const folder = newFolder();
     const stopped = await inTerminal(folder, ['uploaded: '], '--limit', SLOW, '--verbose');
     expect(stopped.status, stopped.stdout).to.equal(130);
@@ -129,7 +129,7 @@ describe('surfstore sync, slowed down and interrupted', function () {
     expect(uploadsIn(next)).to.equal(FILES - uploads);
   });
 
-  it('stops at once at a second Ctrl-C, gives the terminal back, and goes on the next time', async () => {
+  it('stops at once at a second Ctrl-C, restores the terminal, and resumes the next time', async () => {
     const folder = newFolder();
     const presses = [' files, ', 'to stop at once'];
     const { status, stdout } = await inTerminal(folder, presses, '--limit', VERY_SLOW);
@@ -139,7 +139,7 @@ describe('surfstore sync, slowed down and interrupted', function () {
     expect(next.status, next.stderr).to.equal(0);
   });
 
-  it('is refused while another one is at work, and takes over at once when that was killed', async () => {
+  it('is refused while another sync is running, and takes over at once when that was killed', async () => {
     const folder = newFolder();
     const first = start(folder, ['--limit', VERY_SLOW]);
     await until('it works', () => existsSync(join(folder, '.surfstore', 'lock')));

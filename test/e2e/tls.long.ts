@@ -65,7 +65,7 @@ describe('a cluster with tokens and TLS', function () {
     expect(readFileSync(join(there, 'notes.txt'), 'utf8')).to.equal('secret notes');
   });
 
-  it('ends a command that would wait for ever, when its token is wrong or it has no authority', async () => {
+  it('ends a command that would wait forever, when its token is wrong or it has no authority', async () => {
     for (const [args, env, reason] of [
       [
         ['sync', cluster.configFile, temporaryFolder()],

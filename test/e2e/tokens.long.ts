@@ -53,7 +53,7 @@ describe('a cluster that gets tokens while it runs', function () {
     expect(server.stderr).to.include(`${file}:4: a line is "LEVEL TOKEN NAME"`).and.not.include('s3cret');
   });
 
-  it('goes over by "peer *" without a failed write, and is closed when that line is gone', async () => {
+  it('migrates with "peer *" without a failed write, and requires tokens once that line is removed', async () => {
     const file = temporaryFile('tokens', `${TOKENS}peer *\n`);
     const servers = cluster.ids.map((id) => ({ id, host: '127.0.0.1', port: cluster.port(id) }));
     let version = 0;
@@ -70,7 +70,7 @@ describe('a cluster that gets tokens while it runs', function () {
       while (!isEnding) await write();
     };
     const writesGoOn = (): Promise<boolean> => {
-      // The write under way may have been sent before the last change.
+      // The write in flight may have been sent before the last change.
       const goal = version + 2;
       return until('writes go on', () => version >= goal, LONG_TIMEOUT_MS);
     };
@@ -93,7 +93,7 @@ describe('a cluster that gets tokens while it runs', function () {
       await writesGoOn();
     };
     await Promise.all([keepWriting(), goOver().finally(() => (isEnding = true))]);
-    // Servers pass reads and blocks on to each other with their own token.
+    // Servers forward reads and blocks to each other with their own token.
     const block = '/blocks/2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881';
     expect((await ask(0, block, LAPTOP, { method: 'PUT', body: 'x' })).status).to.equal(201);
     for (const id of cluster.ids) for (const path of ['/keys', block]) await answers(id, path, 200, LAPTOP);

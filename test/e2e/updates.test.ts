@@ -93,7 +93,7 @@ describe('updatefile and the map', function () {
     for (const name of names) expect(await cluster.version(leader, name), name).to.equal(1);
   });
 
-  it('a map of 3,000 files is whole, and reading it does not cost the leader its leadership', async () => {
+  it('a map of 3,000 files is complete, and reading it does not cost the leader its leadership', async () => {
     const clients = Array.from(
       { length: 16 },
       () => new XmlRpcClient({ host: '127.0.0.1', port: cluster.port(leader) }),

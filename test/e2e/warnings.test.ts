@@ -10,7 +10,7 @@ describe('warnings about a cluster file that works', function () {
   this.timeout(3 * LONG_TIMEOUT_MS);
   after(stopEverything);
 
-  it('name a line that was passed over, in the log of the server and on stderr of a command', async () => {
+  it('name a line that was ignored, in the log of the server and on stderr of a command', async () => {
     const [port = 0, other = 0] = await freePorts(2);
     const file = temporaryFile('c.txt', `M: 1\nmetdata0: localhost:${other}\nmetadata1: localhost:${port}\n`);
     const server = surfstore(['server', file, '0']);

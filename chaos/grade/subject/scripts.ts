@@ -8,14 +8,14 @@ const EXECUTABLE = 0o100;
 /** The first bytes of a program for Linux, and for macOS. */
 const MAGIC_NUMBERS = ['7f454c46', 'cffaedfe', 'cafebabe'];
 
-/** The damage that a zip file or Windows has done to a file that is meant to be run. */
+/** The defects that a zip file or Windows can introduce into a file that is meant to be run. */
 interface Flaws {
   readonly isNotExecutable: boolean;
   /** Windows line ends, a byte order mark or UTF-16: no shell runs it. */
   readonly isWindowsText: boolean;
 }
 
-/** Undoes that damage to a script or program in the copy of a submission. */
+/** Fixes those defects in a script or program in the copy of a submission. */
 export function fixScript(file: Buffer): void {
   const { isNotExecutable, isWindowsText } = flawsOf(file);
   if (isWindowsText) writeFileSync(file, decodeText(readFileSync(file)).replaceAll('\r\n', '\n'));

@@ -112,7 +112,7 @@ export class SubjectCluster extends ProxiedCluster<SubjectProcess> implements Cl
   }
 
   /**
-   * The last words of one server, since all run the same program: the first that logged an error, or else the first
+   * The end of the log of one server, since all run the same program: the first that logged an error, or else the first
    * that logged anything.
    */
   lastWords(): string[] {

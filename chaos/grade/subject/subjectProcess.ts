@@ -65,7 +65,7 @@ export class SubjectProcess extends ProcessGroup {
     }
   }
 
-  /** Kills it for a reason that counts as its own fault. */
+  /** Kills the server for a reason that counts as its own fault. */
   endFor(reason: string): void {
     if (!this.isRunning) return;
     this.endedBecause = reason;
@@ -95,7 +95,7 @@ export class SubjectProcess extends ProcessGroup {
   }
 }
 
-/** The figures of a process or a thread. */
+/** The fields of /proc/PID/stat for a process or a thread. */
 interface ProcessStat {
   readonly id: string;
   readonly name: string;

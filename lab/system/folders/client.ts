@@ -27,7 +27,7 @@ const SYNC_TIMEOUT_MS = 45 * 60_000;
 /** One folder and the command that syncs it. */
 export class FolderClient {
   readonly view: FolderView;
-  /** The process at work. */
+  /** The running sync process. */
   running: Program | undefined;
   private runs = 0;
   private readonly home: string;
@@ -49,7 +49,7 @@ export class FolderClient {
     return this.run(['bash', join(root, 'run-client.sh')], undefined);
   }
 
-  /** Syncs, and is killed at this moment if it is still at work. */
+  /** Syncs, and is killed at this moment if it is still running. */
   async syncUntil(moment: KillMoment, moments: KillMoments): Promise<SyncEnd> {
     const log = join(this.base, `${this.name}-${this.runs}.strace`);
     const command = [...killedAtStep(moment, log), ...surfstoreCommand, 'sync'];
@@ -91,15 +91,15 @@ export class FolderClient {
     const documented = end.left.length > 0 ? 6 : end.conflicts > 0 ? 5 : 0;
     if (summary?.['exitCode'] !== exit || exit !== documented)
       throw new GuaranteeViolation(
-        `a sync of ${this.name} ended with ${exit}, and ${documented} was due: ${program.stdout.slice(-1_000)} ${program.stderr}`,
+        `a sync of ${this.name} ended with ${exit}, but ${documented} was expected: ${program.stdout.slice(-1_000)} ${program.stderr}`,
       );
     return { ...end, killedAt: undefined };
   }
 }
 
 function linesOf(text: string): Line[] {
-  const whole = text.slice(0, text.lastIndexOf('\n') + 1);
-  return whole
+  const complete = text.slice(0, text.lastIndexOf('\n') + 1);
+  return complete
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Line);

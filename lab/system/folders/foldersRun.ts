@@ -92,7 +92,8 @@ export class FoldersRun {
       ({ view, name }, index) => new User(view, name, this.ledger, this.prng.fork(index)),
     );
     const reason = whyNoSteps();
-    if (plan.kills > 0 && reason !== undefined) plan.say(`clients are killed at drawn times only: ${reason}`);
+    if (plan.kills > 0 && reason !== undefined)
+      plan.say(`clients are killed only at random times: ${reason}`);
     this.moments = new KillMoments(this.prng.fork(2), reason === undefined);
   }
 
@@ -118,7 +119,7 @@ export class FoldersRun {
     await this.converge();
   }
 
-  /** Both users work, the clients are killed as often as is drawn, and at the end both folders are equal. */
+  /** Both users work, the clients are killed a random number of times, and at the end both folders are equal. */
   private async round(): Promise<void> {
     const { prng, plan, figures } = this;
     figures.rounds += 1;
@@ -160,7 +161,7 @@ export class FoldersRun {
     this.figures.contents = this.ledger.contents;
   }
 
-  /** Looks after a sync whether everything that was in the folder before is still there. */
+  /** Checks after a sync that everything that was in the folder before is still there. */
   private async checked(client: FolderClient, sync: () => Promise<SyncEnd>): Promise<SyncEnd> {
     const { figures, plan } = this;
     const before = await client.view.files();

@@ -94,8 +94,8 @@ export function lastStep(log: string): string {
   const ends = textOf(log)
     .split('\n')
     .filter((line) => line.endsWith(' = ?'));
-  const whole = ends.find((line) => !line.includes('resumed>'));
-  return (whole ?? ends.at(-1) ?? '').replace(/^\d+ +(?:<\.\.\. )?/, '').replace(/\s+= \?$/, '');
+  const complete = ends.find((line) => !line.includes('resumed>'));
+  return (complete ?? ends.at(-1) ?? '').replace(/^\d+ +(?:<\.\.\. )?/, '').replace(/\s+= \?$/, '');
 }
 
 function textOf(log: string): string {

@@ -19,10 +19,10 @@ export const LARGE = 'large';
 /** Both users make files with these names, so that they meet. */
 const NEW_NAMES = 40;
 const SIZE_MAX = 12_000;
-/** A brake asks when more files than this vanish from a small folder, which is not the subject here. */
+/** A safety check stops the sync when more files than this vanish from a small folder, which is not tested here. */
 const VANISHING_MAX = 4;
 
-/** Saves, edits in place, renames and deletes files of one folder, as drawn. Nothing is written twice. */
+/** Saves, edits in place, renames and deletes files of one folder at random. Nothing is written twice. */
 export class User {
   private texts = 0;
   private vanished = 0;

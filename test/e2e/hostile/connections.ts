@@ -114,7 +114,7 @@ export function hostileConnections(target: Target): void {
       post(callXml('surfstore.updatefile', name, `<int>${version}</int>`, '<array><data/></array>'));
     for (let version = 1; version <= 20; version += 1) await reset(port, update(version));
     const leader = await target.cluster.leader();
-    // Some of them may still be under way.
+    // Some of them may still be in flight.
     await until('the next version is taken', async () => {
       const reached = await target.cluster.version(leader, name);
       return (await target.cluster.update(leader, name, reached + 1)) === true;
@@ -138,7 +138,7 @@ export function hostileConnections(target: Target): void {
     for (const socket of sockets) socket.end();
   });
 
-  it('500 idle connections to each server: calls are answered, and closed connections are let go', async () => {
+  it('500 idle connections to each server: calls are answered, and closed connections are released', async () => {
     const descriptors = openDescriptors();
     const idle = target.cluster.ports.flatMap((port) =>
       Array.from({ length: 500 }, () => track(connect(port, '127.0.0.1'))),
@@ -181,7 +181,7 @@ export function hostileConnections(target: Target): void {
     return socket;
   }
 
-  /** How many files and connections all servers have open; undefined where the system does not tell. */
+  /** How many files and connections all servers have open; undefined where the system does not report it. */
   function openDescriptors(): number | undefined {
     try {
       const counts = target.cluster.ids.map(

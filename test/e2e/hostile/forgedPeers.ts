@@ -41,7 +41,7 @@ export function forgedPeers(target: Target): void {
     expect((await target.cluster.status(leader))['term']).to.equal(term);
   }
 
-  it('text that is no message is a fault', async () => {
+  it('text that is not a message causes a fault', async () => {
     for (const id of target.cluster.ids) {
       for (const method of methods) {
         for (const text of garbage) {
@@ -73,7 +73,7 @@ export function forgedPeers(target: Target): void {
     await expectSameLeader();
   });
 
-  it('entries with gaps or falling terms, and counts that are none: a fault', async () => {
+  it('entries with gaps or falling terms, and invalid counts: a fault', async () => {
     const entry = (index: number, entryTerm = term): object => ({
       index,
       term: entryTerm,
@@ -166,7 +166,7 @@ export function forgedPeers(target: Target): void {
     await expectSameLeader();
   });
 
-  it(`${MESSAGES} messages of chance, each spoiled in one place`, async () => {
+  it(`${MESSAGES} random messages, each corrupted in one field`, async () => {
     const seed = Number(process.env['SURFSTORE_SEED'] ?? Date.now() % 2 ** 31);
     const prng = new Prng(seed);
     try {

@@ -54,7 +54,7 @@ const messages: Readonly<Record<string, readonly string[]>> = {
   ),
 };
 
-/** Registers the tests: what can be wrong with requests to the key/value surfaces. */
+/** Registers the tests: what can be wrong with requests to the key/value APIs. */
 export function hostileKeyValues(target: Target): void {
   const hostile = toEveryServer(target);
 
@@ -67,7 +67,7 @@ export function hostileKeyValues(target: Target): void {
       }
     });
 
-    hostile(`a line, ${what}: a fail reply, and the connection goes on`, async (port) => {
+    hostile(`a line, ${what}: a fail reply, and the connection stays open`, async (port) => {
       const lines = texts.filter((text) => text.trim() !== '');
       const good = '{"type":"get","payload":{"key":"a key that nobody writes"}}';
       // The first byte must be one that JSON lines begin with.
@@ -119,7 +119,7 @@ export function hostileKeyValues(target: Target): void {
     expect(codeOf(connection.received())).to.equal('fail');
   });
 
-  hostile('commands that no server of the cluster would pass on', async (port) => {
+  hostile('commands that no server of the cluster would forward', async (port) => {
     const commands = [
       '{}',
       'null',

@@ -7,7 +7,10 @@ export interface Target {
   readonly acked: AckedUpdates;
 }
 
-/** Makes tests that do something to every server, one after another, and then have the cluster proven whole. */
+/**
+ * Makes tests that do something to every server, one after another, and then verify that the cluster works and has lost
+ * no update.
+ */
 export function toEveryServer(
   target: Target,
 ): (title: string, attack: (port: number) => Promise<void>) => void {

@@ -26,7 +26,7 @@ describe('the protocols of the benchmark: HTTP', () => {
     expect(conversation.takeReply(reply)).to.equal(true);
   });
 
-  it('sends each version of a file once, and tells true from false', () => {
+  it('sends each version of a file once, and distinguishes true from false', () => {
     const conversation = updateFile('f');
     expect(conversation.nextRequest().toString()).to.include('<int>1</int>');
     expect(conversation.nextRequest().toString()).to.include('<int>2</int>');

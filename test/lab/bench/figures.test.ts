@@ -17,7 +17,7 @@ describe('the figures of the benchmark', () => {
     expect(runtimeMetricsOf(page)).to.deep.equal({ gcMs: 750, loopDelayMaxMs: 31 });
   });
 
-  it('has no collection at all on a server that has not collected yet, and no delay that is not told', () => {
+  it('has no collection at all on a server that has not collected yet, and no delay when none is reported', () => {
     expect(runtimeMetricsOf('')).to.deep.equal({ gcMs: 0, loopDelayMaxMs: Number.NaN });
   });
 
@@ -37,7 +37,7 @@ describe('the figures of the benchmark', () => {
     expect(results.ratio(ours, theirs, 16, ({ perSecond }) => perSecond)).to.equal(1);
   });
 
-  it('prints a table, with a dash for what cannot be told', () => {
+  it('prints a table, with a dash for unknown values', () => {
     const table = markdownTable(
       [{ head: 'who', isText: true }, { head: 'ms' }],
       [['a', figure(Number.NaN, 1)]],

@@ -8,7 +8,7 @@ describe('a backup of three servers under load', function () {
 
   after(stopEverything);
 
-  it('becomes five servers with a prefix of the history and a whole folder, and old servers stay out', async () => {
+  it('becomes five servers with a prefix of the history and an intact folder, and old servers are rejected', async () => {
     const options = { clients: 4, megabytes: 1, damaged: 1, joins: false, prng: new Prng(1) };
     const { figures, problems } = await BackupRun.run(options);
     expect(problems).to.deep.equal([]);

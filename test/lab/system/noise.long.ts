@@ -13,7 +13,7 @@ const longTimeouts: readonly string[] = [
   ...['--election-min-ms', '1500', '--election-max-ms', '3000', '--rpc-timeout-ms', '1000'],
 ];
 
-describe('noise around a leader that lives: restarts, cuts, resets, closed connections, refusals', function () {
+describe('faults around a healthy leader: restarts, cuts, resets, closed connections, refusals', function () {
   this.timeout(90_000);
 
   after(stopEverything);
@@ -26,7 +26,7 @@ describe('noise around a leader that lives: restarts, cuts, resets, closed conne
     expect(falseElections(result), which).to.deep.equal([]);
     expect(result.leaders[1], which).to.equal(result.leaders[0]);
     expect(result.terms[1], which).to.equal(result.terms[0]);
-    // Without questions there was no noise of the kind that might be taken for evidence.
+    // Without probes of the leader there was no noise of the kind that might be taken for evidence.
     expect(result.questions, which).to.be.greaterThan(0);
     for (const kind of noiseKinds)
       if (kind !== 'refusal at all') expect(result.noise[kind], `${kind}, ${which}`).to.be.greaterThan(0);

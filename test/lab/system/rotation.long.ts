@@ -7,7 +7,7 @@ describe('field: secrets change under load', function () {
   this.timeout(10 * LONG_TIMEOUT_MS);
   afterEach(stopEverything);
 
-  it('a plain cluster goes over to TLS and replaces all its secrets, without a failed call', async () => {
+  it('a plain cluster switches to TLS and replaces all its secrets, without a failed call', async () => {
     const options = { servers: 3, clients: 2, isOneAtATime: false, prng: new Prng(1) };
     expect(await Rotation.run(options, () => undefined)).to.include({ failed: 0, unknown: 0, refused: 0 });
   });

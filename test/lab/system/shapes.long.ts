@@ -9,7 +9,7 @@ import { endProgramsWithTheirTest } from '../../../lab/cluster/program.js';
 /** `npm run field -- shapes` runs all of them, and often. */
 const SIZE_MAX = 5;
 
-describe('servers that reach some of the others only', function () {
+describe('servers that reach only some of their peers', function () {
   this.timeout(120_000);
 
   after(stopEverything);

@@ -16,7 +16,7 @@ const LOSSES = 2;
 const STALL_EVERY = 200;
 const WRITES = 1_500;
 
-describe('servers whose disks take long for a sync', function () {
+describe('servers with slow disk syncs', function () {
   this.timeout(90_000);
 
   before(function () {
