@@ -1,7 +1,8 @@
-import { copyFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
+import { clusterFileText, LocalCluster, type PeerRoute } from '../../chaos/cluster/localCluster.js';
 import {
   XmlRpcClient,
   XmlRpcFault,
@@ -15,7 +16,7 @@ import { until, within } from './waiting.js';
 /** The contract's limit: a leader is elected this long after a majority is up. */
 export const ELECTION_MS = 5_000;
 
-/** Flags that halve the time of an election, where time is not the subject. */
+/** Flags that halve the time of an election, for tests that do not check timing. */
 export const quickElections: readonly string[] = [
   ...[
     '--heartbeat-ms',
@@ -29,13 +30,13 @@ export const quickElections: readonly string[] = [
   ],
 ];
 
-/** Longer timers than usual: on a busy machine no server should campaign without a cause. */
-export const patientElections: readonly string[] = [
+/** Longer election timeouts than usual, so that a busy machine causes no spurious elections. */
+export const slowElections: readonly string[] = [
   ...['--election-min-ms', '1000', '--election-max-ms', '2000'],
 ];
 
-/** How long servers may take on a busy machine for what is not judged, such as their start. */
-export const PATIENCE_MS = 60_000;
+/** The timeout for steps whose duration is not checked, such as a server's start. It allows for a busy machine. */
+export const LONG_TIMEOUT_MS = 60_000;
 
 const cleanups: (() => void)[] = [];
 
@@ -52,32 +53,31 @@ interface ClusterOptions {
   readonly main?: string | undefined;
   /** How long a server may take to become ready. @default 15000 */
   readonly startMs?: number;
-  /** Makes the ports where servers find each other, when those are not where they listen. */
+  /** Starts proxies between the servers, and returns the ports at which the servers reach each other. */
   readonly routes?: (ports: readonly number[]) => Promise<PeerRoute>;
-  /** Whether a name tells servers with different files that they belong together. @default true */
+  /** Whether servers with `routes`, whose cluster files differ, get a common `--cluster-name`. @default true */
   readonly isNamed?: boolean;
 }
 
-/** The port under which the server `from` reaches the server `to`. */
-export type PeerRoute = (from: number, to: number) => number;
+export type { PeerRoute };
 
 /** Servers of one cluster file, as real processes on free ports. */
-export class Cluster {
+export class Cluster extends LocalCluster<Program> {
   readonly configFile: string;
   /** Every process that was started, those that have ended included. */
   readonly programs: Program[] = [];
   /** The program of the servers that are started from now on; undefined: this tree's. */
   main: string | undefined;
-  private readonly processes = new Map<number, Program>();
 
   private constructor(
-    public ports: readonly number[],
+    ports: readonly number[],
     private readonly flags: readonly string[],
-    private readonly options: Pick<ClusterOptions, 'env' | 'main' | 'startMs' | 'isNamed'>,
-    private readonly route: PeerRoute | undefined,
-    private readonly dataRoot: string | undefined,
+    private readonly options: Omit<ClusterOptions, 'flags' | 'up'>,
+    route: PeerRoute | undefined,
   ) {
-    this.configFile = writeClusterFile(ports);
+    const dataRoot = options.durable === true ? temporaryFolder() : undefined;
+    super(ports, { host: 'localhost', folder: temporaryFolder(), dataRoot, route });
+    this.configFile = this.writeConfig();
     this.main = options.main;
   }
 
@@ -88,8 +88,7 @@ export class Cluster {
     options: Omit<ClusterOptions, 'flags' | 'up'> = {},
   ): Promise<Cluster> {
     const ports = await freePorts(size);
-    const dataRoot = options.durable === true ? temporaryFolder() : undefined;
-    return new Cluster(ports, flags, options, await options.routes?.(ports), dataRoot);
+    return new Cluster(ports, flags, options, await options.routes?.(ports));
   }
 
   /** A cluster with no server started yet, each of which is to have a data directory of its own. */
@@ -97,25 +96,21 @@ export class Cluster {
     return Cluster.prepare(size, flags, { durable: true });
   }
 
-  /** A cluster whose servers answer. If all of them are started on directories, it is also {@link founded}. */
+  /** Starts the servers. If all of them are started with data directories, also waits until they are voters. */
   static async start(size: number, { flags, up, ...options }: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(size, flags, options);
     await Promise.all((up ?? cluster.ids).map((id) => cluster.startServer(id)));
-    if (options.durable === true && up === undefined) await cluster.founded();
+    if (options.durable === true && up === undefined) await cluster.waitForVoters();
     return cluster;
   }
 
-  /** A cluster whose servers answer, and one of them leads. */
+  /** Starts the servers, and waits for a leader. */
   static async startWithLeader(
     size: number,
     options?: ClusterOptions,
   ): Promise<{ cluster: Cluster; leader: number }> {
     const cluster = await Cluster.start(size, options);
     return { cluster, leader: await cluster.leader() };
-  }
-
-  get ids(): number[] {
-    return this.ports.map((_port, id) => id);
   }
 
   /** `host:port` of every server. */
@@ -125,7 +120,7 @@ export class Cluster {
 
   /** The servers whose process runs. */
   get running(): number[] {
-    return this.ids.filter((id) => this.processes.get(id)?.hasEnded === false);
+    return this.ids.filter((id) => this.latest.get(id)?.isRunning === true);
   }
 
   others(id: number): number[] {
@@ -143,28 +138,19 @@ export class Cluster {
    * @param env variables that only this process finds in its environment
    */
   launch(id: number, flags = this.flags, env: Readonly<Record<string, string>> = {}): Program {
-    const dataDir = this.dataRoot === undefined ? [] : ['--data-dir', this.dataDir(id)];
-    const isNamed = this.route !== undefined && this.options.isNamed !== false;
-    const name = isNamed ? ['--cluster-name', 'routed'] : [];
-    const args = ['server', this.configFileOf(id), String(id), ...flags, ...name, ...dataDir];
+    const isRouted = this.layout.route !== undefined;
+    const name = isRouted && this.options.isNamed !== false ? ['--cluster-name', 'routed'] : [];
+    const args = this.serverArgs(id, isRouted ? this.writeConfigOf(id) : this.configFile, [
+      ...flags,
+      ...name,
+    ]);
     const program = surfstore(args, { main: this.main, env: { ...this.options.env, ...env } });
     this.programs.push(program);
-    this.processes.set(id, program);
+    this.latest.set(id, program);
     return program;
   }
 
-  /** Where a durable server keeps its state. */
-  dataDir(id: number): string {
-    if (this.dataRoot === undefined) throw new Error('these servers keep their state in memory');
-    return join(this.dataRoot, `server${id}`);
-  }
-
-  /** SIGKILL; they are gone when it resolves. */
-  async kill(...ids: readonly number[]): Promise<void> {
-    await Promise.all(ids.map((id) => this.process(id).kill()));
-  }
-
-  /** Ends servers with a signal that they can see, and returns their exit codes. */
+  /** Stops servers gracefully with SIGTERM, and returns their exit codes. */
   async stop(...ids: readonly number[]): Promise<ExitStatus[]> {
     for (const id of ids) this.process(id).signal('SIGTERM');
     return within(Promise.all(ids.map((id) => this.process(id).closed)), 5_000, 'the end of the servers');
@@ -175,34 +161,17 @@ export class Cluster {
     await Promise.all(ids.map((id) => this.startServer(id)));
   }
 
-  /** Removes all that a server that is down has kept. */
-  wipe(id: number): void {
-    rmSync(this.dataDir(id), { recursive: true });
-  }
-
-  /** Changes the line of a server that is down to another port. Servers that run keep the list that they have read. */
+  /**
+   * Gives a server that is down another port in the cluster file. Running servers keep the list that they have read.
+   */
   async givePort(id: number): Promise<void> {
     const [port = 0] = await freePorts(1);
     this.ports = this.ports.with(id, port);
-    copyFileSync(writeClusterFile(this.ports), this.configFile);
-  }
-
-  private configFileOf(id: number): string {
-    const { route } = this;
-    if (route === undefined) return this.configFile;
-    return writeClusterFile(this.ports.map((port, peer) => (peer === id ? port : route(id, peer))));
+    this.writeConfig();
   }
 
   process(id: number): Program {
-    const program = this.processes.get(id);
-    if (program === undefined) throw new Error(`server ${id} was not started`);
-    return program;
-  }
-
-  port(id: number): number {
-    const port = this.ports[id];
-    if (port === undefined) throw new Error(`there is no server ${id}`);
-    return port;
+    return this.started(id);
   }
 
   /** Calls a method of one server on a connection of its own. */
@@ -228,7 +197,7 @@ export class Cluster {
     }
   }
 
-  /** The servers that say that they lead. */
+  /** The servers that claim to be the leader. */
   async leaders(): Promise<number[]> {
     const answers = await Promise.all(
       this.running.map(async (id) => ((await this.call(id, 'isLeader')) === true ? [id] : [])),
@@ -236,7 +205,7 @@ export class Cluster {
     return answers.flat();
   }
 
-  /** The leader, once exactly one server of those that run says that it leads. */
+  /** Waits until exactly one running server claims to be the leader, and returns its id. */
   async leader(deadlineMs = ELECTION_MS): Promise<number> {
     return until(
       'exactly one server leads',
@@ -250,16 +219,16 @@ export class Cluster {
 
   /**
    * Waits until the servers are voters. A server that starts late, or is killed before it has stored the
-   * founding entry, is a learner for a while, and until then the cluster survives one failure less than its size says.
+   * bootstrap entry, is a learner for a while, and until then the cluster survives one failure less than its size says.
    */
-  async founded(ids = this.running): Promise<void> {
+  async waitForVoters(ids = this.running): Promise<void> {
     await until(
       'all servers are voters',
       async () => {
         const views = await Promise.all(ids.map((id) => this.status(id)));
         return views.every(({ standing }) => standing !== 'founder' && standing !== 'learner');
       },
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
   }
 
@@ -331,8 +300,7 @@ export function temporaryFile(name: string, text: string): string {
 }
 
 export function writeClusterFile(ports: readonly number[]): string {
-  const lines = ports.map((port, id) => `metadata${id}: localhost:${port}\n`);
-  return temporaryFile('cluster.txt', [`M: ${ports.length}\n`, ...lines].join(''));
+  return temporaryFile('cluster.txt', clusterFileText('localhost', ports));
 }
 
 /** Registers a clean-up for {@link stopEverything}, which runs however the tests end. */
@@ -341,7 +309,8 @@ export function atEnd(cleanup: () => void): void {
 }
 
 /**
- * Ends all processes, closes all connections and removes all files of the tests so far, the last first: for `after`.
+ * Kills all processes, then runs the clean-ups in reverse order to close connections and remove files. Use it in
+ * `after`.
  */
 export async function stopEverything(): Promise<void> {
   await killPrograms();

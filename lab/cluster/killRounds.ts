@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
 import type { Cluster } from './cluster.js';
 import type { DurableLoad } from './durableLoad.js';
@@ -42,7 +43,7 @@ export class KillRounds {
   async round(kind: Victims = this.prng.pick(this.possible)): Promise<Round> {
     const { cluster, load, prng } = this;
     const killed = await this.choose(kind);
-    const outageUpdates = this.drawOutage(killed.length);
+    const outageUpdates = this.chooseOutage(killed.length);
     const before = load.figures.acknowledged;
     let servedFrom = performance.now();
     await cluster.kill(...killed);
@@ -71,7 +72,7 @@ export class KillRounds {
 
   private async choose(kind: Victims): Promise<number[]> {
     const { cluster, prng } = this;
-    const minority = Math.floor((cluster.ids.length - 1) / 2);
+    const minority = cluster.ids.length - majorityOf(cluster.ids.length);
     switch (kind) {
       case 'leader':
         return [await cluster.leader()];
@@ -86,13 +87,13 @@ export class KillRounds {
     }
   }
 
-  private drawOutage(killed: number): number {
+  private chooseOutage(killed: number): number {
     if (!this.isMajority(this.cluster.ids.length - killed) || this.prng.chance(0.3)) return 0;
     return this.prng.chance(0.3) ? this.options.longOutageUpdates : this.prng.between(1, 30);
   }
 
   private isMajority(servers: number): boolean {
-    return 2 * servers > this.cluster.ids.length;
+    return servers >= majorityOf(this.cluster.ids.length);
   }
 }
 

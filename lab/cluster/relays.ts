@@ -1,28 +1,29 @@
 import { once } from 'node:events';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { freePorts } from './ports.js';
+import { ProxyMesh } from './proxyMesh.js';
 
-/** By this method a follower asks a leader, whose connection closed, whether it is there. */
-const QUESTION = 'surfstore.isCrashed';
-/** Requests that a relay remembers. */
-const PASSED_MAX = 40;
-/** Bytes that left for a socket are read at the other end after this long, even where cores are scarce. */
+/** A follower calls this method to probe whether its leader is alive, after the leader's connection has closed. */
+const PROBE_METHOD = 'surfstore.isCrashed';
+/** The number of requests that a relay records. */
+const RECENT_REQUESTS_MAX = 40;
+/** Bytes written to a socket have been read at the other end after this long, even on a busy machine. */
 const ARRIVAL_MS = 5;
 
 /** `request` is what the server that connected sends, `answer` what comes back. */
 type Direction = 'request' | 'answer';
 
 /** A request, or a piece of a large one, that came to a relay. */
-interface Passage {
+interface RelayedRequest {
   /** In milliseconds of the wall clock. */
   readonly at: number;
-  readonly isTorn: boolean;
+  readonly isTruncated: boolean;
 }
 
-/** One connection through a relay: what one end does is done to the other, reset for reset and FIN for FIN. */
+/** One connection through a relay. Data, RST and FIN are each forwarded to the other end. */
 class RelayedConnection {
-  /** Whether a follower asks over it if its leader is there. */
-  isQuestion = false;
+  /** Whether a follower uses this connection to probe its leader. */
+  isProbe = false;
   private last: Direction | null = null;
   private upstream: Socket | undefined;
   private isEnding = false;
@@ -32,9 +33,9 @@ class RelayedConnection {
     private readonly relay: Relay,
   ) {}
 
-  /** Whether a whole answer was the last that came through, as far as a relay can know. */
+  /** Whether the connection is idle after a complete answer, as far as a relay can know. */
   get isBetweenMessages(): boolean {
-    return this.last === 'answer' && !this.isEnding && !this.isQuestion;
+    return this.last === 'answer' && !this.isEnding && !this.isProbe;
   }
 
   open(target: number): void {
@@ -69,7 +70,7 @@ class RelayedConnection {
   }
 
   private pump(source: Socket, target: Socket, direction: Direction): void {
-    source.on('data', (bytes: Buffer) => this.carry(bytes, source, target, direction));
+    source.on('data', (bytes: Buffer) => this.forward(bytes, source, target, direction));
     source.on('end', () => this.relay.afterHold(() => target.end()));
     source.on('error', () => undefined);
     source.once('close', (hadError) =>
@@ -81,19 +82,19 @@ class RelayedConnection {
     );
   }
 
-  private carry(bytes: Buffer, source: Socket, target: Socket, direction: Direction): void {
+  private forward(bytes: Buffer, source: Socket, target: Socket, direction: Direction): void {
     if (this.isEnding) return;
-    if (this.last === null && bytes.includes(QUESTION)) {
-      this.isQuestion = true;
-      if (this.relay.takesQuestion()) {
+    if (this.last === null && bytes.includes(PROBE_METHOD)) {
+      this.isProbe = true;
+      if (this.relay.countProbe()) {
         this.reset();
         return;
       }
     }
     this.last = direction;
-    const isTorn = !this.isQuestion && bytes.length > 1 && this.relay.tears(direction);
-    if (direction === 'request') this.relay.note({ at: Date.now(), isTorn });
-    if (isTorn) {
+    const isTruncated = !this.isProbe && bytes.length > 1 && this.relay.shouldTruncate(direction);
+    if (direction === 'request') this.relay.note({ at: Date.now(), isTruncated });
+    if (isTruncated) {
       this.isEnding = true;
       target.write(bytes.subarray(0, bytes.length >> 1));
       setTimeout(() => this.reset(), ARRIVAL_MS);
@@ -106,19 +107,21 @@ class RelayedConnection {
 }
 
 /**
- * The path from one server to another: a port where the first finds the second, and what a network may do in between.
+ * A fault-injecting proxy on the path from one server to another. `TcpProxy` cannot do this job: it closes both ends of
+ * a connection in the same way whatever happened, whereas these faults depend on the difference between RST, FIN and a
+ * refused connection.
  */
 class Relay {
-  /** How often the server asked whether the other, its leader, is there. */
-  questions = 0;
+  /** The number of probes with which the connecting server checked whether its leader is alive. */
+  probes = 0;
   /** The last requests, the newest last. */
-  readonly passed: Passage[] = [];
+  readonly recentRequests: RelayedRequest[] = [];
   private readonly connections = new Set<RelayedConnection>();
   private readonly held: (() => void)[] = [];
   private server: Server | undefined;
   private isHeld = false;
-  private torn: Direction | null = null;
-  private isQuestionReset = false;
+  private truncated: Direction | null = null;
+  private resetsNextProbe = false;
 
   private constructor(
     readonly port: number,
@@ -126,19 +129,21 @@ class Relay {
   ) {}
 
   /** @param target where the other server listens */
-  static async start(port: number, target: number): Promise<Relay> {
+  static async start(target: number): Promise<Relay> {
+    // An ephemeral port could be taken by another socket while the relay refuses connections.
+    const [port = 0] = await freePorts(1);
     const relay = new Relay(port, target);
-    await relay.admit();
+    await relay.listen();
     return relay;
   }
 
-  /** Nothing comes through, and nothing tells either end: connections are silent, new ones too. */
+  /** Stops forwarding on all connections, including new ones, without notifying either end. */
   hold(): void {
     this.isHeld = true;
     for (const connection of this.connections) connection.hold();
   }
 
-  /** Lets everything held go its way, in order. */
+  /** Forwards everything that was held, in order. */
   release(): void {
     this.isHeld = false;
     for (const connection of this.connections) connection.release();
@@ -151,8 +156,8 @@ class Relay {
     this.server = undefined;
   }
 
-  /** New connections are taken again. */
-  async admit(): Promise<void> {
+  /** Starts accepting connections. */
+  async listen(): Promise<void> {
     if (this.server !== undefined) return;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true, noDelay: true }, (client) => {
       const connection = new RelayedConnection(client, this);
@@ -172,7 +177,7 @@ class Relay {
     return this.betweenMessages().length;
   }
 
-  /** Ends all connections that are between two messages; gives how many. */
+  /** Ends all connections that are between two messages, and returns their number. */
   endBetweenMessages(way: 'reset' | 'finish'): number {
     const quiet = this.betweenMessages();
     for (const connection of quiet) connection[way]();
@@ -180,17 +185,17 @@ class Relay {
   }
 
   /** The next message of this direction arrives only in part, then its connection is reset. */
-  tearNext(direction: Direction | null): void {
-    this.torn = direction;
+  truncateNext(direction: Direction | null): void {
+    this.truncated = direction;
   }
 
-  get isTearing(): boolean {
-    return this.torn !== null;
+  get isTruncationPending(): boolean {
+    return this.truncated !== null;
   }
 
-  /** The next connection over which a leader is asked if it is there is reset before it gets there. */
-  resetNextQuestion(isReset: boolean): void {
-    this.isQuestionReset = isReset;
+  /** Sets whether the next probe's connection is reset before the probe reaches the leader. */
+  resetNextProbe(isReset: boolean): void {
+    this.resetsNextProbe = isReset;
   }
 
   close(): void {
@@ -198,7 +203,7 @@ class Relay {
     for (const connection of this.connections) connection.reset();
   }
 
-  /** Does something now, or once what is held is released. */
+  /** Runs the action now or, while the relay is held, when it is released. */
   afterHold(action: () => void): void {
     if (this.isHeld) this.held.push(action);
     else action();
@@ -208,23 +213,23 @@ class Relay {
     this.connections.delete(connection);
   }
 
-  /** Whether this message is the one to be torn. */
-  tears(direction: Direction): boolean {
-    if (this.torn !== direction) return false;
-    this.torn = null;
+  /** Whether this message is the one to be truncated. */
+  shouldTruncate(direction: Direction): boolean {
+    if (this.truncated !== direction) return false;
+    this.truncated = null;
     return true;
   }
 
-  note(passage: Passage): void {
-    this.passed.push(passage);
-    if (this.passed.length > PASSED_MAX) this.passed.shift();
+  note(request: RelayedRequest): void {
+    this.recentRequests.push(request);
+    if (this.recentRequests.length > RECENT_REQUESTS_MAX) this.recentRequests.shift();
   }
 
-  /** Counts a question; whether its connection is to be reset. */
-  takesQuestion(): boolean {
-    this.questions += 1;
-    const isReset = this.isQuestionReset;
-    this.isQuestionReset = false;
+  /** Counts a probe, and returns whether its connection is to be reset. */
+  countProbe(): boolean {
+    this.probes += 1;
+    const isReset = this.resetsNextProbe;
+    this.resetsNextProbe = false;
     return isReset;
   }
 
@@ -233,44 +238,9 @@ class Relay {
   }
 }
 
-/** A relay in either direction between every two of some servers, on loopback. */
-export class Relays {
-  private constructor(private readonly relays: ReadonlyMap<string, Relay>) {}
+export type Relays = ProxyMesh<Relay>;
 
-  /** @param ports where the servers listen, by their ids */
-  static async start(ports: readonly number[]): Promise<Relays> {
-    const pairs = ports.flatMap((port, to) =>
-      [...ports.keys()].filter((from) => from !== to).map((from) => ({ from, to, port })),
-    );
-    // A port that the system hands out by itself could be taken while a relay refuses connections.
-    const free = await freePorts(pairs.length);
-    const relays = new Map<string, Relay>();
-    for (const [place, { from, to, port }] of pairs.entries())
-      relays.set(nameOf(from, to), await Relay.start(free[place] ?? 0, port));
-    return new Relays(relays);
-  }
-
-  /** The relay through which `from` reaches `to`. */
-  way(from: number, to: number): Relay {
-    const relay = this.relays.get(nameOf(from, to));
-    if (relay === undefined) throw new Error(`there is no way from ${from} to ${to}`);
-    return relay;
-  }
-
-  /** Both ways between two servers. */
-  link(a: number, b: number): readonly Relay[] {
-    return [this.way(a, b), this.way(b, a)];
-  }
-
-  get questions(): number {
-    return [...this.relays.values()].reduce((sum, { questions }) => sum + questions, 0);
-  }
-
-  close(): void {
-    for (const relay of this.relays.values()) relay.close();
-  }
-}
-
-function nameOf(from: number, to: number): string {
-  return `${from}-${to}`;
+/** Starts a relay in each direction between every two servers. @param ports where the servers listen, by id */
+export function startRelays(ports: readonly number[]): Promise<Relays> {
+  return ProxyMesh.start(ports, (target) => Relay.start(target));
 }

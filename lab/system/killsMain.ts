@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { majorityOf } from '../../src/raft/config.js';
 import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { Cluster, quickElections, stopEverything } from '../cluster/cluster.js';
@@ -13,13 +14,11 @@ interface Flags {
 }
 
 const flags = new Command('kills')
-  .description(
-    'kills servers with a data directory under load, starts them again, and judges what clients saw',
-  )
-  .option('--kills <n>', 'how many kills at least', wholeNumber, 100)
-  .option('--seed <n>', 'who is killed, and for how long; the moments differ', wholeNumber, 1)
-  .option('--servers <n>', 'servers of the cluster', wholeNumber, 3)
-  .option('--snapshot-entries <n>', 'as of the server command', wholeNumber, 200)
+  .description('kills and restarts durable servers under load, and checks the client history')
+  .option('--kills <n>', 'minimum number of kills', wholeNumber, 100)
+  .option('--seed <n>', 'fixes which servers are killed and for how long, but not the timing', wholeNumber, 1)
+  .option('--servers <n>', 'number of servers', wholeNumber, 3)
+  .option('--snapshot-entries <n>', 'passed to the servers', wholeNumber, 200)
   .exitOverride(exitOnBadUsage)
   .parse()
   .opts<Flags>();
@@ -45,13 +44,14 @@ try {
     rounds.push(round);
     say(progressOf(round));
   }
-  await load.judge();
+  await load.verify();
 } catch (error) {
   violation = error instanceof Error ? error.message : String(error);
 }
 const longest = (among: readonly Round[]): number =>
   Math.round(Math.max(0, ...among.map(({ silenceMs }) => silenceMs)));
-const majorityStayed = ({ killed }: Round): boolean => 2 * killed.length < flags.servers;
+const majorityStayed = ({ killed }: Round): boolean =>
+  flags.servers - killed.length >= majorityOf(flags.servers);
 const summary = {
   ...flags,
   seconds: Math.round((performance.now() - startedAt) / 1_000),
@@ -63,7 +63,7 @@ const summary = {
   silenceMsMaxAfterRestart: longest(rounds.filter((round) => !majorityStayed(round))),
   violation,
 };
-say(verdictOf());
+say(resultText());
 say(JSON.stringify(summary));
 process.exitCode = violation === null ? 0 : 1;
 await load.end().catch(() => undefined);
@@ -80,7 +80,7 @@ function progressOf({ victims, killed, outageUpdates, silenceMs }: Round): strin
   ].join('  ');
 }
 
-function verdictOf(): string {
+function resultText(): string {
   const rows: readonly (readonly [string, string | number])[] = [
     ['kills', `${summary.kills} in ${summary.rounds} rounds, ${summary.seconds} s, seed ${flags.seed}`],
     [
@@ -92,7 +92,7 @@ function verdictOf(): string {
     ['snapshots', `${summary.snapshotsTaken} taken, ${summary.snapshotsInstalled} installed from a leader`],
     ['longest silence', `${summary.silenceMsMaxMajorityUp} ms with a majority up`],
     ['', `${summary.silenceMsMaxAfterRestart} ms after a majority was started again`],
-    ['verdict', violation ?? 'nothing lost, linearizable, all servers equal'],
+    ['result', violation ?? 'nothing lost, linearizable, all servers equal'],
   ];
   return rows.map(([name, value]) => `${name.padEnd(16)} ${value}`).join('\n');
 }

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { majorityOf } from '../../src/raft/config.js';
 import type { Prng } from '../sim/prng.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
-import { Relays } from '../cluster/relays.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
+import { startRelays, type Relays } from '../cluster/relays.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { Starvation } from '../cluster/starvation.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
@@ -9,12 +10,12 @@ import { heavyKinds, lightKinds, NoiseMaker, noiseKinds, type NoiseKind } from '
 
 /** Noise within this time before an election may have led to it: the longest election timeout, and two elections. */
 const BEFORE_MS = 2_500;
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
 interface NoiseOptions {
   readonly servers: number;
   readonly prng: Prng;
-  /** How long noise is drawn for; undefined: each kind once. */
+  /** How long random faults are injected; undefined: each kind once. */
   readonly forMs?: number;
   /** Whether refusals may hit all followers at once, which is evidence enough for an election. */
   readonly refusalAtAll?: boolean;
@@ -28,7 +29,7 @@ interface FalseElection {
   readonly at: number;
   readonly term: number;
   readonly candidate: number;
-  /** All followers had been told that their leader is down: the architecture allows this one. */
+  /** All followers had evidence that their leader was down, so the design allows this election. */
   readonly isAllowed: boolean;
   /** The noise before it, the last first. */
   readonly noise: readonly string[];
@@ -41,7 +42,7 @@ interface FalseElection {
 interface NoiseResult {
   readonly noise: Readonly<Record<string, number>>;
   readonly misses: number;
-  /** How often a follower asked over a new connection if its leader is there. */
+  /** How often a follower probed its leader over a new connection. */
   readonly questions: number;
   /** How often a follower asked for pre-votes. */
   readonly preCampaigns: number;
@@ -91,45 +92,43 @@ export class NoiseRun {
     const cluster = await Cluster.prepare(servers, [...roleLogFlags, ...flags], {
       main,
       durable: true,
-      startMs: PATIENCE_MS,
+      startMs: LONG_TIMEOUT_MS,
       routes: async (ports) => {
-        const started = await Relays.start(ports);
-        relays = started;
-        atEnd(() => started.close());
-        return (from, to) => started.way(from, to).port;
+        relays = await startRelays(ports);
+        return relays.route;
       },
     });
     if (relays === undefined) throw new Error('the cluster has no relays');
     await Promise.all(cluster.ids.map((id) => cluster.startServer(id)));
-    await cluster.heal(PATIENCE_MS);
+    await cluster.heal(LONG_TIMEOUT_MS);
     const writes = await SteadyWrites.start(cluster, prng.fork(0), { clients: 3, pauseMsMax: 60 });
-    // Each server writes what the others know of its directory first: only then it is left alone.
-    const leader = await cluster.heal(PATIENCE_MS);
+    // The cluster is quiet only after each server has written what its peers know about its data directory.
+    const leader = await cluster.heal(LONG_TIMEOUT_MS);
     const run = new NoiseRun(cluster, relays, writes, leader, options);
-    return run.toItsEnd();
+    return run.runToEnd();
   }
 
-  private async toItsEnd(): Promise<NoiseResult> {
+  private async runToEnd(): Promise<NoiseResult> {
     const watching = this.watch();
     let violation: string | null = null;
     try {
-      await (this.options.forMs === undefined ? this.eachKindOnce() : this.forSoLong(this.options.forMs));
+      await (this.options.forMs === undefined ? this.eachKindOnce() : this.injectFor(this.options.forMs));
       await this.writes.progress(10);
-      await this.cluster.heal(PATIENCE_MS);
-      this.look();
-      await this.writes.judge();
+      await this.cluster.heal(LONG_TIMEOUT_MS);
+      this.recordElections();
+      await this.writes.verify();
     } catch (error) {
       violation = error instanceof Error ? error.message : String(error);
     }
     this.isEnding = true;
     await watching;
-    this.look();
+    this.recordElections();
     this.writes.close();
     const changes = this.roles.since(this.beganAt);
     return {
       noise: this.noise.counts,
       misses: this.noise.misses,
-      questions: this.relays.questions,
+      questions: this.relays.all.reduce((sum, { probes }) => sum + probes, 0),
       preCampaigns: changes.filter(({ role }) => role === 'preCandidate').length,
       elections: this.elections,
       terms: [this.firstTerm, this.roles.highestTerm],
@@ -152,18 +151,21 @@ export class NoiseRun {
     }
   }
 
-  private async forSoLong(ms: number): Promise<void> {
+  private async injectFor(ms: number): Promise<void> {
     const { prng, servers, refusalAtAll = false } = this.options;
     const endsAt = performance.now() + ms;
     const heavy: readonly NoiseKind[] = refusalAtAll ? [...heavyKinds, 'refusal at all'] : heavyKinds;
-    const mayBeAway = Math.floor((servers - 1) / 2);
+    const minority = servers - majorityOf(servers);
     // All lanes end when one fails: a lane that kept making noise would start servers that are never stopped.
     let failure: Error | undefined;
     const isOver = (): boolean => failure !== undefined || performance.now() >= endsAt;
-    const lanes = Array.from({ length: mayBeAway }, (_, lane) =>
+    const lanes = Array.from({ length: minority }, (_, lane) =>
       this.lane(heavy, [300, 2_000], prng.fork(10 + lane), isOver),
     );
-    lanes.push(this.lane(lightKinds, [50, 800], prng.fork(20), isOver), this.lulls(prng.fork(30), isOver));
+    lanes.push(
+      this.lane(lightKinds, [50, 800], prng.fork(20), isOver),
+      this.pauseWritesPeriodically(prng.fork(30), isOver),
+    );
     await Promise.all(
       lanes.map((lane) =>
         lane.catch(
@@ -188,10 +190,10 @@ export class NoiseRun {
   }
 
   /** Writes renew what followers know of their leader every few milliseconds: without them it depends on heartbeats. */
-  private async lulls(prng: Prng, isOver: () => boolean): Promise<void> {
+  private async pauseWritesPeriodically(prng: Prng, isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       await sleep(prng.between(3_000, 15_000));
-      this.writes.rest();
+      this.writes.pause();
       await sleep(prng.between(1_000, 6_000));
       this.writes.resume();
     }
@@ -199,13 +201,13 @@ export class NoiseRun {
 
   private async watch(): Promise<void> {
     while (!this.isEnding) {
-      await sleep(LOOK_MS);
-      this.look();
+      await sleep(POLL_MS);
+      this.recordElections();
     }
   }
 
-  /** Writes down each new term at once, while it is known what the servers did before it. */
-  private look(): void {
+  /** Records each new term immediately, while the events that preceded it are still available. */
+  private recordElections(): void {
     for (const { at, role, term, server } of this.roles.since(this.beganAt).toSorted((a, b) => a.at - b.at)) {
       if (role === 'leader' && term >= this.term) this.leader = server;
       if (role !== 'candidate' || term <= this.term) continue;
@@ -226,23 +228,23 @@ export class NoiseRun {
       this.elections.push(election);
       const { say = () => undefined } = this.options;
       say(
-        `${new Date(at).toISOString()} server ${server} began term ${term}${election.isAllowed ? ', as it may' : ''}`,
+        `${new Date(at).toISOString()} server ${server} began term ${term}${election.isAllowed ? ', which is allowed' : ''}`,
       );
       for (const line of [...election.noise, ...election.roles, ...election.heard, election.starvation])
         say(`    ${line}`);
     }
   }
 
-  /** A leader that sent nothing, and followers that had no time to read it, are told apart by this. */
+  /** Distinguishes a leader that sent nothing from followers that had no CPU time to read its messages. */
   private heardBefore(at: number): string[] {
     const { leader, relays } = this;
     return this.cluster.others(leader).map((id) => {
       const sent = relays
-        .way(leader, id)
-        .passed.filter((passage) => passage.at <= at && passage.at > at - BEFORE_MS);
+        .between(leader, id)
+        .recentRequests.filter((request) => request.at <= at && request.at > at - BEFORE_MS);
       const times = sent
         .toReversed()
-        .map((passage) => `${at - passage.at}${passage.isTorn ? ' (torn)' : ''}`);
+        .map((request) => `${at - request.at}${request.isTruncated ? ' (truncated)' : ''}`);
       return `messages of ${leader} came to ${id} ${times.join(', ')} ms before`;
     });
   }
@@ -267,15 +269,15 @@ export function noiseTable(servers: number, result: NoiseResult): string[] {
     ['servers', servers],
     ...Object.entries(noise),
     ['noise without a target', result.misses],
-    ['leaders asked for', result.questions],
-    ['campaigns for pre-votes', result.preCampaigns],
+    ['probes of the leader', result.questions],
+    ['pre-vote campaigns', result.preCampaigns],
     ['elections', `${result.elections.length}, ${falseElections(result).length} of them false`],
     ['term', `${terms[0]} at first, ${terms[1]} at last`],
     ['leader', `${leaders[0]} at first, ${leaders[1]} at last`],
     ['updates', `${result.acknowledged} acknowledged, ${result.unknown} unknown`],
     ['longest gap in writes', `${result.longestGapMs} ms`],
-    ['relays stood still', `${result.longestStallMs} ms at most`],
-    ['verdict', result.violation ?? 'nothing acknowledged is lost'],
+    ['longest relay stall', `${result.longestStallMs} ms`],
+    ['result', result.violation ?? 'nothing acknowledged is lost'],
   ];
   return rows.map(([name, value]) => `${name.padEnd(26)}${value}`);
 }

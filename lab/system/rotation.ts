@@ -1,15 +1,16 @@
 import { copyFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, SurfStoreClient, type SurfStoreClientOptions } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import type { Prng } from '../sim/prng.js';
 import { ClientHistory, type Figures } from '../cluster/clientHistory.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
+import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
-import { until } from '../cluster/waiting.js';
 
-/** Then a client is replaced by a new one: a connection that stays open would hide a certificate that nobody trusts. */
+/**
+ * A client is replaced after this many calls: a connection that stays open would hide a certificate that nobody trusts.
+ */
 const CALLS_PER_CLIENT = 20;
 const PAUSE_MS_MAX = 30;
 
@@ -41,10 +42,9 @@ export class Rotation {
   /** The clients' copy of ca.crt. */
   private readonly clientsCa: string;
   private credentials = { token: '', ca: '' };
-  /** The credentials of each client that is at work. */
+  /** The credentials that each client currently uses. */
   private readonly inUse = new Map<number, object>();
-  private failure: Error | undefined;
-  private isEnding = false;
+  private readonly runner: LoadRunner;
 
   private constructor(
     private readonly cluster: Cluster,
@@ -53,26 +53,32 @@ export class Rotation {
   ) {
     this.secrets = new ClusterSecrets(cluster);
     this.clientsCa = join(this.secrets.folder, 'clients.crt');
-    atEnd(() => (this.isEnding = true));
+    this.runner = new LoadRunner(cluster, {
+      clients: options.clients,
+      prng: options.prng,
+      pauseMsMax: PAUSE_MS_MAX,
+      deadlineMs: LONG_TIMEOUT_MS,
+      acknowledged: () => this.history.figures.acknowledged,
+    });
   }
 
   /** @throws Error when the history is not linearizable, or an old secret still works at the end */
   static async run(options: RotationOptions, report: (step: RotationStep) => void): Promise<Figures> {
-    const { servers, clients, main } = options;
-    const cluster = await Cluster.start(servers, { durable: true, main, startMs: PATIENCE_MS });
+    const { servers, main } = options;
+    const cluster = await Cluster.start(servers, { durable: true, main, startMs: LONG_TIMEOUT_MS });
     const rotation = new Rotation(cluster, options, report);
-    const work = Array.from({ length: clients }, (_, client) => rotation.work(client));
+    rotation.runner.start((number, prng) => rotation.operationOf(number, prng));
     const [peer, writer] = [newToken(), newToken()];
-    await rotation.goOver(peer, writer);
+    await rotation.enableTls(peer, writer);
     await rotation.replaceSecrets(peer, writer);
-    rotation.isEnding = true;
-    await Promise.all(work);
-    const verdict = rotation.history.verdict();
+    await rotation.runner.end();
+    rotation.runner.close();
+    const verdict = rotation.history.checkLinearizability();
     if (!verdict.ok) throw new Error(`the history is not linearizable: ${JSON.stringify(verdict)}`);
     return rotation.history.figures;
   }
 
-  private async goOver(peer: string, writer: string): Promise<void> {
+  private async enableTls(peer: string, writer: string): Promise<void> {
     const { cluster, secrets } = this;
     const tokens = [`peer ${peer}`, `write ${writer}`];
     await this.step('plain', () => secrets.certs());
@@ -189,42 +195,40 @@ export class Rotation {
     );
   }
 
-  private async until(what: string, probe: () => boolean | Promise<boolean>): Promise<void> {
-    const checked = (): boolean | Promise<boolean> => {
-      if (this.failure !== undefined) throw this.failure;
-      return probe();
-    };
-    await until(what, checked, 2 * PATIENCE_MS);
+  private until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    return this.runner.until(what, holds, 2 * LONG_TIMEOUT_MS);
   }
 
-  private async work(number: number): Promise<void> {
-    const [name, prng] = [`client ${number}`, this.options.prng.fork(number)];
-    const calls = async (client: SurfStoreClient): Promise<void> => {
-      for (let call = 0; call < CALLS_PER_CLIENT && !this.isEnding; call += 1) {
-        if (prng.chance(0.1)) await this.history.read(name, () => client.getFileInfoMap());
-        else
-          await this.history.update(name, name, '', (version, hashes) =>
-            client.updateFile(name, version, hashes),
-          );
-        await sleep(prng.between(0, PAUSE_MS_MAX));
-      }
+  private operationOf(number: number, prng: Prng): Operation {
+    const name = `client ${number}`;
+    const connect = (): SurfStoreClient => {
+      this.inUse.set(number, this.credentials);
+      return this.newClient({});
     };
-    try {
-      while (!this.isEnding) {
-        this.inUse.set(number, this.credentials);
-        await this.withClient({}, calls);
-      }
-    } catch (error) {
-      this.failure ??= error instanceof Error ? error : new Error(String(error));
-    }
+    let client = connect();
+    this.runner.own({ close: () => client.close() });
+    return async (count) => {
+      if (prng.chance(0.1)) await this.history.read(name, () => client.getFileInfoMap());
+      else
+        await this.history.update(name, name, '', (version, hashes) =>
+          client.updateFile(name, version, hashes),
+        );
+      if (count % CALLS_PER_CLIENT !== 0) return;
+      client.close();
+      client = connect();
+    };
+  }
+
+  private newClient(options: Partial<SurfStoreClientOptions>): SurfStoreClient {
+    const { servers } = readClusterFile(this.cluster.configFile);
+    return new SurfStoreClient({ servers, deadlineMs: LONG_TIMEOUT_MS, ...this.credentials, ...options });
   }
 
   private async withClient<T>(
     options: Partial<SurfStoreClientOptions>,
     action: (client: SurfStoreClient) => Promise<T>,
   ): Promise<T> {
-    const { servers } = readClusterFile(this.cluster.configFile);
-    const client = new SurfStoreClient({ servers, deadlineMs: PATIENCE_MS, ...this.credentials, ...options });
+    const client = this.newClient(options);
     try {
       return await action(client);
     } finally {

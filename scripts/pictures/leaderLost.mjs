@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from 'surfstore';
-import { withCluster } from '../surroundings.mjs';
+import { withCluster } from '../fixtures.mjs';
 
 const SERVERS = 5;
 const STATUS_MS = 10;
@@ -29,7 +29,10 @@ async function look(client, id) {
   }
 }
 
-/** Runs the story and gives what was seen: samples of every server, writes and events, all in ms since the beginning. */
+/**
+ * Runs the scenario and returns what was observed: samples of every server, writes and events, all in ms since the
+ * beginning.
+ */
 async function record(servers, processes) {
   const client = new SurfStoreClient({ servers, attemptMs: 100, backoff: { minMs: 5, maxMs: 20 } });
   const latest = servers.map(() => ({ role: 'silent', term: 0 }));
@@ -77,11 +80,11 @@ async function record(servers, processes) {
 
     const stopped = leader();
     events.push({ at: now(), id: stopped.id, kind: 'lost', text: 'kill -STOP' });
-    processes[stopped.id].kill('SIGSTOP');
+    processes[stopped.id].signal('SIGSTOP');
     await newLeader(stopped.term);
     await sleep(QUIET_MS);
     events.push({ at: now(), id: stopped.id, kind: 'back', text: 'kill -CONT' });
-    processes[stopped.id].kill('SIGCONT');
+    processes[stopped.id].signal('SIGCONT');
     await sleep(QUIET_MS);
     const end = now();
     recording = false;

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FoldersRun } from '../../lab/system/folders/foldersRun.js';
-import { BrokenRule, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
+import { GuaranteeViolation, FolderView, Ledger } from '../../lab/system/folders/ledger.js';
 import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { endProgramsWithTheirTest } from '../../lab/cluster/program.js';
 
@@ -15,7 +15,7 @@ describe('two real folders', function () {
 
   it('lose nothing and become equal, whenever their clients are killed', async () => {
     const seed = randomInt(2 ** 31);
-    // `npm run sync-folders` goes on for longer, also while servers are crashed.
+    // `npm run sync-folders` runs for longer, also while servers are crashed.
     const plan = { seed, rounds: 1, kills: 3, files: 12, fileBytes: 2_000, largeMib: 0, edits: 6 };
     try {
       const run = await FoldersRun.start({
@@ -54,7 +54,7 @@ describe('the ledger of two folders', () => {
 
   after(stopEverything);
 
-  it('finds a content that a client took away in the trash, and misses one that is nowhere', async () => {
+  it('accepts content that a client moved to the trash, and reports content that is missing', async () => {
     const before = await view.files();
     const trash = join(view.path, '.surfstore', 'trash', '2026-11-29');
     mkdirSync(trash, { recursive: true });
@@ -62,7 +62,10 @@ describe('the ledger of two folders', () => {
     ledger.checkKept(before, await view.kept(), 'a sync');
     rmSync(join(view.path, 'two'));
     const kept = await view.kept();
-    expect(() => ledger.checkKept(before, kept, 'a sync')).to.throw(BrokenRule, /content of two is neither/);
+    expect(() => ledger.checkKept(before, kept, 'a sync')).to.throw(
+      GuaranteeViolation,
+      /content of two is neither/,
+    );
   });
 
   it('notices a changed byte, even when size and time of the file are as before', async () => {
@@ -71,7 +74,7 @@ describe('the ledger of two folders', () => {
     expect((await view.files()).get('one')).not.to.equal(files.get('one'));
   });
 
-  it('wants equal folders, with all that no user took away and nothing else', async () => {
+  it('requires equal folders, with everything that no user removed and nothing else', async () => {
     const files = await view.files();
     const check =
       (...folders: readonly ReadonlyMap<string, string>[]) =>
@@ -79,11 +82,11 @@ describe('the ledger of two folders', () => {
         ledger.checkEqual(folders);
     const without = new Map([...files].filter(([name]) => name !== 'two'));
     expect(check(files, files)).not.to.throw();
-    expect(check(files, without)).to.throw(BrokenRule, 'differ in two');
-    expect(check(without, without)).to.throw(BrokenRule, 'lost: two');
+    expect(check(files, without)).to.throw(GuaranteeViolation, 'differ in two');
+    expect(check(without, without)).to.throw(GuaranteeViolation, 'lost: two');
     ledger.release(files.get('two') ?? '');
     expect(check(without, without)).not.to.throw();
     const more = new Map([...files, ['three', 'ff']]);
-    expect(check(more, more)).to.throw(BrokenRule, 'nobody wrote the content of three');
+    expect(check(more, more)).to.throw(GuaranteeViolation, 'nobody wrote the content of three');
   });
 });

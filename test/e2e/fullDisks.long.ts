@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Scrape } from '../server/metrics/scrape.js';
-import { Cluster, PATIENCE_MS, patientElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { logLinesOf } from '../../lab/cluster/logLines.js';
 import { mountSmallDisk, resizeDisk, whyNoMounts } from '../../lab/cluster/mounts.js';
 import { until } from '../../lab/cluster/waiting.js';
@@ -11,16 +11,16 @@ const DISK_MIB = 16;
 const VALUE = 'x'.repeat(100_000);
 
 describe('three servers on equal disks that fill up', function () {
-  this.timeout(4 * PATIENCE_MS);
+  this.timeout(4 * LONG_TIMEOUT_MS);
   let cluster: Cluster;
 
   before(async function () {
     if (whyNoMounts() !== undefined) this.skip();
-    cluster = await Cluster.prepareDurable(3, patientElections);
+    cluster = await Cluster.prepareDurable(3, slowElections);
     for (const id of cluster.ids) mountSmallDisk(cluster.dataDir(id), DISK_MIB);
     await cluster.restart(...cluster.ids);
-    await cluster.founded();
-    await cluster.leader(PATIENCE_MS);
+    await cluster.waitForVoters();
+    await cluster.leader(LONG_TIMEOUT_MS);
   });
   after(stopEverything);
 
@@ -31,7 +31,7 @@ describe('three servers on equal disks that fill up', function () {
     const body = JSON.stringify({ type: 'PUT', value: [value] });
     const put = { method: 'POST', body, headers: { 'Content-Type': 'application/json' } };
     const reply = await fetch(
-      url(0, `/keys/${key}?timeout_ms=${PATIENCE_MS}`),
+      url(0, `/keys/${key}?timeout_ms=${LONG_TIMEOUT_MS}`),
       value === undefined ? { method: 'DELETE' } : put,
     );
     return `${reply.status} ${await reply.text()}`.trim();
@@ -41,7 +41,7 @@ describe('three servers on equal disks that fill up', function () {
     return new Scrape(await (await fetch(url(id, '/metrics'))).text()).value(`surfstore_${name}`);
   }
 
-  it('refuse writes that grow, say so, and take overwrites and deletes for ever', async () => {
+  it('refuse writes that grow, say so, and keep accepting overwrites and deletes', async () => {
     let keys = 0;
     let answer = '204';
     for (; answer === '204'; keys += 1) answer = await write(`k${keys}`, VALUE);
@@ -52,7 +52,7 @@ describe('three servers on equal disks that fill up', function () {
     await until(
       'the warning',
       () => cluster.stderr.includes('writes are refused: the disk of server'),
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
     for (const id of cluster.ids) {
       const warnings = logLinesOf(cluster.process(id).stderr).filter(({ msg }) => msg.includes('MiB left'));
@@ -66,7 +66,7 @@ describe('three servers on equal disks that fill up', function () {
     expect(cluster.running).to.deep.equal(cluster.ids);
   });
 
-  it('take only deletes while other files fill the disks, and go on when those are gone', async () => {
+  it('accept only deletes while other files fill the disks, and recover when those are removed', async () => {
     const fillers = cluster.ids.map((id) => join(cluster.dataDir(id), 'filler'));
     const haveRoom = (has: boolean): Promise<boolean> =>
       until(
@@ -75,7 +75,7 @@ describe('three servers on equal disks that fill up', function () {
           const free = await Promise.all(cluster.ids.map((id) => gauge(id, 'storage_free_bytes')));
           return free.every((bytes) => bytes > 2 ** 20 === has);
         },
-        PATIENCE_MS,
+        LONG_TIMEOUT_MS,
       );
     for (const filler of fillers) {
       const { bavail, bsize } = statfsSync(dirname(filler));
@@ -92,13 +92,13 @@ describe('three servers on equal disks that fill up', function () {
     expect(cluster.running).to.deep.equal(cluster.ids);
   });
 
-  it('go on growing when only the disk of the leader is small', async () => {
-    const leader = await cluster.leader(PATIENCE_MS);
+  it('keep accepting new data when only the disk of the leader is small', async () => {
+    const leader = await cluster.leader(LONG_TIMEOUT_MS);
     for (const id of cluster.others(leader)) resizeDisk(cluster.dataDir(id), 10 * DISK_MIB);
     await until(
       'a write beyond the limit',
       async () => (await write('beyond', VALUE.repeat(5))) === '204',
-      PATIENCE_MS,
+      LONG_TIMEOUT_MS,
     );
   });
 });

@@ -23,7 +23,7 @@ const signals = ['SIGTERM', 'SIGINT'] as const;
 describe('a server process', function () {
   this.timeout(40_000);
 
-  /** Their three seconds pass while the other tests go on. */
+  /** Their three seconds pass while the other tests run. */
   const outages = new Map<string, OpenCall<Outage>>();
 
   const stopping = new Map<string, OpenCall<{ cluster: Cluster; leader: number }>>();
@@ -184,8 +184,8 @@ describe('a server process', function () {
         for (const line of lines) expect(line).to.include({ peer: down, server: id });
       }
       expect(apartFromLeaders(cluster.process(down).stderr)).to.deep.equal([]);
-      const told = apartFromLeaders(cluster.process(leader).stderr);
-      if (down !== leader) expect(told, 'the leader tells').not.to.deep.equal([]);
+      const logged = apartFromLeaders(cluster.process(leader).stderr);
+      if (down !== leader) expect(logged, 'the leader logs the outage').not.to.deep.equal([]);
     });
   }
 

@@ -1,3 +1,4 @@
+import { majorityOf } from '../../src/raft/config.js';
 import { Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { python } from '../../lab/cluster/python.js';
 import { OpenCall } from '../../lab/cluster/waiting.js';
@@ -64,7 +65,7 @@ describe('what testers of the assignment run, from Python', function () {
   });
 
   for (const size of sizes) {
-    it(`a cluster of ${size} elects, goes on with ${majorityOf(size)}, blocks with fewer, and catches up`, async () => {
+    it(`a cluster of ${size} elects, continues with ${majorityOf(size)}, blocks with fewer, and catches up`, async () => {
       await ofSize.get(size)?.value(170_000);
     });
   }
@@ -77,8 +78,4 @@ async function anySize(size: number): Promise<string> {
   } finally {
     await cluster.kill(...cluster.ids);
   }
-}
-
-function majorityOf(size: number): number {
-  return Math.floor(size / 2) + 1;
 }

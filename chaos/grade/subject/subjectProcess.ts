@@ -1,11 +1,11 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, readdirSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ProcessGroup } from '../../cluster/processGroup.js';
 import { type Confinement, confinedCommand, confinedEnvironment } from './confinement.js';
 
-const LOOK_EVERY_MS = 25;
+const POLL_MS = 25;
 const CONNECT_MS = 500;
 /** Linux counts the time of a process in hundredths of a second. */
 const TICK_MS = 10;
@@ -30,30 +30,16 @@ export interface ProcessorTime {
 }
 
 /** A server in its own process group: the shell that runs the start line, the server, and everything that it starts. */
-export class SubjectProcess {
-  private wasKilled = false;
+export class SubjectProcess extends ProcessGroup {
   private endedBecause: string | undefined;
 
-  private constructor(private readonly child: ChildProcess) {}
-
   static start(line: string, { cwd, home, confinement, logFile }: ProcessOptions): SubjectProcess {
-    const log = openSync(logFile, 'a');
-    const [program, ...words] = confinedCommand(line, confinement);
-    const env = confinedEnvironment(confinement, home);
-    const child = spawn(program, words, { cwd, detached: true, env, stdio: ['ignore', log, log] });
-    closeSync(log);
-    child.on('error', () => undefined);
-    return new SubjectProcess(child);
+    const [log, env] = [{ logFile }, confinedEnvironment(confinement, home)];
+    return new SubjectProcess(confinedCommand(line, confinement), { cwd, env, stdout: log, stderr: log });
   }
 
-  get isRunning(): boolean {
-    return this.child.pid !== undefined && this.child.exitCode === null && this.child.signalCode === null;
-  }
-
-  /** How it ended, unless the grader killed it: for example "exit code 1" or "SIGSEGV". */
-  get deathCause(): string | undefined {
-    if (this.isRunning || this.wasKilled) return undefined;
-    return this.endedBecause ?? this.child.signalCode ?? `exit code ${this.child.exitCode ?? '?'}`;
+  override get deathCause(): string | undefined {
+    return super.deathCause === undefined ? undefined : (this.endedBecause ?? super.deathCause);
   }
 
   /**
@@ -71,7 +57,7 @@ export class SubjectProcess {
         return `ended with ${this.deathCause ?? 'a signal'} before it listened on its port`;
       if (waitedMs > withinMs)
         return `does not listen on port ${port} of 127.0.0.1, ${Math.round(withinMs / 1_000)} s after it was started`;
-      await sleep(LOOK_EVERY_MS);
+      await sleep(POLL_MS);
       const now = performance.now();
       // A poll never takes that long unless the machine stalled, and that time does not count.
       waitedMs += Math.min(now - lookedAt, 2 * CONNECT_MS);
@@ -79,19 +65,7 @@ export class SubjectProcess {
     }
   }
 
-  signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
-    if (signal === 'SIGKILL') this.wasKilled ||= this.isRunning;
-    this.signalGroup(signal);
-  }
-
-  /** SIGKILL to the whole group; the process is gone when this resolves. */
-  async kill(): Promise<void> {
-    const isRunning = this.isRunning;
-    this.signal('SIGKILL');
-    if (isRunning) await once(this.child, 'exit');
-  }
-
-  /** Kills it for a reason that counts as its own fault. */
+  /** Kills the server for a reason that counts as its own fault. */
   endFor(reason: string): void {
     if (!this.isRunning) return;
     this.endedBecause = reason;
@@ -102,7 +76,7 @@ export class SubjectProcess {
   processorTime(): ProcessorTime | undefined {
     const members = this.members();
     if (members === undefined) return undefined;
-    const threads = members.flatMap(({ id }) => figuresIn(`/proc/${id}/task`));
+    const threads = members.flatMap(({ id }) => statsIn(`/proc/${id}/task`));
     return {
       totalMs: members.reduce((sum, { cpuMs }) => sum + cpuMs, 0),
       threads: new Map(threads.map(({ id, name, cpuMs }) => [id, { name, ms: cpuMs }])),
@@ -114,24 +88,15 @@ export class SubjectProcess {
     return this.members()?.reduce((sum, { pages }) => sum + (pages * PAGE_BYTES) / MIB, 0);
   }
 
-  private members(): Figures[] | undefined {
+  private members(): ProcessStat[] | undefined {
     const { pid } = this.child;
     if (process.platform !== 'linux' || pid === undefined) return undefined;
-    return figuresIn('/proc').filter(({ group }) => group === pid);
-  }
-
-  private signalGroup(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void {
-    if (this.child.pid === undefined) return;
-    try {
-      process.kill(-this.child.pid, signal);
-    } catch {
-      // The group is already gone.
-    }
+    return statsIn('/proc').filter(({ group }) => group === pid);
   }
 }
 
-/** The figures of a process or a thread. */
-interface Figures {
+/** The fields of /proc/PID/stat for a process or a thread. */
+interface ProcessStat {
   readonly id: string;
   readonly name: string;
   readonly group: number;
@@ -140,17 +105,17 @@ interface Figures {
 }
 
 /** Reads the processes in /proc, or the threads in /proc/PID/task. Any of them may end while it is being read. */
-function figuresIn(folder: string): Figures[] {
+function statsIn(folder: string): ProcessStat[] {
   try {
     return readdirSync(folder)
       .filter((id) => /^\d+$/.test(id))
-      .flatMap((id) => figuresOf(folder, id) ?? []);
+      .flatMap((id) => statOf(folder, id) ?? []);
   } catch {
     return [];
   }
 }
 
-function figuresOf(folder: string, id: string): Figures | undefined {
+function statOf(folder: string, id: string): ProcessStat | undefined {
   try {
     const text = readFileSync(`${folder}/${id}/stat`, 'utf8');
     // The name may have anything in it; what comes after it begins with the state.
@@ -183,7 +148,7 @@ async function accepts(port: number): Promise<boolean> {
   }
 }
 
-const WEIGHED_EVERY_MS = 1_000;
+const MEMORY_POLL_MS = 1_000;
 
 /**
  * Kills servers that use more memory than they may. A system limit would count what a process maps, and Java and
@@ -199,7 +164,7 @@ export class MemoryWatch {
         if (used > memoryMb)
           process.endFor(`ended by the grader: it used ${used} MiB of memory, and ${memoryMb} are allowed`);
       }
-    }, WEIGHED_EVERY_MS);
+    }, MEMORY_POLL_MS);
     this.timer.unref();
   }
 

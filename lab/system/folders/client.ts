@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { root, Program, surfstoreCommand, type ExitStatus } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';
 import { killedAtStep, lastStep, type KillMoment, type KillMoments } from './killMoment.js';
-import { BrokenRule, FolderView } from './ledger.js';
+import { GuaranteeViolation, FolderView } from './ledger.js';
 
 /** How a sync ended. */
 export interface SyncEnd {
@@ -22,12 +22,12 @@ interface Line {
 }
 
 /** A sync of 10,000 files and some gigabytes under faults takes minutes; one that hangs must end. */
-const PATIENCE_MS = 45 * 60_000;
+const SYNC_TIMEOUT_MS = 45 * 60_000;
 
 /** One folder and the command that syncs it. */
 export class FolderClient {
   readonly view: FolderView;
-  /** The process at work. */
+  /** The running sync process. */
   running: Program | undefined;
   private runs = 0;
   private readonly home: string;
@@ -44,12 +44,12 @@ export class FolderClient {
     this.home = join(base, `${name}-home`);
   }
 
-  /** Syncs once, to the end. @throws BrokenRule when it ends in another way than the documented ones */
+  /** Syncs once, to the end. @throws GuaranteeViolation when it ends in another way than the documented ones */
   async sync(): Promise<SyncEnd> {
     return this.run(['bash', join(root, 'run-client.sh')], undefined);
   }
 
-  /** Syncs, and is killed at this moment if it is still at work. */
+  /** Syncs, and is killed at this moment if it is still running. */
   async syncUntil(moment: KillMoment, moments: KillMoments): Promise<SyncEnd> {
     const log = join(this.base, `${this.name}-${this.runs}.strace`);
     const command = [...killedAtStep(moment, log), ...surfstoreCommand, 'sync'];
@@ -70,7 +70,7 @@ export class FolderClient {
     const program = new Program([...command, ...args], { env });
     this.running = program;
     const timer = moment?.kind === 'time' && setTimeout(() => program.signal('SIGKILL'), moment.afterMs);
-    const exit = await within(program.closed, PATIENCE_MS, `the end of a sync of ${this.name}`);
+    const exit = await within(program.closed, SYNC_TIMEOUT_MS, `the end of a sync of ${this.name}`);
     if (timer !== false) clearTimeout(timer);
     this.running = undefined;
     const tookMs = performance.now() - startedAt;
@@ -90,16 +90,16 @@ export class FolderClient {
     }
     const documented = end.left.length > 0 ? 6 : end.conflicts > 0 ? 5 : 0;
     if (summary?.['exitCode'] !== exit || exit !== documented)
-      throw new BrokenRule(
-        `a sync of ${this.name} ended with ${exit}, and ${documented} was due: ${program.stdout.slice(-1_000)} ${program.stderr}`,
+      throw new GuaranteeViolation(
+        `a sync of ${this.name} ended with ${exit}, but ${documented} was expected: ${program.stdout.slice(-1_000)} ${program.stderr}`,
       );
     return { ...end, killedAt: undefined };
   }
 }
 
 function linesOf(text: string): Line[] {
-  const whole = text.slice(0, text.lastIndexOf('\n') + 1);
-  return whole
+  const complete = text.slice(0, text.lastIndexOf('\n') + 1);
+  return complete
     .split('\n')
     .filter((line) => line !== '')
     .map((line) => JSON.parse(line) as Line);

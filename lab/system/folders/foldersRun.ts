@@ -6,7 +6,7 @@ import { Program, surfstoreCommand } from '../../cluster/program.js';
 import { within } from '../../cluster/waiting.js';
 import { FolderClient, type SyncEnd } from './client.js';
 import { KillMoments, whyNoSteps } from './killMoment.js';
-import { BrokenRule, Ledger } from './ledger.js';
+import { GuaranteeViolation, Ledger } from './ledger.js';
 import { MemoryCurve } from './memory.js';
 import { LARGE, User } from './user.js';
 
@@ -92,7 +92,8 @@ export class FoldersRun {
       ({ view, name }, index) => new User(view, name, this.ledger, this.prng.fork(index)),
     );
     const reason = whyNoSteps();
-    if (plan.kills > 0 && reason !== undefined) plan.say(`clients are killed at drawn times only: ${reason}`);
+    if (plan.kills > 0 && reason !== undefined)
+      plan.say(`clients are killed only at random times: ${reason}`);
     this.moments = new KillMoments(this.prng.fork(2), reason === undefined);
   }
 
@@ -101,7 +102,7 @@ export class FoldersRun {
     return new FoldersRun(plan, cluster);
   }
 
-  /** @throws BrokenRule */
+  /** @throws GuaranteeViolation */
   async run(): Promise<void> {
     const { rounds, kills, largeMib, files, fileBytes, faults, say } = this.plan;
     const chaos = faults === undefined ? undefined : this.startChaos(faults);
@@ -118,7 +119,7 @@ export class FoldersRun {
     await this.converge();
   }
 
-  /** Both users work, the clients are killed as often as is drawn, and at the end both folders are equal. */
+  /** Both users work, the clients are killed a random number of times, and at the end both folders are equal. */
   private async round(): Promise<void> {
     const { prng, plan, figures } = this;
     figures.rounds += 1;
@@ -153,13 +154,14 @@ export class FoldersRun {
       if (isTogether) await Promise.all(this.clients.map(sync));
       else for (const client of this.clients) await sync(client);
       if (ends.every(({ operations, left }) => operations + left.length === 0)) break;
-      if (syncs === SYNCS_MAX) throw new BrokenRule(`the clients still find work after ${syncs} syncs each`);
+      if (syncs === SYNCS_MAX)
+        throw new GuaranteeViolation(`the clients still find work after ${syncs} syncs each`);
     }
     this.ledger.checkEqual(await Promise.all(this.clients.map(({ view }) => view.files())));
     this.figures.contents = this.ledger.contents;
   }
 
-  /** Looks after a sync whether everything that was in the folder before is still there. */
+  /** Checks after a sync that everything that was in the folder before is still there. */
   private async checked(client: FolderClient, sync: () => Promise<SyncEnd>): Promise<SyncEnd> {
     const { figures, plan } = this;
     const before = await client.view.files();
@@ -218,7 +220,7 @@ export class FoldersRun {
     this.figures.elections = result.elections.length;
     for (const { name, verdict, summary } of result.checks) {
       if (verdict !== 'fail') continue;
-      if (name !== OWN_CALLS) throw new BrokenRule(`the chaos monkey: ${name}: ${summary}`);
+      if (name !== OWN_CALLS) throw new GuaranteeViolation(`the chaos monkey: ${name}: ${summary}`);
       this.plan.say(`the chaos monkey: ${name}: ${summary}`);
     }
   }

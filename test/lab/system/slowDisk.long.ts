@@ -16,7 +16,7 @@ const LOSSES = 2;
 const STALL_EVERY = 200;
 const WRITES = 1_500;
 
-describe('servers whose disks take long for a sync', function () {
+describe('servers with slow disk syncs', function () {
   this.timeout(90_000);
 
   before(function () {
@@ -35,7 +35,7 @@ describe('servers whose disks take long for a sync', function () {
     const writes = await SteadyWrites.start(cluster, new Prng(seed), { pauseMsMax: 2 });
     await writes.progress(WRITES, 40_000);
     const gapMs = Math.round(writes.takeLongestGapMs());
-    await writes.judge();
+    await writes.verify();
     expect(gapMs, `longest time without a write, seed ${seed}`).to.be.below(ELECTION_MS);
     console.log(`      ${WRITES} writes, ${gapMs} ms without one at most`);
   });

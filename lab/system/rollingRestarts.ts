@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
-import { atEnd, Cluster, PATIENCE_MS } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS } from '../cluster/cluster.js';
+import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
 import { timed, until } from '../cluster/waiting.js';
 import { Times } from './figures.js';
 import { isReady } from './probes.js';
@@ -11,7 +12,7 @@ const GAP_MARGIN_MS = 50;
 /** The clients are watched for this long after a server has ended; it is started only then. */
 const AFTER_STOP_MS = 200;
 
-interface HandoverOptions {
+interface RestartOptions {
   /** Restarts of the leader; a follower is restarted as often, in turn with it. */
   readonly restarts: number;
   readonly servers: number;
@@ -35,16 +36,16 @@ class RestartFigures {
   get text(): string {
     const spread = ({ medianMs, maxMs }: Times): string => `median ${medianMs}, max ${maxMs} ms`;
     const terms = Object.entries(this.terms).map(([count, restarts]) => `${count} after ${restarts}`);
-    return `gap in writes ${spread(this.gap)}; slowest call ${spread(this.slowestCall)}; stop ${spread(this.stop)}; new terms: ${terms.join(', ')}; answers that leave a write in doubt: ${this.inDoubt.length}`;
+    return `gap in writes ${spread(this.gap)}; slowest call ${spread(this.slowestCall)}; stop ${spread(this.stop)}; new terms: ${terms.join(', ')}; writes with an unknown outcome: ${this.inDoubt.length}`;
   }
 }
 
 /** Stops and starts leaders and followers in turn, while clients of the library write and read. */
 export async function rollingRestarts(
-  { restarts, servers, clients, main }: HandoverOptions,
+  { restarts, servers, clients, main }: RestartOptions,
   say: (line: string) => void,
 ): Promise<{ figures: Record<string, unknown>; problems: string[] }> {
-  const cluster = await Cluster.start(servers, { main, durable: true, startMs: PATIENCE_MS });
+  const cluster = await Cluster.start(servers, { main, durable: true, startMs: LONG_TIMEOUT_MS });
   await whenSettled(cluster);
   const load = new Load(cluster, clients);
   const [leader, follower] = [new RestartFigures(), new RestartFigures()];
@@ -88,14 +89,14 @@ async function restart(cluster: Cluster, load: Load, figures: RestartFigures, of
 async function whenSettled(cluster: Cluster): Promise<{ leader: number; term: number }> {
   const areReady = async (): Promise<boolean> =>
     (await Promise.all(cluster.ports.map(isReady))).every(Boolean);
-  await until('all servers are ready', areReady, PATIENCE_MS);
-  const leader = await cluster.heal(PATIENCE_MS);
+  await until('all servers are ready', areReady, LONG_TIMEOUT_MS);
+  const leader = await cluster.heal(LONG_TIMEOUT_MS);
   return { leader, term: Number((await cluster.status(leader))['term']) };
 }
 
 /**
  * The library hides an unknown outcome by asking again. So one client without retries writes a key through this server
- * until it refuses or is gone: returns its last answer, if that leaves the write in doubt.
+ * until it refuses or is gone: returns its last answer, if that leaves the outcome of the write unknown.
  */
 async function writesInDoubtAt(cluster: Cluster, id: number): Promise<string[]> {
   const request = {
@@ -118,26 +119,39 @@ class Load {
   calls = 0;
   readonly failures: string[] = [];
   private readonly rounds: number[];
-  private readonly work: Promise<void>[];
-  private isEnding = false;
+  private readonly runner: LoadRunner;
+  private writes = 0;
   private writtenAt = performance.now();
   private longest = { gapMs: 0, callMs: 0 };
 
   constructor(cluster: Cluster, clients: number) {
     const { servers } = readClusterFile(cluster.configFile);
     this.rounds = Array.from({ length: clients }, () => 0);
-    this.work = this.rounds.map((_, number) =>
-      number % 2 === 0
-        ? this.useFiles(new SurfStoreClient({ servers }), number)
-        : this.useKeys(new KeyValueClient({ servers }), number),
-    );
+    this.runner = new LoadRunner(cluster, {
+      clients,
+      deadlineMs: LONG_TIMEOUT_MS,
+      acknowledged: () => this.writes,
+    });
+    this.runner.start((number) => {
+      const use =
+        number % 2 === 0
+          ? this.useFiles(this.runner.own(new SurfStoreClient({ servers })), number)
+          : this.useKeys(this.runner.own(new KeyValueClient({ servers })), number);
+      return async (round) => {
+        await use(round).catch((error: unknown) => {
+          if (!(error instanceof ClientError)) throw error;
+          this.failures.push(`${error.code}, ${error.outcome}: ${error.message}`);
+        });
+        this.rounds[number] = round;
+      };
+    });
   }
 
   /** Waits until each client has had a further answer. */
   async allServed(): Promise<void> {
     const before = [...this.rounds];
     const haveMoved = (): boolean => this.rounds.every((rounds, number) => rounds > (before[number] ?? 0));
-    await until('all clients are served', haveMoved, PATIENCE_MS);
+    await this.runner.until('all clients are served', haveMoved, LONG_TIMEOUT_MS);
   }
 
   /** The longest gap between two writes, of any clients, and the longest call, since this was last asked. */
@@ -147,46 +161,28 @@ class Load {
     return longest;
   }
 
-  async end(): Promise<void> {
-    this.isEnding = true;
-    await Promise.all(this.work);
+  end(): Promise<void> {
+    return this.runner.end();
   }
 
-  private useFiles(client: SurfStoreClient, number: number): Promise<void> {
-    return this.repeat(client, number, async (round) => {
+  private useFiles(client: SurfStoreClient, number: number): Operation {
+    return async (round) => {
       if (!(await this.write(client.updateFile(`file ${number}`, round, ['h']))))
         this.failures.push(`the next version of file ${number} was refused`);
-    });
+    };
   }
 
-  private useKeys(client: KeyValueClient, number: number): Promise<void> {
-    return this.repeat(client, number, async (round) => {
+  private useKeys(client: KeyValueClient, number: number): Operation {
+    return async (round) => {
       await this.write(client.put(`key ${number}`, round));
       if ((await this.call(client.get(`key ${number}`))) !== round)
         this.failures.push(`key ${number} lacks its last value`);
-    });
-  }
-
-  private async repeat(
-    client: { close(): void },
-    number: number,
-    use: (round: number) => Promise<void>,
-  ): Promise<void> {
-    atEnd(() => {
-      this.isEnding = true;
-      client.close();
-    });
-    for (let round = 1; !this.isEnding; round += 1) {
-      await use(round).catch((error: unknown) => {
-        if (!(error instanceof ClientError)) throw error;
-        this.failures.push(`${error.code}, ${error.outcome}: ${error.message}`);
-      });
-      this.rounds[number] = round;
-    }
+    };
   }
 
   private async write<T>(answer: Promise<T>): Promise<T> {
     const value = await this.call(answer);
+    this.writes += 1;
     this.longest.gapMs = Math.max(this.longest.gapMs, performance.now() - this.writtenAt);
     this.writtenAt = performance.now();
     return value;
