@@ -3,15 +3,15 @@ import { affords, type Budget, type Place, type Prices } from './model.js';
 import { GONE, type Packet } from './packets.js';
 import type { HostState } from './space.js';
 
-/** An edge of the search: a move, and in a coarse grain those that follow it at once. */
+/** An edge of the search: a move and, at a coarse granularity, the moves that follow it immediately. */
 export interface SearchEdge {
   readonly move: Move;
   readonly cost: Budget;
-  /** In a coarse grain, the fate of the answer to a request that arrives. */
+  /** At a coarse granularity, what happens to the response to a delivered request. */
   readonly answer: 'arrives' | 'lost' | 'delayed';
 }
 
-/** A dialogue ends after this many exchanges, so that one without end is found by healing. */
+/** A dialogue ends after this many exchanges, so that an endless one is left to the liveness check to find. */
 const EXCHANGES_MAX = 12;
 
 /** All that can happen next within the bounds, in the order of the places. */
@@ -43,7 +43,7 @@ export function choicesIn(cluster: ClusterState, budget: Budget, termMax: number
         }
       }
       if (loserOf(packet) !== place || stage === 'failure') continue;
-      // A packet that is not awaited may stay under way for ever, which is as good as its loss.
+      // A packet that is not awaited may stay in flight forever, which is equivalent to losing it.
       if (stage !== 'held' && (slot > 0 || !reduction)) offer({ kind: 'lose', place, packet }, price.losses);
       if (slot > 0) offer({ kind: 'giveUp', place, packet }, price.duplicates);
     }

@@ -9,13 +9,13 @@ import { Numbering } from './numbering.js';
 import { copyOf, digestOf, numbersIn, tokenOf } from './objects.js';
 import type { DiskContents, HostEvent } from './stimulus.js';
 
-/** The simulator's checks with all that they remember of a run. It is a part of a state. */
+/** The simulator's safety checker with everything that it remembers of a run. This history is part of a state. */
 export interface Past {
   readonly id: number;
   readonly prints: Prints;
   readonly committed: number;
   readonly safety: Safety;
-  /** The past after an event, by the event's id. Null when the event commits: that depends on all disks. */
+  /** The history after an event, by the event's id. Null if the event commits, because that depends on all disks. */
   readonly next: Map<number | string, Past | null>;
 }
 
@@ -104,7 +104,7 @@ export class Checks {
     switch (observed.kind) {
       case 'started':
         safety.startedAnew(place);
-        // A process from nowhere has no votes: those of the disk before are not held against it.
+        // Forget the votes of the lost disk, by moving in the empty record of a place that does not exist.
         if (observed.isDiskLost) safety.moved(NOWHERE, place);
         break;
       case 'handed':
@@ -138,8 +138,9 @@ export class Checks {
   }
 
   /**
-   * A commit must not rest on a disk that came after the founding and is not admitted yet: the others could still elect a
-   * leader with the disk before it. This shows such a fault an election earlier than Leader Completeness would.
+   * A commit must not depend on a disk that was added after bootstrap and has not been promoted yet, because the others
+   * could still elect a leader with the previous disk. This check finds such a bug one election earlier than Leader
+   * Completeness would.
    */
   private checkVoters(
     { index, term }: Entry,
@@ -155,7 +156,7 @@ export class Checks {
     if (new Set(voters.map(({ id }) => id)).size >= majorityOf(this.servers)) return;
     throw new SafetyViolation(
       'committed entries are on a majority of voters',
-      `entry ${index} of term ${term} needs a directory that is not admitted`,
+      `entry ${index} of term ${term} depends on a directory that has not been promoted to voter`,
     );
   }
 
@@ -193,7 +194,7 @@ export function wholeLog({ base, entries }: StoredState, committed: readonly Ent
   return [...committed.slice(0, base.index), ...entries.map(inOrder)];
 }
 
-/** A founding entry lists directories in any order, and a digest takes all orders for one. So must the checks. */
+/** A bootstrap entry lists directories in any order, and a digest treats all orders as equal. So must the checks. */
 function inOrder(entry: Entry): Entry {
   return entry.kind === 'cluster' ? { ...entry, command: entry.command.split(' ').sort().join(' ') } : entry;
 }

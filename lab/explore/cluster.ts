@@ -6,9 +6,9 @@ import type { LocalKind } from './stimulus.js';
 
 /**
  * The smallest thing that can happen in a cluster; `place` is the process that takes the step.
- * - `deliver`: a packet arrives. `duplicate`: it arrives, and a copy stays under way.
- * - `lose`: it is gone, and its call fails. `giveUp`: its call fails, but it stays under way.
- * - `echo`: a packet that arrived on the way to the start arrives once more.
+ * - `deliver`: a packet arrives. `duplicate`: it arrives, and a copy stays in flight.
+ * - `lose`: it is gone, and its call fails. `giveUp`: its call fails, but it stays in flight.
+ * - `echo`: a packet that was delivered before the initial state is delivered again.
  */
 export type Move =
   | { readonly kind: LocalKind | 'read'; readonly place: Place; readonly packet?: undefined }
@@ -18,7 +18,7 @@ export type Move =
       readonly packet: Packet;
     };
 
-/** Follows the moves of a cluster. */
+/** Observes the moves of a cluster. */
 export interface Witness {
   /** Called before the move, which may break a rule. */
   moves?(cluster: ClusterState, move: Move): void;
@@ -150,10 +150,10 @@ export class ClusterState {
   }
 
   /**
-   * A part of the reduction: an answer that will never have an effect commutes with everything, so it arrives at once.
-   * That holds for one of a term that its receiver has left for good, and for a ballot of a campaign that is over. The
-   * core is asked all the same whether it ignores the answer now. With directories any message may tell its receiver
-   * something about itself, whatever its term, so all stay.
+   * Part of the partial-order reduction: a response that can never have an effect commutes with everything, so it is
+   * delivered immediately. That holds for a response from a term that its receiver has durably left, and for a vote in
+   * a campaign that is over. The core is still run, to confirm that it ignores the response. With directories, any
+   * message may tell its receiver about its own identity, whatever the term, so no response is dropped.
    */
   private dropObsolete(): void {
     for (let at = this.packets.length - 1; at >= 0; at -= 1) {

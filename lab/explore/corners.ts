@@ -13,8 +13,8 @@ const FAULTS = [
 ] as const;
 
 /**
- * The things that a founded cluster survives one at a time. Together, or before the founding, they reach the known gaps
- * of the manual; so does a rollback alone.
+ * The faults that a bootstrapped cluster survives one at a time. In combination, or before bootstrap, they reach the
+ * known gaps that the manual lists. So does a rollback by itself.
  */
 const HAZARDS: readonly Partial<ClusterModel>[] = [
   { twin: true },
@@ -26,7 +26,10 @@ const HAZARDS: readonly Partial<ClusterModel>[] = [
   { diskless: 1 },
 ];
 
-/** A model drawn from a seed: a start, a grain, and two or three kinds of action beside elections and writes. */
+/**
+ * Generates a model from a seed: an initial state, a granularity, and two or three kinds of action besides elections
+ * and writes.
+ */
 export function cornerOf(seed: number): ClusterModel {
   const random = new Prng(seed);
   const grain = random.pick(grains);

@@ -9,7 +9,7 @@ interface CoreBranch {
   readonly name: string;
   /** The number of transitions that ran it. */
   readonly count: number;
-  /** The shortest way through it; undefined when no step ran it. */
+  /** The shortest trace that reaches it; undefined if no step ran it. */
   readonly words: readonly string[] | undefined;
 }
 

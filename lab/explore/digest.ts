@@ -71,7 +71,7 @@ export class Digest {
         high = (high + mixHigh(mixHigh(sumHigh, renamed), sumLow)) | 0;
         low = (low + mixLow(mixLow(sumLow, renamed), sumHigh)) | 0;
       }
-      // Mixed once more, since the prints of the parts of a state are summed in turn.
+      // Mixed once more, because the fingerprints of a state's parts are summed in turn.
       prints[2 * position] = mixHigh(high, low);
       prints[2 * position + 1] = mixLow(low, high);
     });

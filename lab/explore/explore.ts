@@ -21,7 +21,7 @@ export interface Exploration extends Omit<LevelReport, 'open' | 'limit' | 'findi
   readonly end: 'exhausted' | 'found' | 'depth' | 'time' | 'memory';
   /** The number of actions up to which all runs were explored. */
   readonly depth: number;
-  /** With the model in which its words are played. */
+  /** Includes the model in which the trace must be replayed. */
   readonly finding?: Finding & { readonly model: ClusterModel };
   readonly cpuSeconds: number;
 }
@@ -66,7 +66,7 @@ export async function explore(plan: SearchPlan, options: ExploreOptions = {}): P
   }
 }
 
-/** A core can be so wrong that the way to the start breaks a rule. */
+/** A bug in the core can cause a violation before the initial state is reached. */
 function brokenStart(model: ClusterModel): Exploration['finding'] {
   const words: string[] = [];
   try {
@@ -89,9 +89,9 @@ const TABLE_SHARE = 0.4;
 const TABLE_BYTES_MAX = 2 ** 32;
 
 /**
- * The numbers of hosts and packets are a thread's own, so no state moves between threads. All make the same search for
- * the first levels, and then each goes on from its part of a level. They share the table of fingerprints, and wait for
- * each other after every level, so that the first finding is still a nearest one.
+ * Host and packet numbers are local to a thread, so no state moves between threads. All threads run the same search for
+ * the first levels, and then each continues from its share of a level. They share the fingerprint table, and wait for
+ * each other after every level, so that the first counterexample is still a shortest one.
  */
 function crewOf(plan: SearchPlan, threads: number): Crew {
   const slots =

@@ -116,7 +116,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('kept', 'to', 'isShuttingDown', 'declined', 'firstRound', 'transferRound'),
     ...all('ignored', 'state', 'roles', 'isOver'),
     ...all({ as: (calls: readonly object[]) => calls.length }, 'held', 'refused'),
-    // Of a leadership that has ended, nothing else is read.
+    // Once the leadership has ended, only its successor is read.
     leader: { as: (leader: Leader, { roles }) => leader === roles.leader || { successor: leader.successor } },
     elapsed: always(0),
   },
@@ -138,7 +138,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('kept', 'isRecognised', 'isReplaced'),
     ...all('ignored', 'state', 'generateId', 'mismatches'),
     identityBatch: { as: writesUntil },
-    // Only the entry that founds a cluster reads it.
+    // Only the bootstrap entry reads it.
     sighted: {
       as: (sighted: unknown, { identityGuard }) =>
         identityGuard.identity?.standing === 'founder' ? sighted : null,
@@ -167,7 +167,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',
     inFlight: { as: (inFlight: object | null) => inFlight && without(inFlight, 'sequence', 'ticks') },
-    // They are only compared, by reference, with the newest lives.
+    // They are only compared, by reference, with the last known incarnations.
     ...all(
       { as: (lives: object | null, { identityGuard }) => lives && lives === identityGuard.identity?.met },
       'incarnationsInFlight',

@@ -38,39 +38,42 @@ const SERVERS_MAX = 5;
 
 const countedTexts: Readonly<Record<CountedKind, string>> = {
   timeouts: 'election timeouts (default: one for each term)',
-  heartbeats: 'times of a heartbeat, at which a candidate also asks again',
-  entries: 'writes of clients',
-  reads: 'reads of clients',
+  heartbeats: 'heartbeat timeouts, at which a candidate also resends its vote requests',
+  entries: 'client writes',
+  reads: 'client reads',
   snapshots: 'snapshots that servers take',
-  crashes: 'crashes by the hook, each with its restore',
-  kills: 'ends of a process, which lose all that is not durable, each with a new start',
-  losses: 'lost messages whose sender hears of it; any message may stay under way for ever',
-  duplicates: 'messages that arrive twice, or that stay under way when their sender gives up',
+  crashes: 'calls of the crash hook, each followed by a restore',
+  kills: 'process kills, which lose all state that is not durable, each followed by a restart',
+  losses: 'message losses that the sender notices; any message may also be delayed forever',
+  duplicates: 'messages that are delivered twice, or stay in flight after their sender has timed out',
   stalls: 'times that a leader finds its disk stuck, or its followers silent',
-  handovers: 'times that a leader is asked to hand over, each of which may add a term; implies --no-symmetry',
-  echoes: 'messages from the way to the start that arrive once more; implies --no-symmetry',
-  wipes: 'ends of a process that lose all it has stored; without directories it then votes no more',
+  handovers: 'leadership transfers, each of which may add a term; implies --no-symmetry',
+  echoes: 'messages from before the initial state that are delivered again; implies --no-symmetry',
+  wipes: 'restarts on an empty disk; without --directories the server then never votes again',
   rollbacks:
-    'starts on an older copy of a directory, which the core cannot always notice; implies --directories',
-  diskless: 'starts without --data-dir, each until the next kill of that server; implies --directories',
+    'restarts on a rolled-back data directory, which the core cannot always detect; implies --directories',
+  diskless:
+    'restarts without --data-dir, each lasting until the next kill of that server; implies --directories',
 };
 
 function between(least: number, most: number): (text: string) => number {
   return (text) => {
     const number = wholeNumber(text);
     if (number < least || number > most)
-      throw new InvalidArgumentError(`Write a number from ${least} to ${most}.`);
+      throw new InvalidArgumentError(`Expected a number from ${least} to ${most}.`);
     return number;
   };
 }
 
 function choice(flag: string, text: string, names: readonly string[]): Option {
-  return new Option(flag, `${text} (default: the first)`).choices(names);
+  return new Option(flag, `${text} (default: ${names[0] ?? ''})`).choices(names);
 }
 
 export function exploreCommand(): Command {
   const command = new Command('explore')
-    .description('visit every interleaving of the production core within bounds, and check every step')
+    .description(
+      'bounded model checker: visit every interleaving of the production Raft core, and check every step.\nThe options from --timeouts to --diskless limit how often each action may occur in a run.',
+    )
     .option(
       '--servers <n>',
       `the size of the cluster (default: ${defaultModel.servers})`,
@@ -78,7 +81,7 @@ export function exploreCommand(): Command {
     )
     .option(
       '--terms <n>',
-      `terms after those of the start (default: ${defaultModel.terms})`,
+      `new terms after the initial state (default: ${defaultModel.terms})`,
       between(0, COUNT_MAX),
     );
   for (const name of counted) {
@@ -92,64 +95,75 @@ export function exploreCommand(): Command {
   }
   const startLines = startNames.map((name) => `  ${name.padEnd(10)} ${starts[name].text}`);
   return command
-    .option('--twin', 'one server may get a second process on an empty directory; implies --directories')
+    .option(
+      '--twin',
+      'one server may get a duplicate process (same id) on an empty directory; implies --directories',
+    )
     .option(
       '--stranger',
-      'as --twin, but the process has the file of another cluster, and needs no directory',
+      'like --twin, but the process has the cluster file of another cluster, and needs no directory',
     )
     .option(
       '--join',
-      'on a later, empty directory all servers but 0 start with --join; implies --directories',
+      'servers other than 0 use --join when they start on a replacement directory; implies --directories',
     )
     .option(
       '--moved',
-      'a server starts again with a cluster file in which one has moved; implies --directories',
+      'a restarted server reads a cluster file in which an address has changed; implies --directories',
     )
-    .option('--large', 'every entry is larger than an append may be')
-    .option('--in-flight <n>', 'leave out states with more messages under way', wholeNumber)
-    .addOption(choice('--start <name>', 'the state to begin in, see below', startNames))
+    .option('--large', 'every entry is larger than the size limit of an append')
+    .option('--in-flight <n>', 'skip states with more than n messages in flight', wholeNumber)
+    .addOption(choice('--start <name>', 'the initial state; see below', startNames))
     .addOption(
-      choice('--grain <name>', 'the size of an action; coarser grains leave out interleavings', grains),
+      choice(
+        '--grain <name>',
+        'the granularity of an action: one message, a request with its response, or consecutive requests to one peer; coarser ones search deeper but skip interleavings',
+        grains,
+      ),
     )
     .addOption(
-      choice('--disks <kind>', 'writes are actions of their own, except on instant disks', diskKinds),
+      choice(
+        '--disks <kind>',
+        'the kind of disk; except on instant disks, each write completes in a separate action',
+        diskKinds,
+      ),
     )
     .option('--directories', 'servers have data directories with identities')
     .addOption(choice('--driver <name>', 'run RaftCore alone, or RaftNode around it', drivers))
     .option('--rebuild', 'rebuild the state of a core by replay instead of copying it')
-    .option('--no-symmetry', 'tell states apart that differ in the names of the servers alone')
-    .option('--no-reduction', 'switch the partial-order reduction off')
+    .option('--no-symmetry', 'disable symmetry reduction, which merges states that differ only in server ids')
+    .option('--no-reduction', 'disable partial-order reduction')
     .option('--depth <n>', 'stop after this many actions', wholeNumber)
-    .option('--seconds <n>', 'stop after this much processor time for each worker', wholeNumber)
-    .option('--memory <mb>', 'stop when the process needs more', between(256, 2 ** 20), 4096)
+    .option('--seconds <n>', 'stop after this much CPU time per worker', wholeNumber)
+    .option('--memory <mb>', 'stop when the process needs more memory than this', between(256, 2 ** 20), 4096)
     .option('--workers <n>', 'the number of threads', between(1, 64), 1)
     .option(
       '--heal-every <n>',
-      'check liveness from the end states and every nth other one; 0: never',
+      'check liveness from every final state and every nth other state; 0: never',
       wholeNumber,
       1000,
     )
     .addOption(
-      new Option('--toward <goal>', 'find the shortest way to this event').choices(Object.keys(goals)),
+      new Option('--toward <goal>', 'find the shortest trace to this event').choices(Object.keys(goals)),
     )
     .addOption(
       new Option(
         '--coverage [n]',
-        "show the n rarest of the core's branches, each with the shortest way to it",
+        'show the n least executed branches of the core, each with its shortest trace',
       )
         .argParser(wholeNumber)
         .preset('10')
         .conflicts(['workers', 'toward']),
     )
     .addOption(
-      new Option('--corner [seed]', 'draw the model from a seed, and the next one when it is exhausted')
+      new Option('--corner [seed]', 'search random models, starting with this seed; needs --seconds')
         .argParser(wholeNumber)
         .conflicts([...Object.keys(defaultModel), 'coverage', 'toward', 'replay']),
     )
-    .option('--replay <moves>', 'play these moves, with commas between them, instead of searching')
-    .option('--script <title>', 'print the story as a script for test/interaction/explored')
+    .option('--replay <moves>', 'replay this comma-separated list of moves instead of searching')
+    .option('--script <title>', 'print the trace as a script for test/interaction/explored')
     .option('--levels', 'print the counts after each depth')
-    .addHelpText('after', `\nStarts:\n${startLines.join('\n')}`);
+    .addHelpText('after', `\nInitial states (--start):\n${startLines.join('\n')}`);
 }
 
 /** @throws CommanderError, or ends the process, as the command is set up */
@@ -158,17 +172,25 @@ export function readFlags(command: Command, words: readonly string[]): ExploreFl
   const model = modelWith(Object.fromEntries(Object.entries(given).filter(([name]) => name in defaultModel)));
   if (model.servers < 3 && !['empty', 'leader'].includes(model.start))
     command.error(
-      `error: the start "${model.start}" needs a majority without one server; use --servers 3 or more`,
+      `error: the initial state "${model.start}" needs a majority while one server is missing; use --servers 3 or more`,
     );
   if (model.servers < 3 && model.twin)
-    command.error('error: a second process is admitted by a majority of the others; use --servers 3 or more');
+    command.error(
+      'error: promoting a duplicate process needs a majority without that server; use --servers 3 or more',
+    );
   if (model.servers < 3 && model.wipes + model.rollbacks + model.diskless > 0)
-    command.error('error: a lost disk is made up for by a majority of the others; use --servers 3 or more');
+    command.error(
+      'error: recovering from a lost disk needs a majority without that server; use --servers 3 or more',
+    );
   if (model.stranger && twinStarts.includes(model.start))
-    command.error(`error: the start "${model.start}" has its second process already; leave out --stranger`);
+    command.error(
+      `error: the initial state "${model.start}" already has a duplicate process; omit --stranger`,
+    );
   if (allowedKinds(model).length > KINDS_MAX)
-    command.error(`error: a search counts ${KINDS_MAX} kinds of action at most; set one of the bounds to 0`);
+    command.error(
+      `error: a search supports at most ${KINDS_MAX} kinds of action; set one of the bounds to 0`,
+    );
   if (given['corner'] !== undefined && given['seconds'] === undefined)
-    command.error('error: --corner goes on without end; add --seconds');
+    command.error('error: --corner never ends by itself; add --seconds');
   return { ...(given as Omit<ExploreFlags, 'model'>), model };
 }

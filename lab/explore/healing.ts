@@ -7,12 +7,12 @@ import { RuleBroken, type HostState } from './space.js';
 
 export const LIVENESS = 'liveness';
 
-/** Far more than a cluster within any bounds needs to come to rest. */
+/** Far more moves than a cluster within any bounds needs to become idle. */
 const MOVES_MAX = 2_000;
 /** Each server may have to learn the term, and then fail or win. */
 const ROUNDS_PER_SERVER = 8;
 
-/** One process of each server: the second one, unless it has stopped or is a stranger. */
+/** One process of each server: the second one, unless it has stopped or belongs to another cluster. */
 function activeIn({ hosts, space }: ClusterState): HostState[] {
   const { servers, stranger } = space.model;
   const isUp = (host: HostState | undefined): host is HostState =>
@@ -45,13 +45,13 @@ export function settle(cluster: ClusterState, among: readonly Place[], isDone = 
       cluster.make({ kind: 'deliver', place, packet });
     else cluster.make(lossOf(packet));
   }
-  throw stuck(`the servers still send messages after ${MOVES_MAX} moves, without any timer`);
+  throw stuck(`the servers still send messages after ${MOVES_MAX} moves, although no timer has fired`);
 }
 
 /**
- * The check of liveness. From now on nothing fails and no bound holds: every server runs on its directory, everything
- * arrives, leaders send heartbeats, and without a leader the servers time out in turn. That must lead to a leader whose
- * new entry is acknowledged, and applied by all, and whose reads are answered.
+ * The liveness check. From now on there are no faults and no bounds: every server runs on its directory, every message
+ * is delivered, leaders send heartbeats, and without a leader the servers time out in turn. That must lead to a leader
+ * whose new entry is acknowledged and applied by all servers, and whose reads are answered.
  *
  * @throws RuleBroken
  */
@@ -71,7 +71,8 @@ export function heal(cluster: ClusterState): void {
     const handing = active.find(({ isHandingOver }) => isHandingOver);
     if (handing !== undefined) {
       cluster.make({ kind: 'overdue', place: handing.place });
-      if (cluster.hostAt(handing.place).isHandingOver) throw stuck('a handover outlasts its time limit');
+      if (cluster.hostAt(handing.place).isHandingOver)
+        throw stuck('a leadership transfer continues after its timeout');
     } else if (leader === undefined) {
       const { place = 0 } = active[turn % active.length] ?? {};
       cluster.make({ kind: 'timeout', place });
@@ -87,8 +88,8 @@ export function heal(cluster: ClusterState): void {
   }
   throw stuck(
     proposed.term === 0
-      ? 'healing elects no leader'
-      : 'after healing, a new entry does not reach every server',
+      ? 'no leader is elected after all faults have ended'
+      : 'after all faults have ended, a new entry does not reach every server',
   );
 }
 

@@ -48,15 +48,15 @@ const CHUNKS = [0, 1];
 export const COMMAND = 'x';
 
 /**
- * One process with its disk and its state machine, isolated from time and from the network. It receives one stimulus at
- * a time and returns its reaction. A subclass drives the production code.
+ * One process with its disk and its state machine, isolated from time and from the network. It receives one input at a
+ * time and returns its reaction. A subclass drives the production code.
  */
 export abstract class Host {
-  /** The contents of the disk, and the writes under way, oldest first. */
+  /** The contents of the disk, and the writes in flight, oldest first. */
   durable: StoredState = nothingStored;
   writes: PendingWrite[] = [];
   lost: readonly StoredState[] = [];
-  /** An older copy of the directory. */
+  /** The copy of the directory that a rollback restores. */
   backup: StoredState | undefined;
   /** The directory, while the process runs without it. */
   unusedDirectory: StoredState | undefined;
@@ -76,7 +76,9 @@ export abstract class Host {
   private requests = 0;
   private isReceiving = false;
   private justStaged: Snapshot | null = null;
-  /** Copies of a host share the function that draws ids, and with it this counter; `draws` is a copy's own. */
+  /**
+   * Copies of a host share the function that generates ids, and so this counter. `idCount` is each copy's own value.
+   */
   private readonly counter = { draws: 0 };
   private draws = 0;
   private wipes = 0;
@@ -102,7 +104,7 @@ export abstract class Host {
     return this.open.length;
   }
 
-  /** @throws Error when a rule is broken that can be judged on this host alone */
+  /** @throws Error on a violation that can be detected on this host alone */
   perform(stimulus: Stimulus): Reaction {
     const reaction = (this.reaction = emptyReaction());
     const { exchanges, durable } = this;
@@ -116,7 +118,10 @@ export abstract class Host {
     this.finish();
     // A message may wait for its connection, and is only then encoded.
     if (JSON.stringify(exchanges) !== sent)
-      throw new SafetyViolation('a message stays as it was sent', `server ${this.id} changes one under way`);
+      throw new SafetyViolation(
+        'a message stays as it was sent',
+        `server ${this.id} modifies a message in flight`,
+      );
     this.draws = this.counter.draws;
     if (this.core === undefined) this.disconnect();
     else this.conclude(this.core, committed);
@@ -424,7 +429,7 @@ export abstract class Host {
     } else this.durable = this.handed;
     this.writes = [];
     this.boot(isNewProcess);
-    // The first tick hands the new life of a directory to the disk.
+    // The first tick persists the directory's new incarnation.
     this.input({ type: 'tick' });
   }
 
@@ -446,11 +451,11 @@ export abstract class Host {
     if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
     if (hasUnanswered && !isHandingOver(core))
-      throw new SafetyViolation('every call ends', `server ${this.id} has forgotten a read or a write`);
+      throw new SafetyViolation('every call ends', `server ${this.id} never answers a read or a write`);
     if (!isStoredIn(this.handed, status))
       throw new SafetyViolation(
         'the persistent state goes to the disk',
-        `server ${this.id} would read back another term, vote, log or standing`,
+        `server ${this.id} would recover a different term, vote, log or member status`,
       );
   }
 
@@ -459,7 +464,7 @@ export abstract class Host {
     if (index < floor)
       throw new SafetyViolation(
         'linearizability',
-        `server ${this.id} reads at entry ${index}, but ${floor} was committed when the read began`,
+        `server ${this.id} reads at index ${index}, but index ${floor} was committed when the read began`,
       );
   }
 

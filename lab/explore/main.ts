@@ -42,7 +42,7 @@ async function replay(moves: string): Promise<number> {
 async function searchCorners(first: number | true): Promise<number> {
   let seed = first === true ? randomInt(2 ** 31) : first;
   do {
-    console.log(`corner ${seed}`);
+    console.log(`random model (--corner ${seed})`);
     if ((await search(cornerOf(seed))) !== 0) return 1;
     seed += 1;
   } while (cpuSeconds() < cpuSecondsMax);
@@ -74,7 +74,7 @@ function summaryOf(result: Exploration, model: ClusterModel): string {
   const nothing = flags.toward === undefined ? 'no violation' : 'no violation, and the goal is not reached';
   const verdict = {
     exhausted: `exhausted at depth ${depth}: ${nothing}`,
-    depth: `not exhausted, stopped at depth ${depth} as asked: ${nothing}`,
+    depth: `not exhausted, stopped at depth ${depth} as requested: ${nothing}`,
     time: `not exhausted, out of time after depth ${depth}: ${nothing}`,
     memory: `not exhausted, out of memory after depth ${depth}: ${nothing}`,
     found: `${finding?.rule === undefined ? 'goal reached' : 'violation found'} at depth ${finding?.depth ?? 0}`,
@@ -83,10 +83,10 @@ function summaryOf(result: Exploration, model: ClusterModel): string {
   const megabytes = process.resourceUsage().maxRSS / 1024;
   return [
     verdict,
-    `${figure(states)} states, ${figure(transitions)} transitions, healed from ${figure(healed)} states`,
+    `${figure(states)} states, ${figure(transitions)} transitions, liveness checked from ${figure(healed)} states`,
     `${figure(hostStates)} states of single servers, ${figure(hostSteps)} steps of the production code`,
-    `${seconds.toFixed(1)} s of processor time, ${figure(states / Math.max(seconds, 0.001))} states a second, ${figure(megabytes)} MB`,
-    `chance that two states had one fingerprint: below ${chance.toExponential(0)}`,
+    `${seconds.toFixed(1)} s of CPU time, ${figure(states / Math.max(seconds, 0.001))} states per second, ${figure(megabytes)} MB`,
+    `probability of a fingerprint collision: below ${chance.toExponential(0)}`,
   ].join('\n');
 }
 
@@ -94,7 +94,7 @@ function printCoverage(coverage: BranchCoverage, model: ClusterModel): void {
   const branches = coverage.branches();
   const taken = branches.filter(({ count }) => count > 0);
   console.log(
-    `\n${taken.length} of the ${branches.length} branches in the functions that ran were taken. The rarest, by transitions:`,
+    `\n${taken.length} of the ${branches.length} branches in the functions that ran were taken. The rarest, with their number of transitions:`,
   );
   const byWay = new Map<string, string[]>();
   for (const { name, count, words = [] } of taken.slice(0, flags.coverage)) {
@@ -113,16 +113,16 @@ async function tell(played: PlayedStory): Promise<void> {
   }
   const { start, lines, broken } = played;
   const { model } = start.space;
-  console.log(`\nAt the start ${starts[model.start].text}.\n${storyText(played)}\n`);
+  console.log(`\nInitial state: ${starts[model.start].text}.\n${storyText(played)}\n`);
   if (broken !== undefined)
     console.log(`VIOLATION of "${broken.rule}": ${broken.message.replace(`${broken.rule}: `, '')}`);
   console.log(
-    `see it again with: ${replayCommand(
+    `reproduce with: ${replayCommand(
       model,
       lines.map(({ word }) => word),
     )}`,
   );
-  console.log(`or look at it in a browser: ${raftPage.href}${await linkToStory(picturesOf(played))}`);
+  console.log(`or view it in a browser: ${raftPage.href}${await linkToStory(picturesOf(played))}`);
 }
 
 function replayCommand(model: ClusterModel, words: readonly string[]): string {

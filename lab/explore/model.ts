@@ -41,28 +41,34 @@ export const grains = ['message', 'exchange', 'dialogue'] as const;
 export const diskKinds = ['fast', 'slow', 'instant'] as const;
 export const drivers = ['core', 'node'] as const;
 
-/** The cluster that is explored, and the bounds of its runs. Plain data, so that a worker can receive it. */
+/**
+ * The cluster that is explored, and the bounds of its runs. Plain data, so that a worker can receive it. The property
+ * names are also the names of the flags.
+ */
 export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
   readonly servers: number;
   /** The number of terms after the highest one of the start. */
   readonly terms: number;
-  /** Whether one server may get a second process on an empty directory, while its first one lives on. */
+  /** Whether one server may get a duplicate process on an empty directory while its first process keeps running. */
   readonly twin: boolean;
   /** Whether that second process belongs to another cluster, whose file lists these servers by mistake. */
   readonly stranger: boolean;
-  /** Whether a server that gets an empty directory waits for its cluster; all but server 0, where that is forgotten. */
+  /**
+   * Whether servers that get an empty directory start with `--join`. Server 0 does not, as if the operator had
+   * forgotten it.
+   */
   readonly join: boolean;
   /** Whether a server that starts again has a cluster file in which one server has moved. */
   readonly moved: boolean;
   /** Whether every entry is larger than an append may be, so that it travels alone. */
   readonly large: boolean;
-  /** States with more messages under way are left out; 0: no limit. */
+  /** States with more messages in flight are left out; 0: no limit. */
   readonly inFlight: number;
   readonly start: StartName;
   /**
-   * The size of an action. `message`: one delivery. `exchange`: a request with its answer, and a timeout with its
-   * pre-votes; a newer request replaces one that is no longer awaited. `dialogue`: exchanges until the sender has no
-   * more for this peer. The coarser grains reach deeper, and leave out interleavings.
+   * The granularity of an action. `message`: one delivery. `exchange`: a request with its response, or a timeout with
+   * its pre-votes; a newer request replaces one that is no longer awaited. `dialogue`: exchanges until the sender has
+   * no more requests for this peer. The coarser granularities search deeper, but skip interleavings.
    */
   readonly grain: (typeof grains)[number];
   /** A write is an action of its own, except on `instant` disks. Leaders know that a `slow` disk is slow. */
@@ -121,7 +127,8 @@ export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
     ...model,
     twin: twin || stranger,
     directories: model.directories || needsDirectories,
-    // These tell servers apart by their numbers; a leader hands over to the first one that is ready.
+    // These distinguish servers by id. For example, a leader transfers its leadership to the first server that is
+    // ready.
     symmetry: model.symmetry && !join && model.echoes === 0 && model.handovers === 0,
   };
 }
@@ -131,7 +138,7 @@ export function hasTwin({ twin, start }: ClusterModel): boolean {
   return twin || twinStarts.includes(start);
 }
 
-/** The digest of the cluster file of a stranger. */
+/** The peer-list hash of a process that belongs to another cluster. */
 export const FOREIGN_ROSTER = 'foreign';
 
 /** The flags of the command line that give this model. */

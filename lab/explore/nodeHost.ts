@@ -17,7 +17,7 @@ import { SafetyViolation } from '../sim/safety.js';
 import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';
 
-/** The private parts of a node by which things happen that it would otherwise do in its own time. */
+/** The private parts of a node through which the model triggers what the node would otherwise schedule itself. */
 interface Inside {
   post(input: Input): void;
   readonly snapshots: { readonly taker: { take(last: EntryId): void } };
@@ -85,7 +85,7 @@ export class NodeHost extends Host {
 
   protected call(kind: 'propose' | 'read'): void {
     const call = kind === 'read' ? this.node?.read() : this.node?.propose(COMMAND);
-    // The listener judges the outcome, within the action.
+    // The listener checks the outcome, within the action.
     call?.promise.catch(() => undefined);
   }
 
@@ -111,7 +111,7 @@ export class NodeHost extends Host {
   }
 
   protected driverFacts(): unknown {
-    // In the order of their making, which tells some states apart that are alike.
+    // They are kept in creation order, which distinguishes some states that are equivalent.
     const unsent = this.unsent.map((request) => ({
       ...request,
       sequence: this.sequenceOf({ request, slot: 0 }) > 0,
@@ -224,7 +224,7 @@ export class NodeHost extends Host {
         const floor = this.calls.get(call) ?? 0;
         this.calls.delete(call);
         if (this.applied.index >= floor) return;
-        const detail = `server ${this.id} answers a read at entry ${this.applied.index}, before ${floor}`;
+        const detail = `server ${this.id} answers a read at index ${this.applied.index}, but index ${floor} was committed when the read began`;
         this.failure ??= new SafetyViolation('linearizability', detail);
       },
       failed: (error) => (this.failure ??= error),

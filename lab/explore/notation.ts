@@ -1,4 +1,5 @@
-// Moves as words of a command line: `timeout:0`, `deliver:0-1:requestVote`. `2b` is the second process of server 2.
+// The notation of moves on the command line, one word per move: `timeout:0`, `deliver:0-1:requestVote`. `2b` is the
+// second process of server 2.
 import { choicesIn, lossOf } from './actions.js';
 import { isArrival, type ClusterState, type Move } from './cluster.js';
 import { FOREIGN_ROSTER, FULL_BUDGET, type Place } from './model.js';

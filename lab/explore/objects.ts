@@ -87,7 +87,7 @@ interface HashedText {
 
 const hashedTexts = new Map<string, readonly HashedText[]>();
 
-/** A text with tokens, such as the command of a founding entry, counts as the set of its tokens. */
+/** A text with tokens, such as the command of a bootstrap entry, counts as the set of its tokens. */
 function hashesOf(text: string): readonly HashedText[] {
   let hashes = hashedTexts.get(text);
   if (hashes === undefined) {

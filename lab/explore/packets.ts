@@ -4,7 +4,7 @@ import type { Place } from './model.js';
 import { Numbering } from './numbering.js';
 import { digestOf } from './objects.js';
 
-/** The asker of a request whose process has ended since. */
+/** The caller of a request whose process has since ended. */
 export const GONE: Place = -1;
 
 const stages = { request: 0, held: 1, answer: 2, failure: 3 } as const;
@@ -15,8 +15,8 @@ interface NumberedMessage {
 }
 
 /**
- * A call from one process to a peer, at one of its stages: the `request` is under way; its answer is `held` until the
- * peer's disk is done; the `answer` is under way; or the news of its `failure` is. An answer returns to the process that
+ * A call from one process to a peer, at one of its stages: the `request` is in flight; its answer is `held` until the
+ * peer's disk is done; the `answer` is in flight; or the news of its `failure` is. An answer returns to the process that
  * asked, as on a connection, and never to another process of the same server.
  */
 export interface Packet {

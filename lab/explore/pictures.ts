@@ -5,7 +5,9 @@ import { endsOf } from './notation.js';
 import type { PlayedStory } from './story.js';
 import type { LinkedServer, PicturedStory } from './storyLink.js';
 
-/** A story as the page draws it. The page has no second processes, so one is drawn as a further server. */
+/**
+ * A trace as the Raft page displays it. The page has no duplicate processes, so one is shown as an additional server.
+ */
 export function picturesOf({ start, lines, broken }: PlayedStory): PicturedStory {
   const { servers } = start.space.model;
   const end = lines.at(-1)?.after ?? start;
@@ -29,7 +31,7 @@ export function picturesOf({ start, lines, broken }: PlayedStory): PicturedStory
   });
   return {
     pictures: [
-      pictureOf(start, `the story begins${note}`),
+      pictureOf(start, `the initial state${note}`),
       ...lines.map(({ after, text, effects }) => pictureOf(after, [text, ...effects].join('; '))),
     ],
     broken: broken === undefined ? null : { rule: broken.rule, message: broken.message },

@@ -25,7 +25,7 @@ export interface SearchPlan {
   readonly healEvery: number;
 }
 
-/** A way from the start to a broken rule, or to the goal. */
+/** A trace from the initial state to a violation, or to the goal. */
 export interface Finding {
   readonly words: readonly string[];
   /** Undefined for the goal. */
@@ -50,7 +50,7 @@ export interface LevelReport {
 /** Sees every step that a search takes. */
 export interface Surveyor {
   readonly probe: Probe;
-  /** @param way gives the words of the shortest way through this step */
+  /** @param way returns the shortest trace through this step */
   visit(step: HostStep, way: () => readonly string[]): void;
 }
 
@@ -114,7 +114,7 @@ export class Search {
     }
   }
 
-  /** @param room the number of states that this thread may add to a shared table */
+  /** @param capacity the number of states that this thread may add to a shared table */
   expandLevel(room = Infinity): LevelReport {
     const { open, states } = this.counts;
     const next = this.takeLevel();
@@ -133,9 +133,10 @@ export class Search {
   }
 
   /**
-   * Moves of different hosts commute, unless one sends the other a packet or the checks see their order. So after a move
-   * of one place, the moves of the places before it are asleep: the same two moves in the other order lead through a
-   * state that was found earlier, and is expanded earlier. No state is lost, and none is found later.
+   * Sleep sets. Moves of different hosts commute, unless one sends the other a packet or the checks depend on their
+   * order. So after a move of one place, the moves of the lower places are asleep: the same two moves in the other
+   * order lead through a state that was found earlier, and is expanded earlier. No state is lost, and none is found
+   * later.
    */
   private expand(state: OpenState): Finding | undefined {
     const { number, cluster, budget, asleep } = state;
@@ -159,7 +160,7 @@ export class Search {
     return this.tryHealing(state, this.counts.states === states && cluster.isQuiet);
   }
 
-  /** @param isEnd whether runs end here: at the greatest depth, or with nothing under way and nothing new to reach */
+  /** @param isEnd whether runs end here: at the greatest depth, or with nothing in flight and nothing new to reach */
   private tryHealing({ number, cluster }: OpenState, isEnd: boolean): Finding | undefined {
     const { healEvery } = this.plan;
     if (healEvery === 0 || !(isEnd || number % healEvery === 0)) return undefined;
@@ -229,7 +230,7 @@ export class Search {
     let budget = budgetOf(this.plan.model);
     for (const ordinal of ordinals) {
       const choice = choicesIn(cluster, budget, this.termMax)[ordinal];
-      if (choice === undefined) throw new Error('the way to a state cannot be played again');
+      if (choice === undefined) throw new Error('the trace to a state cannot be replayed');
       budget -= choice.cost;
       ruleBrokenBy(cluster, choice);
     }

@@ -34,7 +34,7 @@ export interface HostState {
   readonly hasBackup: boolean;
   readonly isDiskless: boolean;
   readonly disk: DiskView;
-  /** The way on which it was first reached, by which it can be rebuilt. */
+  /** The transition by which the state was first reached, and can be rebuilt. */
   readonly origin: { readonly state: HostState; readonly stimulus: Stimulus } | undefined;
   readonly steps: Map<number, HostStep>;
   /** The host itself, while it is among the checkpoints. */
@@ -93,7 +93,7 @@ export class StateSpace {
   readonly packets: Packets;
   readonly checks: Checks;
   readonly prices: Prices;
-  /** The arrivals on the way to the start, which may happen once more. */
+  /** The deliveries before the initial state, which may happen again. */
   readonly echoes: { readonly kind: 'echo'; readonly place: Place; readonly packet: Packet }[] = [];
   /** The number of steps that the production code has made, those of replays left out. */
   computed = 0;

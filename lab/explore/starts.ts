@@ -4,7 +4,7 @@ import type { Place, StartName } from './model.js';
 import type { Packet } from './packets.js';
 import type { StateSpace } from './space.js';
 
-/** Plays the moves that lead to a start. */
+/** Makes the moves that lead to an initial state. */
 class Prelude {
   readonly all: readonly Place[];
   readonly last: Place;
@@ -20,7 +20,7 @@ class Prelude {
     this.withTwin = [...this.most, this.last + this.all.length];
   }
 
-  /** Makes the move, and lets all follow that does among these processes, or all until `isDone`. */
+  /** Makes the move, and then delivers messages and completes writes among these processes, until idle or `isDone`. */
   play(
     kind: Exclude<Move, { packet: object }>['kind'],
     place: Place,
@@ -62,7 +62,7 @@ class Prelude {
   }
 }
 
-/** The states in which a search can begin, since many stories are longer than a search is deep. */
+/** The initial states of a search. They are needed because many interesting traces are longer than a search is deep. */
 export const starts: Readonly<Record<StartName, { readonly text: string; play(prelude: Prelude): unknown }>> =
   {
     empty: { text: 'all servers are new', play: () => undefined },
@@ -75,7 +75,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       play: (prelude) => prelude.leader().play('propose', 0, prelude.most),
     },
     compacted: {
-      text: 'server 0 leads, and the last server lacks an entry that only its snapshot holds',
+      text: 'server 0 leads, and the last server lacks an entry that the leader has compacted into a snapshot',
       play: (prelude) => prelude.leader().play('propose', 0, prelude.most).play('snapshot', 0),
     },
     contested: {
@@ -96,7 +96,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       play: (prelude) => prelude.leader().play('propose', 0).play('read', 0).play('stuck', 0).leader(),
     },
     joining: {
-      text: 'server 0 leads, and has just proposed to admit a second process of the last server',
+      text: 'server 0 leads, and has just proposed to promote a duplicate process of the last server',
       play: (prelude) => {
         const { cluster, withTwin } = prelude.twin();
         const { lastIndex } = cluster.hostAt(0);
@@ -104,11 +104,11 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       },
     },
     replaced: {
-      text: 'server 0 leads, and a second process of the last server is admitted; the first one does not know',
+      text: 'server 0 leads, and a duplicate process of the last server was promoted; the original process does not know yet',
       play: (prelude) => prelude.replaced(),
     },
     rebuilt: {
-      text: 'the last server is replaced, and server 1 has lost its disk and is admitted again after a snapshot of leader 0',
+      text: 'the last server was replaced; server 1 lost its disk, and was promoted again after leader 0 took a snapshot',
       play: (prelude) => {
         const { withTwin } = prelude;
         prelude.replaced().play('snapshot', 0, withTwin).play('wipe', 1, withTwin).heartbeats(4, withTwin);
@@ -123,7 +123,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       },
     },
     restored: {
-      text: 'server 1 is back on a copy without a committed entry, which the last server lacks too, and has heard leader 0',
+      text: 'server 1 was rolled back to before a committed entry, which the last server also lacks, and has heard from leader 0',
       play: (prelude) => {
         const { cluster, most } = prelude;
         prelude.leader().play('backup', 1).play('propose', 0, most).play('rollback', 1);
@@ -143,7 +143,7 @@ export function startOf(space: StateSpace, witness?: Witness): ClusterState {
   const { cluster, all } = prelude;
   for (const place of all) prelude.play('start', place);
   const { start, echoes, rollbacks } = space.model;
-  // Unless the start makes later ones, the copies are from before the founding.
+  // Unless the initial state makes later copies, a rollback returns to before bootstrap.
   if (rollbacks > 0) for (const place of all) prelude.play('backup', place);
   cluster.witness = {
     moves(before, move) {

@@ -7,7 +7,7 @@ import type { StoredState } from '../../src/node/storage.js';
  * - `write`, `stage`: its oldest batch, or snapshot, becomes durable.
  * - `timeout`, `heartbeat`: that timer fires. `pause`: two ticks pass.
  * - `stuck`: a write takes so long that a leader steps down. `silence`: a leader has had no answer for long.
- * - `handover`: a leader is asked to pass its leadership on. `overdue`: the time limit of that passes.
+ * - `handover`: a leadership transfer is requested. `overdue`: the transfer times out.
  * - `crash`: the crash hook, and the restore. `kill`: a new process on what is durable. `start`: one on an empty disk.
  * - `wipe`: a new process, and all that was stored is lost. `backup`: its directory is copied. `rollback`: a new process
  *   on that copy.

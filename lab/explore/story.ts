@@ -1,5 +1,5 @@
 import { traceText } from '../../src/raft/output.js';
-import type { Entry, Message } from '../../src/raft/types.js';
+import type { Entry, Message, RefusalReason } from '../../src/raft/types.js';
 import type { ClusterState, Move } from './cluster.js';
 import type { Goal } from './goals.js';
 import { heal, LIVENESS } from './healing.js';
@@ -9,7 +9,7 @@ import type { Finding } from './search.js';
 import { RuleBroken, StateSpace, type HostState, type HostStep } from './space.js';
 import { startOf } from './starts.js';
 
-/** One move of a story. */
+/** One move of a trace. */
 interface StoryLine {
   readonly word: string;
   readonly text: string;
@@ -18,11 +18,11 @@ interface StoryLine {
   readonly after: ClusterState;
 }
 
-/** A list of moves, played. */
+/** A list of moves that has been replayed. */
 export interface PlayedStory {
   readonly start: ClusterState;
   readonly lines: readonly StoryLine[];
-  /** It was broken by the last line, or by healing after it. */
+  /** The violation caused by the last move, or found by the liveness check after it. */
   readonly broken: RuleBroken | undefined;
 }
 
@@ -62,7 +62,7 @@ function moveNamed(cluster: ClusterState, word: string): Move {
   const move = moves.get(word);
   if (move === undefined)
     throw new ImpossibleMove(
-      `"${word}" cannot happen at that point. These can: ${[...moves.keys()].join(', ')}`,
+      `"${word}" is not possible at that point. Possible moves: ${[...moves.keys()].join(', ')}`,
     );
   return move;
 }
@@ -78,12 +78,12 @@ function brokenBy(action: () => void): RuleBroken | undefined {
 }
 
 /**
- * Leaves out moves as long as the rest still breaks the same rule, or reaches the goal. A search finds the fewest
- * actions, but healing and the actions of a coarse grain consist of many moves, of which not all are needed.
+ * Removes moves as long as the rest still violates the same rule, or reaches the goal. A search finds the fewest
+ * actions, but the liveness check and coarse-grained actions consist of many moves, not all of which are needed.
  */
 export function shorten(model: ClusterModel, { words, rule }: Finding, goal?: Goal): readonly string[] {
   const start = startOf(new StateSpace(model, goal));
-  /** The words that were played, if they do it. Those that have become impossible are skipped. */
+  /** The moves that were made, if they reproduce the finding. Moves that have become impossible are skipped. */
   const tried = (fewer: readonly string[]): string[] | undefined => {
     const cluster = start.copy();
     const played: string[] = [];
@@ -106,7 +106,7 @@ export function shorten(model: ClusterModel, { words, rule }: Finding, goal?: Go
   return shortest;
 }
 
-/** The story for people: its moves, numbered, and the servers at its end. */
+/** The trace for human readers: its numbered moves, and the final state of the servers. */
 export function storyText({ start, lines }: PlayedStory): string {
   const told = lines.map(({ text, effects }, position) =>
     [`${String(position + 1).padStart(3)}. ${text}`, ...effects.map((effect) => `       ${effect}`)].join(
@@ -114,10 +114,12 @@ export function storyText({ start, lines }: PlayedStory): string {
     ),
   );
   const end = lines.at(-1)?.after ?? start;
-  return [...told, '', ...serverLines(end).map((line) => `     ${line}`)].join('\n');
+  const legend =
+    'Final state (entry@term; | follows the last committed entry; (not durable); [snapshot index@term]):';
+  return [...told, '', legend, ...serverLines(end).map((line) => `     ${line}`)].join('\n');
 }
 
-/** The story as a script of test/interaction/explored: each move, and the text that it must print. */
+/** The trace as a script for test/interaction/explored: each move, and the text that it must print. */
 export function storyScript(title: string, played: PlayedStory): string {
   const { start, lines } = played;
   const blocks = [
@@ -159,12 +161,12 @@ function effectsOf(space: StateSpace, before: HostState, { next, stimulus }: Hos
   );
   const effects = traced.map((record) => traceText(record, TICK_MS));
   const now = host.core?.status;
-  if (now === undefined) return before.role === 'down' ? [] : ['stops, since its directory is replaced'];
+  if (now === undefined) return before.role === 'down' ? [] : ['stops, because its directory was replaced'];
   if (before.role !== 'down' && (next.role !== before.role || next.term !== before.term))
     effects.push(`is now ${next.role} in term ${next.term}`);
   if (standing !== undefined && now.standing !== null && now.standing !== standing)
     effects.push(`is now a ${now.standing}`);
-  if (outputs.some(({ dropped }) => dropped.length > 0)) effects.push('sends its waiting reads away');
+  if (outputs.some(({ dropped }) => dropped.length > 0)) effects.push('rejects its pending requests');
   if (now.commitIndex > commitIndex) effects.push(`commits up to entry ${now.commitIndex}`);
   return [
     ...effects,
@@ -174,24 +176,24 @@ function effectsOf(space: StateSpace, before: HostState, { next, stimulus }: Hos
 
 const localTexts: Readonly<Record<Exclude<Move, { packet: object }>['kind'], string>> = {
   write: 'completes a write to its disk',
-  stage: 'has a snapshot ready on its disk',
-  timeout: 'times out',
-  heartbeat: 'reaches the time of a heartbeat',
-  pause: 'stops waiting for its own disk before it sends',
+  stage: 'finishes writing a snapshot',
+  timeout: 'reaches its election timeout',
+  heartbeat: 'reaches its heartbeat timeout',
+  pause: 'sends entries without waiting any longer for its own disk',
   stuck: 'finds its disk stuck',
-  silence: 'has had no answer for two seconds',
-  handover: 'is asked to hand its leadership over',
-  overdue: 'reaches the time limit of its handover',
-  propose: 'is asked for a write',
-  read: 'is asked for a read',
+  silence: 'has had no response from its followers for two seconds',
+  handover: 'is asked to transfer its leadership',
+  overdue: 'reaches the timeout of its leadership transfer',
+  propose: 'receives a client write',
+  read: 'receives a client read',
   snapshot: 'takes a snapshot',
   crash: 'is crashed and restored',
-  kill: 'is killed, and starts again with what was durable',
+  kill: 'is killed, and restarts from its durable state',
   start: 'starts on an empty directory',
-  wipe: 'is killed, and starts again with nothing stored',
-  backup: 'has its directory copied',
-  rollback: 'is killed, and starts again on the copy of its directory',
-  diskless: 'is killed, and starts again without --data-dir',
+  wipe: 'is killed, and restarts on an empty disk',
+  backup: 'has its directory backed up',
+  rollback: 'is killed, and restarts on the backup of its directory',
+  diskless: 'is killed, and restarts without --data-dir',
 };
 
 function moveText({ space }: ClusterState, move: Move): string {
@@ -202,18 +204,24 @@ function moveText({ space }: ClusterState, move: Move): string {
   const what =
     message === undefined
       ? stage === 'held'
-        ? 'an answer that waits for the disk'
+        ? 'a response that is waiting for the disk'
         : 'the call has failed'
       : messageText(message);
   const fate = {
     deliver: '',
-    duplicate: ', and a copy stays under way',
+    duplicate: ', and a copy stays in flight',
     lose: ', lost',
-    giveUp: ', given up but still under way',
-    echo: ', once more',
+    giveUp: ', timed out but still in flight',
+    echo: ', delivered again',
   }[move.kind];
   return `${from} -> ${to}${fate}: ${what}`;
 }
+
+const refusalTexts: Readonly<Record<RefusalReason, string>> = {
+  roster: 'different peer list',
+  cluster: 'different cluster id',
+  history: 'divergent log',
+};
 
 function messageText(message: Message): string {
   const head = `${message.type} of term ${message.term}`;
@@ -226,15 +234,15 @@ function messageText(message: Message): string {
       return `${head}, ${message.granted ? 'granted' : 'refused'}`;
     case 'appendEntries': {
       const { entries, prevLogIndex, prevLogTerm, leaderCommit, commitOnceStored } = message;
-      const promise = commitOnceStored === undefined ? '' : `, ${commitOnceStored} once stored`;
+      const promise = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
       return `${head}, [${entries.map(entryText).join(' ')}] after ${prevLogIndex}@${prevLogTerm}, commit ${leaderCommit}${promise}`;
     }
     case 'appendEntriesResponse':
       return `${head}, ${message.success ? `matches up to ${message.matchIndex}` : 'rejected'}`;
     case 'heartbeat': {
       const { commit, commitOnceStored, handOver } = message;
-      const promise = commitOnceStored === undefined ? '' : `, ${commitOnceStored} once stored`;
-      return `${head}, commit ${commit.index}${promise}${handOver === undefined ? '' : ', offers the leadership'}`;
+      const promise = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
+      return `${head}, commit ${commit.index}${promise}${handOver === undefined ? '' : ', leadership transfer (TimeoutNow)'}`;
     }
     case 'heartbeatResponse':
       return `${head}, commit ${message.commitIndex}`;
@@ -243,6 +251,6 @@ function messageText(message: Message): string {
     case 'installSnapshotResponse':
       return `${head}, ${message.matchIndex > 0 ? `matches up to ${message.matchIndex}` : `wants chunk ${message.nextChunk}`}`;
     case 'refusal':
-      return `${head}, another ${message.reason}`;
+      return `${head}, ${refusalTexts[message.reason]}`;
   }
 }

@@ -44,7 +44,7 @@ export async function linkToStory(story: PicturedStory): Promise<string> {
 /** @throws Error that says what is wrong with the link */
 export async function readStoryLink(hash: string): Promise<PicturedStory> {
   const story = await unpack(hash.slice(STORY_PREFIX.length));
-  if (!isStory(story)) throw new Error('this link holds something else than a story of the explorer');
+  if (!isStory(story)) throw new Error('this link does not contain a trace of the model checker');
   return story as PicturedStory;
 }
 

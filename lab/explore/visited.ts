@@ -24,7 +24,7 @@ export class VisitedSet {
     this.table = shared === undefined ? new Int32Array(WORDS * FIRST_SLOTS) : new Int32Array(shared);
   }
 
-  /** The number of states that a shared table has room for. */
+  /** The number of states that fit into a shared table. */
   static capacityOf(shared: SharedArrayBuffer): number {
     return (LOAD_MAX * shared.byteLength) / SLOT_BYTES;
   }
@@ -37,8 +37,8 @@ export class VisitedSet {
   }
 
   /**
-   * The fingerprint is the sum of the prints of a state's parts, so that their order does not count, under that renaming
-   * of the servers which makes it the least, so that their names do not.
+   * The fingerprint of a state is the sum of its parts' fingerprints, so that their order does not matter. It is taken
+   * under the permutation of server ids that gives the smallest sum, so that the ids do not matter either.
    *
    * @returns whether the state is new
    */

@@ -163,7 +163,7 @@ function sawContent(
 
 function illFormed(read: FileOperation): Violation<FileOperation> {
   return violation(
-    'a read answered what no file can be: content at version 0, or a version without content',
+    'a read returned an impossible file state: content at version 0, or a version without content',
     [read],
   );
 }
@@ -179,7 +179,7 @@ function brokenRule(
     return violation(`two updates to ${what} were both acknowledged as applied`, [first, second]);
   }
   if (first !== undefined && of.content !== undefined && first.content !== of.content.text) {
-    return violation(`${what} was read with another content than that of the update acknowledged for it`, [
+    return violation(`${what} was read with content that differs from the update acknowledged for it`, [
       first,
       of.content.by,
     ]);

@@ -52,7 +52,7 @@ function deadline({ latestBy }: Moment, subject: FileVersion | undefined): Part 
 function lateness(moment: Moment): Part {
   const { source, first, through, second } = traceTo(moment);
   const cause = causeOf(source, first);
-  // A snapshot moment ends a trace with an operation of its own, which the deadline tells of.
+  // A snapshot moment ends a trace with an operation of its own, which `deadline` describes.
   if (through === undefined || moment.happening.type !== 'write' || first === undefined) return cause;
   const read = through.firstReturned;
   const from = described(read, first.file);

@@ -243,7 +243,7 @@ export class HistoryRecorder {
     return new RecordedCall<K>(recorded, this.now);
   }
 
-  /** The history so far, in order of invocation. Calls still under way have an unknown outcome. */
+  /** The history so far, in order of invocation. Calls still in flight have an unknown outcome. */
   operations(): Operation[] {
     return this.recorded.map(
       ({ id, client, call, invokedAt, returnedAt, outcome }) =>

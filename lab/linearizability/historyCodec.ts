@@ -24,7 +24,7 @@ export function encodeHistory(operations: readonly Operation[]): string {
 }
 
 /**
- * The operations of a history in JSON Lines. Blank lines and members unknown to the format are passed over.
+ * Parses a history in JSON Lines. Blank lines and unknown members are ignored.
  *
  * @throws HistoryFormatError at the first line that is wrong
  */
@@ -74,7 +74,7 @@ function parseLine(line: string): Members {
 
 function checkHeader(header: Members): void {
   must(header['format'] === format, `the header of a ${format} is missing`);
-  must(header['version'] === formatVersion, `only version ${formatVersion} of the format is known`);
+  must(header['version'] === formatVersion, `only version ${formatVersion} of the format is supported`);
 }
 
 function operationIn(line: Members): Operation {
@@ -82,7 +82,7 @@ function operationIn(line: Members): Operation {
   const client = text(line, 'client');
   const invokedAt = time(line, 'invokedAt');
   const returnedAt = line['returnedAt'] === null ? null : time(line, 'returnedAt');
-  must(returnedAt === null || returnedAt >= invokedAt, 'returnedAt lies before invokedAt');
+  must(returnedAt === null || returnedAt >= invokedAt, 'returnedAt is before invokedAt');
   const outcome = members(line['outcome'], 'outcome');
   const status = text(outcome, 'status');
   must(status === 'ok' || status === 'failed' || status === 'unknown', `no such status: ${status}`);
@@ -180,7 +180,7 @@ function time(from: Members, name: string): number {
 
 function integer(from: Members, name: string): number {
   const value = from[name];
-  must(typeof value === 'number' && Number.isSafeInteger(value), `${name} must be a whole number`);
+  must(typeof value === 'number' && Number.isSafeInteger(value), `${name} must be an integer`);
   return value;
 }
 

@@ -16,7 +16,7 @@ import { searchLinearization, type Model, type SearchOptions } from './wgl.js';
 
 /**
  * Whether the operations on files (`updatefile`, reads of one file, reads of the whole map) are linearizable
- * in the sense of Herlihy & Wing 1990; operations on keys are passed over. Exact, for every history, and without
+ * in the sense of Herlihy & Wing 1990; operations on keys are ignored. Exact, for every history, and without
  * search: about `n log n` for `n` operations, plus the number of files per map read.
  *
  * The general problem is NP-complete (Gibbons & Korach, "Testing shared memories", 1997). It is easy here because
@@ -156,7 +156,7 @@ export const keyValueModel: Model<KeyState, KeyOperation> = {
 
 /**
  * Whether the operations on keys are linearizable. Each key is searched by itself, which is exact:
- * linearizability is local (Herlihy & Wing 1990, theorem 1). Operations on files are passed over.
+ * linearizability is local (Herlihy & Wing 1990, theorem 1). Operations on files are ignored.
  *
  * @param options the budget holds for each key
  * @returns the first violation; else ok `unknown` if the budget ran out on some key

@@ -97,7 +97,7 @@ type Cause =
   /** This refusal of the next version must come before it, for that version, if ever written, is too late. */
   | { readonly type: 'refused'; readonly update: AnsweredCall<Update>; readonly next: Moment | undefined };
 
-/** A point in time to be chosen, in the life of the file map. */
+/** A point in time at which the file map changes or is observed. The checker has to choose its value. */
 export interface Moment {
   readonly happening: MomentEvent;
   /** The earliest possible time, as far as is known, and why. */
@@ -118,7 +118,7 @@ export interface Moment {
  * The moments of a history: for each file the write of each version that could have been written, for each
  * snapshot its begin and its end; each with the times that single operations set, and after those it must
  * follow. They are made in an order in which each comes after all it follows, so the earliest times are
- * already passed on when all are made; only refusals are left to `settle`.
+ * already propagated when all are made; only refusals are left to `settle`.
  *
  * The order among moments: the versions of a file follow each other; a snapshot follows the versions it
  * saw and comes before the versions after those. Given that snapshots are sorted, it is enough to link a
@@ -167,7 +167,7 @@ export function momentsOf(claims: FileHistories, snapshots: readonly MapSnapshot
   return moments;
 }
 
-/** Makes a moment no earlier than `time`. Returns whether that is news. */
+/** Makes a moment no earlier than `time`. Returns whether that changed it. */
 function raise(moment: Moment, time: number, cause: Cause): boolean {
   if (time <= moment.earliest) return false;
   moment.earliest = time;

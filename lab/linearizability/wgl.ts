@@ -58,7 +58,7 @@ interface Frame<State> {
  *   free. The search ends when all answered ones are placed.
  * - To have used up more open operations for the same result is no better (`SearchMemory`).
  *
- * Exponential at worst. On a violation `operations` are those under way when the longest order got stuck,
+ * Exponential at worst. On a violation `operations` are those in flight when the longest order got stuck,
  * the stuck one among them, and the last one it had placed, unless the model knows a shorter proof.
  *
  * @returns ok `unknown` when the budget ran out
@@ -112,7 +112,8 @@ export function searchLinearization<State, Op extends Interval>(
       continue;
     }
     steps += 1;
-    if (steps > budgetSteps) return { ok: 'unknown', reason: `no answer within ${budgetSteps} steps` };
+    if (steps > budgetSteps)
+      return { ok: 'unknown', reason: `the search did not finish within ${budgetSteps} steps` };
     const operation = line.at(candidate);
     const [isLegal, next] = model.step(state, operation);
     const nextKey = next === state ? stateKey : model.key(next);

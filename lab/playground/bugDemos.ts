@@ -3,7 +3,7 @@ import type { Script } from './script.js';
 import type { WorldSetup } from './setup.js';
 import type { Flight } from './view.js';
 
-/** A run that brings a bug to light; a cluster without the bug survives it. */
+/** A run that exposes a bug. A cluster without the bug survives it. */
 interface BugDemo {
   /** The run in words. */
   readonly text: string;
@@ -150,7 +150,7 @@ export const recipes: Readonly<Record<string, BugDemo>> = {
       script
         .act(...partition('heal', [0, 1], 5))
         .elect(1)
-        .say('Server 1 leads term 2, and has an entry of term 1 to pass on.')
+        .say('Server 1 leads term 2, and has an entry of term 1 to replicate.')
         .wait(1500);
     },
   },
@@ -181,7 +181,7 @@ export const recipes: Readonly<Record<string, BugDemo>> = {
         .request(0)
         .answered()
         .settled()
-        .say('Server 4 has both writes. The old message with x=1 alone is still under way.')
+        .say('Server 4 has both writes. The old message with x=1 alone is still in flight.')
         .each('release', isAppend)
         .wait(300);
     },
@@ -370,7 +370,7 @@ export const recipes: Readonly<Record<string, BugDemo>> = {
   },
 };
 
-/** @throws Error when the bug has no recipe */
+/** @throws Error when the bug has no demo */
 export function bugDemoFor(bug: string): BugDemo {
   const recipe = recipes[bug];
   if (recipe === undefined) throw new Error(`nothing shows the bug "${bug}"`);

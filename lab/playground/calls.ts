@@ -16,7 +16,7 @@ import type { CallPicture, ClientView } from './view.js';
 /** The one key that clients of a world use. */
 export const KEY = 'x';
 
-/** A call of a client, with what only its book needs to know. */
+/** A client's call, with the details that only the call log needs. */
 export interface ObservedCall extends CallPicture {
   readonly server: NodeId;
   /** A write and its retries have the same number of an operation, as far as the servers can tell. */
@@ -234,7 +234,7 @@ export class CallBook {
   }
 }
 
-/** The clients have letters, as the servers have numbers; the simulator has clients of its own, below 0, that look after it. */
+/** Clients are named by letters, and servers by numbers. The simulator's own probe clients have negative ids. */
 export function clientName(client: number): string {
   return client < 0 ? 'probe' : String.fromCharCode(65 + client);
 }
@@ -252,7 +252,7 @@ export function answerWords({ client, server, kind, label, outcome, text }: Obse
   return `server ${server} tells ${who} that ${news}`;
 }
 
-/** A history that is longer than this is judged no more: the search would take longer than a frame. */
+/** A longer history is not checked, because the search would take longer than a frame. */
 const CALLS_MAX = 120;
 const BUDGET_STEPS = 20_000;
 

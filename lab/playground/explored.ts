@@ -4,12 +4,12 @@ import { brokenRuleOf } from './reasons.js';
 import { Recording, type Frame } from './recording.js';
 import type { Happening, ServerPicture } from './view.js';
 
-/** No time passes in a story of the explorer. Its moves are shown this far apart. */
+/** No time passes in a trace of the model checker. Its moves are shown this far apart. */
 const MOVE_MS = 200;
 
 const nothing: ReadonlySet<string> = new Set();
 
-/** A story of the explorer as the page shows it, with one frame for each move. @param link the one that holds it */
+/** A trace of the model checker as a recording, with one frame for each move. @param link the link that contains it */
 export function recordingOfStory({ pictures, broken }: PicturedStory, link: string): Recording {
   const line = (kind: Happening['kind'], text: string, position: number): Happening => ({
     position,

@@ -42,7 +42,7 @@ async function figureOf(model: PageModel): Promise<string> {
   const { seed, servers, mode } = model.setup;
   const link = await model.link();
   const { replay } = model;
-  const recorded = model.run === undefined ? 'a story of the explorer' : 'a run of the simulator';
+  const recorded = model.run === undefined ? 'a trace of the model checker' : 'a run of the simulator';
   const played = model.isRecorded ? recorded : 'as shipped';
   const rules = mode === 'paper' ? 'as in the paper' : played;
   const caption =

@@ -5,7 +5,7 @@ import { withoutBug, type WorldSetup } from './setup.js';
 import type { Scene } from './view.js';
 import { lineAt, NOTABLE, TURN } from './narration.js';
 
-/** A stretch of a run that is known in advance, and played for its viewer. */
+/** A part of a run that is known in advance and plays automatically, such as a bug demo or a step of a story. */
 export interface Film {
   readonly end: number;
   /** It stops at each of these, and says them in place of the events. */
@@ -38,7 +38,7 @@ export function readingMs(scene: Scene, hasLogs: boolean): number {
   return line.weight === NOTABLE ? GLANCE_MS : 0;
 }
 
-/** The recipe of a bug, played to its end: in servers with the bug, or with the same actions in correct ones. */
+/** Runs the demo of a bug to its end: on servers with the bug, or with the same actions on correct servers. */
 export function filmOf(bug: string, isPlanted: boolean): { history: History; film: Film } {
   const recipe = bugDemoFor(bug);
   const script = new Script(new History({ ...recipe.setup, bug }), true);

@@ -2,7 +2,7 @@ import type { Action } from './actions.js';
 import type { WorldSetup } from './setup.js';
 import { World } from './world.js';
 
-/** One of the futures that were seen. */
+/** One branch of the run. A new branch begins when the user goes back in time and acts differently. */
 export interface Branch {
   readonly id: number;
   /** The one that it left, and where; null for the first. */
@@ -24,7 +24,7 @@ interface Future {
   readonly marks: number[];
 }
 
-/** More futures than anybody keeps apart; the oldest that has no children goes. */
+/** Beyond this number of branches, the oldest branch without children is dropped. */
 const FUTURES_MAX = 24;
 
 /**

@@ -179,7 +179,7 @@ const split: Story = {
     question: 'What keeps the next round from ending alike?',
     answers: [
       'The lowest number is preferred',
-      'Each server draws a new random timeout',
+      'Each server picks a new random timeout',
       'Servers agree on an order',
     ],
     right: 1,

@@ -151,7 +151,7 @@ function toldOf({ kind }: Entry, label: string): string | undefined {
 function labelOf(entry: Entry): string {
   const known = labels.get(entry);
   if (known !== undefined) return known;
-  // To a learner the entry that founds a cluster is one more no-op.
+  // For a student, the bootstrap entry is just another no-op.
   const label = entry.kind === 'cluster' ? 'no-op' : entryLabel(entry);
   const told = label.length > TOLD_CHARS ? `${label.slice(0, TOLD_CHARS)}…` : label;
   labels.set(entry, told);

@@ -25,7 +25,7 @@ function Page(): JSX.Element {
   const isPresenting = settings.isPresenting.value;
   const isBare = isTouring || isPresenting;
   const compares = isCompared(model);
-  // The properties matter where one can break: with a bug, and in the simulator's search.
+  // The properties are shown only where one can be violated: with a bug, and in a run of the simulator.
   const hasLights =
     !compares && replay === undefined && (setup.bug ?? model.run ?? world.violation) !== undefined;
   return (

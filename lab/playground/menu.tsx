@@ -9,7 +9,7 @@ import type { Selection } from './permalink.js';
 import { shareOfPicture } from './ring.js';
 import { messageWords } from './view.js';
 
-const headings = { ask: 'Ask it', harm: 'Harm it', mend: 'Mend' } as const;
+const headings = { ask: 'Ask it', harm: 'Harm it', mend: 'Repair' } as const;
 
 /** Closes the menu, and gives the focus back to its server. */
 export function closeMenu(model: PageModel): void {
@@ -172,7 +172,7 @@ function aboutSelection(model: PageModel, selection: Selection, hasChoices: bool
 
 function aboutMessage({ world }: PageModel, number: number): string {
   const flight = world.flights.find((each) => each.number === number);
-  if (flight === undefined) return 'It is under way no more.';
+  if (flight === undefined) return 'It is no longer in flight.';
   const { message, heldMs, isCopy } = flight;
   const what = messageWords(message).replace(/^the /, '');
   return `${isCopy ? 'Copy of the ' : ''}${what} from ${message.from} to ${message.to}, term ${message.term}${heldMs === null ? '' : ', held'}${detailOf(message)}`;

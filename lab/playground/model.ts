@@ -23,7 +23,7 @@ import { lineAt, type NarrationLine } from './narration.js';
 export const FREE_PLAY: WorldSetup = { seed: 1, servers: 5, mode: 'paper' };
 
 const SLOW_SPEED = 0.1;
-/** Of real servers no messages are seen, which are quicker than an eye. */
+/** Replays of real runs show no messages, so they play at full speed. */
 const REAL_SPEED = 1;
 
 /** The most events in one frame, so that the page answers at any speed. */
@@ -36,7 +36,7 @@ const TEND_SPEED_MAX = 0.5;
 /** The most changes that one step passes over because there is nothing to say about them. */
 const SILENT_STEPS_MAX = 20;
 
-/** A run, and what the page tells about it. */
+/** A run, and the story or bug demo that belongs to it. */
 interface Exhibit {
   readonly history: History | Recording;
   readonly story?: StoryRun | undefined;
@@ -202,7 +202,7 @@ export class PageModel {
   openMoment({ position, actions, selection, story: linked, topic, ...setup }: LinkedMoment): void {
     const told = [tour, ...stories, challenge].find(({ id }) => id === linked?.id);
     if (linked !== undefined && told === undefined)
-      throw new Error(`this link is of the story “${linked.id}”, which this version does not have`);
+      throw new Error(`this link is for the story “${linked.id}”, which this version does not have`);
     const history = new History(setup, actions);
     const story = told && linked && StoryRun.resumed(told, linked, history);
     const film = topic?.isFilm === true ? filmOf(topic.bug, setup.bug !== undefined).film : undefined;
@@ -228,7 +228,7 @@ export class PageModel {
     this.show({ history: recording });
   }
 
-  /** Shows a story of the explorer, at its end. */
+  /** Shows a trace of the model checker, at its end. */
   openRecording(recording: Recording): void {
     this.show({ history: recording });
   }
@@ -358,13 +358,13 @@ export class PageModel {
     this.pause();
   }
 
-  /** Chooses the next message under way, in the order in which they were sent. */
+  /** Chooses the next message in flight, in the order in which they were sent. */
   selectMessage(): void {
     const { flights } = this.world;
     const selection = this.selection.value;
     const last = selection?.kind === 'message' ? selection.number : 0;
     const next = flights.find(({ number }) => number > last) ?? flights[0];
-    if (next === undefined) this.notice.value = 'No message is under way.';
+    if (next === undefined) this.notice.value = 'No message is in flight.';
     else this.selectFlight(next.number);
   }
 
@@ -465,7 +465,7 @@ export class PageModel {
     this.isStepping = false;
   }
 
-  /** In the tour an action gets a moment of its own, so that the screen before it can be gone back to. */
+  /** In the tour an action gets a position of its own, so that the user can go back to the screen before it. */
   private leaveMark(history: History): void {
     const { story } = this;
     if (this.isTouring && story?.markOf(story.done - 1) === history.world.position) history.next();

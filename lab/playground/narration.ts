@@ -4,9 +4,9 @@ import type { Message, NodeId } from '../../src/raft/types.js';
 import { seconds } from '../../src/dashboard/format.js';
 import { reasons, type Reason } from './reasons.js';
 import { TICK_MS } from './setup.js';
-import { listed, messageWords, named, type Flight, type Happening, type Scene } from './view.js';
+import { listedInOrder, messageWords, named, type Flight, type Happening, type Scene } from './view.js';
 
-/** A detail is said only to a reader who steps; at a turning point a film waits until it is read. */
+/** The weights of sentences. A detail is shown only while stepping; at a key event, a film waits for the reader. */
 const DETAIL = 0;
 export const NOTABLE = 1;
 export const TURN = 2;
@@ -26,7 +26,7 @@ export interface NarrationLine {
 
 /** Two sentences of one moment are said together when they fit into this many characters. */
 const LINE_CHARS = 170;
-/** After this time without news the voice says what keeps the cluster quiet. */
+/** After this time without events, the narration explains what keeps the cluster stable. */
 const QUIET_MS = 400;
 /** How far back a sentence is looked for. */
 const HAPPENINGS_MAX = 300;
@@ -108,7 +108,7 @@ function sayingOf(happening: Happening, moment: readonly Happening[]): Saying | 
     const isLast = entry === alike.at(-1)?.entry;
     return isLast ? [text, isOpening ? DETAIL : TURN, holders ?? []] : undefined;
   }
-  // A leader that steps down or stops fails its calls, and is the greater news.
+  // A leader that steps down or stops fails its calls, and is the more important event.
   if (kind === 'answer' && moment.some((other) => other.kind === 'fault' || other.kind === 'newerTerm'))
     return [text, NOTABLE];
   if (server === null || kind === 'call' || kind === 'answer') return [text, TURN];
@@ -126,7 +126,7 @@ function linksSaying(changes: readonly Happening[]): Saying | undefined {
   if (links.length === 1) return [changes[0]?.text ?? '', TURN, [first.from, first.to]];
   const near = links.filter(({ to }) => to === first.to).map(({ from }) => from);
   const far = links.filter(({ from }) => from === first.from).map(({ to }) => to);
-  const state = { cut: 'cut', heal: 'whole again', slow: 'slow', lossy: 'lossy' }[first.kind];
+  const state = { cut: 'cut', heal: 'working again', slow: 'slow', lossy: 'lossy' }[first.kind];
   if (links.length !== 2 * near.length * far.length) return [`${links.length} links are ${state}`, TURN];
   const are = near.length === 1 ? 'is' : 'are';
   if (first.kind === 'cut') return [`${named(near)} ${are} cut off from ${named(far)}`, TURN, near];
@@ -259,7 +259,7 @@ function flightWords(message: Message, to: string): readonly [string, Reason, nu
   const indexes = message.type === 'appendEntries' ? message.entries.map(({ index }) => index) : [];
   const last = indexes.at(-1);
   if (last !== undefined) {
-    const entries = indexes.length > 3 ? `${indexes[0] ?? last} to ${last}` : listed(indexes);
+    const entries = indexes.length > 3 ? `${indexes[0] ?? last} to ${last}` : listedInOrder(indexes);
     return [`sends ${indexes.length === 1 ? 'entry' : 'entries'} ${entries} to ${to}`, reasons.append, last];
   }
   if (message.type === 'heartbeat' || message.type === 'appendEntries')

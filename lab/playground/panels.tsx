@@ -74,7 +74,7 @@ function Why({ line: { reason, happening } }: { line: NarrationLine }): JSX.Elem
   );
 }
 
-/** All that the voice has said, newest first; each line can say why, and leads back to its moment. */
+/** The whole narration, newest first. Each line can show its reason, and links to its moment. */
 export function Events({ model }: { model: PageModel }): JSX.Element {
   const { happenings } = model.world;
   const isOpen = areEventsOpen.value;

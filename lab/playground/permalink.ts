@@ -98,9 +98,9 @@ function numbersOf(selection: Selection): number[] {
 /** @throws Error that says what is wrong with the link */
 export async function readLink(hash: string): Promise<LinkedMoment> {
   if (!hash.startsWith(PREFIX))
-    throw new Error(`this link does not begin with ${PREFIX}: it is of another version`);
+    throw new Error(`this link does not begin with ${PREFIX}: it is from another version`);
   const moment = momentIn(await unpack(hash.slice(PREFIX.length)));
-  if (moment === undefined) throw new Error('this link holds something else than a moment of a run');
+  if (moment === undefined) throw new Error('this link does not contain a moment of a run');
   return moment;
 }
 

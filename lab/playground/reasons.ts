@@ -162,7 +162,7 @@ export const properties: readonly { readonly id: Property; readonly name: string
     },
   ];
 
-/** The rules of the simulator's watch, and the property that each belongs to. */
+/** The rules of the simulator's safety checker, and the property that each belongs to. */
 const propertiesOfRules: Readonly<Record<string, Property>> = {
   'election safety': 'electionSafety',
   'one vote per term': 'electionSafety',

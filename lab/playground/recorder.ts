@@ -83,8 +83,7 @@ class Recorder {
       lifecycle: (id, state) => this.chronicle.lifecycle(id, state),
       faultBegins: (fault) => this.chronicle.note('fault', null, faultWords(fault)),
       faultEnds: (fault) => this.chronicle.note('fault', null, `over: ${faultWords(fault)}`),
-      healed: () =>
-        this.chronicle.note('fault', null, 'all faults end: from now on everything must become well'),
+      healed: () => this.chronicle.note('fault', null, 'all faults end: the cluster must now recover'),
     };
   }
 
@@ -173,7 +172,7 @@ class Recorder {
 /** The most of a value that is shown. */
 const SHOWN_CHARS = 24;
 
-/** An operation of a client of the simulator; `endMs` null: it is under way. */
+/** An operation of a client of the simulator; `endMs` null: it is in flight. */
 function callOf(operation: SimOperation): CallPicture {
   const { id, client, request, invokedAt, returnedAt, outcome } = operation;
   return {

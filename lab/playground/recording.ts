@@ -23,8 +23,8 @@ export interface Frame {
 }
 
 /**
- * A run of the simulator, which the page has played itself; one of real servers, which the chaos monkey has watched; or a
- * story of the explorer, which is all in its link.
+ * A run of the simulator, which the page has executed itself; a run of real servers, which the chaos monkey has
+ * recorded; or a trace of the model checker, which is contained in its link.
  */
 type Origin =
   | { readonly run: LinkedRun }
@@ -66,7 +66,7 @@ export class Recording {
     return 'replay' in origin ? origin.replay : undefined;
   }
 
-  /** The link of a story of the explorer. */
+  /** The link of a trace of the model checker. */
   get link(): string | undefined {
     const { origin } = this.recorded;
     return 'link' in origin ? origin.link : undefined;

@@ -69,7 +69,9 @@ function scaleFor(count: number): number {
   return count <= 3 ? 1.2 : Math.min(1, 5.8 / count);
 }
 
-/** The servers in a ring, the messages between them, and their timers; lit are those that the voice speaks of. */
+/**
+ * The servers in a ring, the messages between them, and their timers. Servers that the narration names are highlighted.
+ */
 export function Ring({ model, line }: { model: PageModel; line: NarrationLine | undefined }): JSX.Element {
   const { world } = model;
   const views = world.views();

@@ -4,6 +4,7 @@ import { bugOf } from '../sim/bugs.js';
 import type { Plan } from '../sim/plan.js';
 import { seconds } from '../../src/dashboard/format.js';
 import { Prose } from '../../src/dashboard/prose.js';
+import { counted } from '../../src/util/format.js';
 import { Button } from './controls.js';
 import { FREE_PLAY, type PageModel } from './model.js';
 
@@ -48,30 +49,30 @@ function Ending({ model }: { model: PageModel }): JSX.Element {
   }
   return (
     <p role="status">
-      ✓ Nothing is broken: when all faults had ended, the servers came to the same state, and one order
-      explains all answers.
+      ✓ Nothing is broken: after all faults had ended, the servers reached the same state, and the clients’
+      history is linearizable.
     </p>
   );
 }
 
 function partsOf({ servers, clients, faults, chaosMs }: Plan): string {
   const parts = [
-    counted(servers, 'server'),
-    counted(clients.length, 'client'),
-    counted(faults.length, 'fault'),
+    countedOrNo(servers, 'server'),
+    countedOrNo(clients.length, 'client'),
+    countedOrNo(faults.length, 'fault'),
   ];
   return `${parts.join(', ')}; faults may happen for ${seconds(chaosMs, 1)}.`;
 }
 
-function counted(count: number, noun: string): string {
-  return `${count === 0 ? 'no' : count} ${noun}${count === 1 ? '' : 's'}`;
+function countedOrNo(count: number, noun: string): string {
+  return count === 0 ? `no ${noun}s` : counted(count, noun);
 }
 
 const signs = { pass: '✓', fail: '✗', unknown: '?' } as const;
 const looks = { pass: 'holds', fail: 'broken', unknown: 'open' } as const;
 const order = ['fail', 'unknown', 'pass'] as const;
 
-/** The story that the chaos monkey played with real servers, and its verdicts: they are about the whole run. */
+/** The scenario that the chaos monkey ran on real servers, and its check results, which apply to the whole run. */
 export function ReplayPanel({ model }: { model: PageModel }): JSX.Element | null {
   const { replay, world, end } = model;
   if (replay === undefined) return null;
@@ -90,7 +91,7 @@ export function ReplayPanel({ model }: { model: PageModel }): JSX.Element | null
         <Button label="To its end" disabled={world.position === end} press={() => model.seek(end)} />
         <Button label="New servers" press={() => model.open({ ...FREE_PLAY, servers: servers.length })} />
       </div>
-      <ul class="lights" aria-label="Verdicts on the whole run">
+      <ul class="lights" aria-label="Check results for the whole run">
         {checks.map(({ name, verdict, summary, operations = [] }) => (
           <li key={name} class={`light ${looks[verdict]}`} title={summary}>
             <span aria-hidden="true">{signs[verdict]}</span> {name}

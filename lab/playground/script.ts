@@ -52,7 +52,7 @@ export class Script {
     return this;
   }
 
-  /** The turn of the story. */
+  /** Adds a caption, at which the film stops. */
   say(text: string): this {
     if (this.isOver) return this;
     this.captions.push({ position: this.world.position, text });
@@ -137,7 +137,7 @@ export class Script {
     return this.act(...partition('cut', side, this.ids.length));
   }
 
-  /** Does something to all messages under way that are of this kind. */
+  /** Does something to all messages in flight that are of this kind. */
   each(kind: 'drop' | 'hold' | 'release' | 'forward', isMeant: (flight: Flight) => boolean): this {
     const numbers = this.world.flights.filter(isMeant).map(({ number }) => number);
     return this.act(...numbers.map((message) => ({ kind, message }) as const));

@@ -103,7 +103,7 @@ function showModal(dialog: HTMLDialogElement | null): void {
 function closeOnChoice({ target, currentTarget }: TargetedMouseEvent<HTMLDialogElement>): void {
   if (target !== currentTarget && !(target instanceof Element && target.closest('button') !== null)) return;
   currentTarget.close();
-  // The event `close` comes later, when another door may be open.
+  // The event `close` comes later, when another dialog may be open.
   door.value = null;
 }
 

@@ -42,7 +42,7 @@ export const stories: readonly Story[] = [
       question: 'All five servers start as followers in term 0. How will the first leader be found?',
       answers: [
         'The server with the lowest number leads',
-        'One is first to lose patience, and asks',
+        'One times out first, and asks for votes',
         'All ask at once',
       ],
       right: 1,

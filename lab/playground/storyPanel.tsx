@@ -202,7 +202,7 @@ function Judgement({
   );
 }
 
-/** A wrong answer may be mended. */
+/** A wrong answer can be corrected. */
 function Question(props: {
   quiz: Quiz;
   lead: string;

@@ -25,7 +25,7 @@ export type StoryStep =
       /** Does the step for its reader, at once or whenever it has not come true; without it time alone is needed. */
       readonly demo?: (world: World, memory: StoryMemory) => readonly Action[];
     }
-  /** Done when the figure is saved; the name is the one that the assignment asks for. The voice says the caption. */
+  /** Done when the figure is saved under the name that the assignment asks for. The narration shows the caption. */
   | { readonly text: string; readonly figure: string; readonly caption?: string };
 
 export interface Quiz {
@@ -42,7 +42,7 @@ export interface Story {
   /** The situation in which it begins, in words, and how it comes about. @default a new cluster */
   readonly about?: string;
   readonly open?: (script: Script) => void;
-  /** Asked before anything happens, and judged at the end. */
+  /** Asked before anything happens, and compared with the outcome at the end. */
   readonly prediction?: Quiz;
   readonly steps: readonly StoryStep[];
   /** The steps from which on these panels are shown. Only the tour begins without them. */

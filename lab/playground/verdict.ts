@@ -1,9 +1,10 @@
 import { majorityOf } from '../../src/raft/config.js';
 import type { NodeId } from '../../src/raft/types.js';
+import { counted } from '../../src/util/format.js';
 
 const numberWords = ['none', 'one', 'two', 'three', 'four'];
 
-/** The part of a server's state that the verdict needs. */
+/** The part of a server's state that the health status needs. */
 interface ServerHealth {
   readonly id: NodeId;
   readonly condition: string;
@@ -28,7 +29,7 @@ export function verdictOn(
   const needed = majorityOf(servers.length);
   const waiting = servers.reduce((sum, { waitingCalls }) => sum + waitingCalls, 0);
   if (running.length < needed) {
-    const calls = waiting === 0 ? '' : `${waiting === 1 ? '1 call waits' : `${waiting} calls wait`}; `;
+    const calls = waiting === 0 ? '' : `${counted(waiting, 'call waits', 'calls wait')}; `;
     const ids = down.map(({ id }) => id).join(', ');
     return {
       word: 'no majority',

@@ -3,8 +3,9 @@ import type { Entry, Message, NodeId, Role } from '../../src/raft/types.js';
 import type { Property } from '../sim/safety.js';
 import type { OnLink } from './actions.js';
 import type { JsonValue } from '../../src/protocol/command.js';
+import { counted, listed } from '../../src/util/format.js';
 
-/** A message under way. */
+/** A message in flight. */
 export interface Flight {
   /** Messages and their copies are numbered in the order in which they were sent. */
   readonly number: number;
@@ -50,8 +51,10 @@ export function isElection({ kind }: Happening): boolean {
   return kind === 'elected';
 }
 
-/** `crashed` is the hook of the assignment, `stopped` has no process, `paused` has one that gets no time,
- * `halted` was ended by the watch over the rules; a real server that does not answer is `silent`. */
+/**
+ * `crashed`: by the assignment's hook. `stopped`: without a process. `paused`: the process is suspended. `halted`:
+ * ended by the safety checker. `silent`: a real server that does not answer.
+ */
 export type ServerCondition = 'running' | 'paused' | 'crashed' | 'stopped' | 'halted' | 'silent';
 
 /** A server at one moment, as it is drawn. */
@@ -151,20 +154,15 @@ const messageNames: Readonly<Record<Message['type'], string>> = {
 /** A message by its kind, for a sentence. */
 export function messageWords(message: Message): string {
   const count = message.type === 'appendEntries' ? message.entries.length : 0;
-  return count === 0
-    ? messageNames[message.type]
-    : `the append of ${count === 1 ? '1 entry' : `${count} entries`}`;
+  return count === 0 ? messageNames[message.type] : `the append of ${counted(count, 'entry', 'entries')}`;
 }
 
 /** `0, 1 and 3` */
-export function listed(numbers: readonly number[]): string {
-  return [...new Set(numbers)]
-    .sort((a, b) => a - b)
-    .join(', ')
-    .replace(/, (\d+)$/, ' and $1');
+export function listedInOrder(numbers: readonly number[]): string {
+  return listed([...new Set(numbers)].sort((a, b) => a - b));
 }
 
 /** `server 2`, `servers 0 and 1` */
 export function named(servers: readonly NodeId[]): string {
-  return `${new Set(servers).size === 1 ? 'server' : 'servers'} ${listed(servers)}`;
+  return `${new Set(servers).size === 1 ? 'server' : 'servers'} ${listedInOrder(servers)}`;
 }

@@ -17,7 +17,7 @@ const COPY_MS = 25;
 
 const untouched = { latencyMinMs: LATENCY_MIN_MS, latencyMaxMs: LATENCY_MAX_MS, tail: 0, tailMs: 0 };
 
-/** A message under way, with what happens at its end. */
+/** A message in flight, with what happens at its end. */
 interface Parcel extends Flight {
   readonly arrive: () => void;
   cancel: () => void;
@@ -60,7 +60,7 @@ export class Wire extends SimNetwork {
     this.losses = random.fork(3);
   }
 
-  /** The messages under way, in the order in which they were sent. */
+  /** The messages in flight, in the order in which they were sent. */
   get flights(): readonly Flight[] {
     return [...this.carried.values()].map(({ number, message, leftMs, arrivesMs, heldMs, isCopy }) => ({
       number,
@@ -102,12 +102,12 @@ export class Wire extends SimNetwork {
         if (this.isCut(from, to)) this.joinLink(from, to);
         this.slowLink(from, to, -SLOW_MS);
         this.lossy.delete(link);
-        return isBroken ? 'is whole again' : undefined;
+        return isBroken ? 'is working again' : undefined;
       }
     }
   }
 
-  /** @returns the message and what was done to it, in words; undefined when it is under way no more */
+  /** @returns the message and what was done to it, in words; undefined when it is no longer in flight */
   touch({ kind, message: number }: OnMessage): { message: Message; words: string } | undefined {
     const flight = this.carried.get(number);
     if (flight === undefined) return undefined;
@@ -155,7 +155,7 @@ export class Wire extends SimNetwork {
     }
   }
 
-  /** Instead of bandwidth it has ways to see and to touch what is under way. */
+  /** Does not model bandwidth, but keeps each message visible and open to manipulation while it is in flight. */
   protected override transfer(
     request: RequestMessage,
     response: ResponseMessage | null,
@@ -166,7 +166,7 @@ export class Wire extends SimNetwork {
     const { from, to } = message;
     const latencyMs =
       LATENCY_MIN_MS + (LATENCY_MAX_MS - LATENCY_MIN_MS) * this.latencies.next() + this.extraMs(from, to);
-    // It is drawn in any case, so that a link that is mended changes no other link.
+    // The random number is always consumed, so that healing one link does not affect any other link.
     const isUnlucky = this.losses.chance(LOSS);
     const leftMs = this.clock.nowMs;
     if (this.isCut(from, to) || (this.isLossy(from, to) && isUnlucky)) this.events.lost(message);

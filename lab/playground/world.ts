@@ -64,7 +64,7 @@ export class World implements Scene {
       (call) => this.callEnded(call),
     );
     const settings = settingsOf(setup, this.calls);
-    const events = this.events();
+    const events = this.serverEvents();
     this.servers = Array.from({ length: setup.servers }, (_, id) => {
       const own = new SimDisk(random.fork(100 + id), diskOf(setup));
       const clockRate = 1 + CLOCK_SKEW * (2 * random.fork(200 + id).next() - 1);
@@ -86,7 +86,7 @@ export class World implements Scene {
         const core = server.process?.node.status.core;
         if (batch.truncateFrom !== null && core?.role === 'leader')
           throw new SafetyViolation('leader append-only', `leader ${server.id} truncates its log`);
-        // The entry that opens a term is handed over before the change of role is reported.
+        // The entry that opens a term is submitted to the disk before the change of role is reported.
         const opensTerm = batch.appended.some(({ kind, term }) => kind !== 'command' && term === core?.term);
         if (core?.role === 'leader' && opensTerm) this.becameLeader(server.id, core.term);
         this.safety.handedOver(server.id, batch);
@@ -118,7 +118,7 @@ export class World implements Scene {
     return this.chronicle.happenings;
   }
 
-  /** The messages that are under way. */
+  /** The messages that are in flight. */
   get flights(): readonly Flight[] {
     return this.network.flights;
   }
@@ -284,7 +284,7 @@ export class World implements Scene {
     if (contradiction !== undefined) this.breaks('linearizability', contradiction);
   }
 
-  private events(): SimServerEvents {
+  private serverEvents(): SimServerEvents {
     return {
       role: (id, role, term) => {
         this.trace.note('role', id, [term], () => role);
@@ -322,7 +322,7 @@ export class World implements Scene {
     if (known === outcome) return;
     throw new SafetyViolation(
       'state machine safety',
-      `server ${id} makes ${JSON.stringify(value)} of entry ${index}, another one ${known}`,
+      `server ${id} computes ${JSON.stringify(value)} from entry ${index}, but another server computed ${known}`,
     );
   }
 

@@ -17,17 +17,17 @@ const RETRY_MS = 100;
 /** Which server a client asks: the one that it believes to be the leader, or any server, which forwards the call. */
 export type ClientRoute = 'straight' | 'routed';
 
-/** How hard a client tries for one operation. */
+/** A client's timeouts and retry policy for one operation. */
 export interface ClientBehaviour {
-  /** How long it waits before it gives up; null: never. */
-  readonly patienceMs: number | null;
+  /** The timeout of the whole operation; null: none. */
+  readonly timeoutMs: number | null;
   readonly attemptsMax: number;
-  /** The probability that its connection breaks, on the way there or back. */
+  /** The probability that the connection breaks during an attempt. */
   readonly breaks: number;
   readonly way: ClientRoute;
-  /** Its time limit for a server that routes to the leader. */
+  /** The timeout that a server applies when it forwards the call to the leader. */
   readonly routedMs: number;
-  /** It hangs up on an attempt after this time, and continues with the next; null: never. */
+  /** The timeout of a single attempt, after which the client disconnects and retries; null: none. */
   readonly attemptMs: number | null;
   /** Whether its first write opens a session, unless that was refused. */
   readonly opensByWrite: boolean;
@@ -35,7 +35,7 @@ export interface ClientBehaviour {
 
 /** Counts of the clients' attempts, for the summary. */
 export interface ClientCounts {
-  /** Attempts at a write that may have been done before. */
+  /** Retries of a write that may already have taken effect. */
   repeats: number;
   /** Writes that were eventually answered although an earlier attempt may have been done. */
   repeatedAndDone: number;
@@ -43,7 +43,7 @@ export interface ClientCounts {
   routed: number;
   /** Sessions that were opened. */
   opened: number;
-  /** Sessions that were found to be forgotten. */
+  /** Calls that failed because their session had expired. */
   expired: number;
 }
 
@@ -93,12 +93,12 @@ export class RepeatedRequest {
 
   run(): void {
     if (isWrite(this.request)) this.numbered = this.sessions?.begin();
-    const { patienceMs } = this.behaviour;
-    if (patienceMs !== null) {
-      this.time.after(patienceMs, () => {
+    const { timeoutMs } = this.behaviour;
+    if (timeoutMs !== null) {
+      this.time.after(timeoutMs, () => {
         if (this.ended) return;
         this.hangUp();
-        this.end({ kind: 'unknown', reason: 'the client lost patience' });
+        this.end({ kind: 'unknown', reason: 'the client timed out' });
       });
     }
     this.attempt();
@@ -134,7 +134,7 @@ export class RepeatedRequest {
     return isWrite(this.request) && this.sessions === undefined ? 'straight' : this.behaviour.way;
   }
 
-  /** The write was not done, even if the opening was: a session that no client uses is forgotten. */
+  /** The write has not been sent yet, even if a session was opened. An unused session is eventually evicted. */
   private takeSession(reply: Reply): void {
     if (this.ended) return;
     const sessionId = 'result' in reply ? sessionIn(reply.result) : undefined;
@@ -232,7 +232,7 @@ export class RepeatedRequest {
       this.time.after(attemptMs, () => {
         if (answered || this.ended) return;
         this.hangUp();
-        lose('the client gave up one attempt');
+        lose('the attempt timed out');
       });
     }
     this.time.after(this.latencyMs(), () => {

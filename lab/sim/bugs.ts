@@ -16,9 +16,9 @@ interface Bug {
   readonly text: string;
   /** The section of the paper that has the rule. */
   readonly section: string;
-  /** The light that turns red. */
+  /** The safety property that the bug violates. */
   readonly light: Property;
-  /** Plants it in a process that has just been made. */
+  /** Injects the bug into a process that has just been created. */
   plant(process: SimProcess, id: NodeId): void;
 }
 
@@ -38,7 +38,7 @@ function inCore(change: (core: Inside) => void): Bug['plant'] {
     Object.defineProperty(node, 'core', {
       get: () => current,
       set: (core: Inside | undefined) => {
-        // A server with a bug would notice by itself that something is wrong; others are to notice.
+        // Disable the core's own invariant checks, so that the external checks detect the bug.
         if (core !== undefined) core.invariants.check = () => undefined;
         if (core !== undefined) change(core);
         current = core;
@@ -47,7 +47,7 @@ function inCore(change: (core: Inside) => void): Bug['plant'] {
   };
 }
 
-/** Lets a message be another one, or something be done, before the core sees it. */
+/** Lets `change` replace a message, or modify the state, before the core receives the message. */
 function onReceive(change: (state: RaftState, message: Message) => Message): Bug['plant'] {
   return inCore((core) => {
     const receive = core.receive.bind(core);
@@ -85,7 +85,7 @@ function judgesLogs(isUpToDate: (log: RaftLog, term: number, index: number) => b
   });
 }
 
-/** Lets answers of one kind leave before the disk has what they promise. */
+/** Sends responses of one type before the state that they acknowledge is durable. */
 function answersAtOnce(type: Message['type']): Bug['plant'] {
   return inCore(({ state }) => {
     const wait = state.sendAfterPersist.bind(state);

@@ -2,7 +2,7 @@
 
 export type Check<T = unknown> = (value: unknown) => value is T;
 
-/** Longer runs, and larger ones, are never drawn. */
+/** No generated run is longer or larger than these limits. */
 const RUN_MS_MAX = 1_000_000;
 export const SERVERS_MAX = 10;
 export const ITEMS_MAX = 10_000;

@@ -7,8 +7,8 @@ import { drawShape, shuffledIds } from './shapes.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 
 /**
- * Conditions that plans may have beside the faults that every plan may have. One under which no cluster could keep all its
- * promises is left out of {@link usualConditions}, and drawn only when it is asked for by name.
+ * Optional conditions that add to the basic faults of a plan. A condition is generated only on request if it is not in
+ * {@link defaultConditions}; that includes those under which no cluster could keep all its guarantees.
  */
 export const allConditions = [
   'liveness',
@@ -66,7 +66,10 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
 
-/** One or two shapes, long enough for the rule on liveness; mostly without anything else, which would only interrupt them. */
+/**
+ * Adds one or two partial partitions that last long enough for the liveness check. Most such plans drop their other
+ * faults, which would only interrupt the check.
+ */
 function withShapes(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3 || random.chance(0.4)) return plan;
   const isAlone = random.chance(0.7);
@@ -106,7 +109,7 @@ function withResets(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** A network that loses nothing and is quick, unless it must stay as it is. */
+/** If `isCalm`, a fast network without loss; otherwise the network unchanged. */
 function calmed(network: NetworkBehaviour, isCalm: boolean): NetworkBehaviour {
   const latencyMaxMs = Math.min(20, network.latencyMaxMs);
   const latencyMinMs = Math.min(latencyMaxMs, network.latencyMinMs);
@@ -162,14 +165,14 @@ function withLargeValues(plan: Plan, random: Prng): Plan {
 /** More would take long to compare. */
 const WRITTEN_CHARS_MAX = 16_000_000;
 
-/** Servers whose disk is replaced: by an empty one, or by an older copy of itself. */
+/** Servers whose disk is replaced by an empty one. */
 function withLostDisks(plan: Plan, random: Prng): Plan {
   return withDiskFaults(plan, random, (when, targets) => ({ ...when, kind: 'wipe', targets }));
 }
 
 /**
- * Older copies of a disk put back, taken while its process ran. Where only servers that are down know what the disk has
- * held since, the loss cannot be noticed: so this is not among the usual conditions.
+ * Rolls a data directory back to a copy that was taken while its process ran. The rollback cannot be detected if only
+ * servers that are down know the directory's later state, so this is not a default condition.
  */
 function withOldCopies(plan: Plan, random: Prng): Plan {
   return withDiskFaults(plan, random, (when, targets) => {
@@ -179,8 +182,9 @@ function withOldCopies(plan: Plan, random: Prng): Plan {
 }
 
 /**
- * Servers that are started elsewhere while their old process lives on, as containers are when their machine is out of
- * reach. When it is back, one of those that find the old process is often cut off from all others.
+ * Duplicate processes: a server is started elsewhere while its old process keeps running, as happens to a container
+ * whose machine is unreachable. When the old process is reachable again, the leader or a server that is routed to the
+ * old process is often isolated too.
  */
 function withTwins(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3 || random.chance(0.3)) return plan;
@@ -204,7 +208,7 @@ function withTwins(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** Servers that get another address, after which the others are started again one by one, quickly or at leisure. */
+/** Servers that move to another address, after which the others are restarted one by one, quickly or slowly. */
 function withMoves(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3) return plan;
   const faults = Array.from({ length: random.between(1, 4) }, (): Fault => {
@@ -221,7 +225,7 @@ function withMoves(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** Leaders that are asked to hand over, at any time; some are killed before, around or after the end of that. */
+/** Leadership transfers at random times. Some leaders are killed before, around or after the end of the transfer. */
 function withHandOvers(plan: Plan, random: Prng): Plan {
   const faults = Array.from({ length: random.between(1, 20) }, (): Fault => {
     const killAfterMs = random.chance(0.6) ? null : random.between(0, random.pick([10, 100, 700]));
@@ -236,7 +240,9 @@ function withHandOvers(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** An upgrade, mostly of all servers, and servers that go back at any time: before, while and after the level rises. */
+/**
+ * A rolling upgrade, usually of all servers, with downgrades before, during and after the rise of the feature level.
+ */
 function withLevels(plan: Plan, random: Prng): Plan {
   const older = shuffledIds(random, plan.servers).slice(0, random.between(0, plan.servers));
   const upgraded = random.chance(0.3) ? older.slice(1) : older;
@@ -290,7 +296,7 @@ function withDiskFaults(
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** How long what the clients of a plan write may occupy its links and disks, beyond what small writes take; in ms. */
+/** The extra time in ms for which the clients' writes may occupy links and disks, compared with small writes. */
 export function carryMs({ network, itemChars, clients, syncMs = [] }: Plan): number {
   const { bytesPerSecond } = network;
   const uploadMs =

@@ -5,12 +5,12 @@ import { Prng } from './prng.js';
 import type { DiskBehaviour } from './simDisk.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 
-/** Values that are fixed instead of drawn. */
+/** Values that are fixed instead of generated. */
 interface PlanLimits {
   readonly servers?: number;
   readonly chaosMs?: number;
   readonly kinds?: readonly FaultKind[];
-  /** Without `kinds`, the seed chooses some of these. @default drawnKinds */
+  /** Without `kinds`, the seed chooses some of these. @default basicFaultKinds */
   readonly kindsToChoose?: readonly FaultKind[];
   /** @default usualConditions */
   readonly conditions?: readonly Condition[];
@@ -21,15 +21,15 @@ const SNAPSHOT_FORK = 9;
 const KEYS_FORK = 10;
 const CONDITIONS_FORK = 11;
 
-/** More sessions than any run has, so none is ever forgotten. */
+/** More sessions than any run has, so none is ever evicted. */
 export const SESSIONS_PLENTY = 50_000;
 
 /** More entries than any log has; unlike Infinity JSON can carry it. */
 const NEVER = Number.MAX_SAFE_INTEGER;
 
 /**
- * Draws a plan. Each seed leaves out some kinds of faults and chooses its own intensities ("swarm testing"):
- * a mixture of everything all the time would hide what a few faults by themselves can do.
+ * Generates a plan. Each seed leaves out some kinds of faults and chooses its own intensities ("swarm testing"),
+ * because a constant mixture of all faults would hide what a few faults can do by themselves.
  */
 export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   const random = new Prng(seed).fork(0);
@@ -61,7 +61,7 @@ export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
   return withConditions(plan, conditions, new Prng(seed).fork(CONDITIONS_FORK));
 }
 
-/** Snapshots are mostly frequent, so that chunks are on their way while everything else happens. */
+/** Snapshots are usually frequent, so that chunks are in flight while other faults happen. */
 function drawSnapshots(random: Prng): SnapshotPlan {
   return {
     entriesMax: random.pick([NEVER, 1, 5, 20, 50]),

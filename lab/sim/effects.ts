@@ -22,7 +22,9 @@ interface Effect {
 interface Session {
   /** Index of the entry that opened it, the name that its client chose, or the name of a single request. */
   readonly id: string;
-  /** The last request: its number, the whole command where the product keeps a fingerprint, and what became of it. */
+  /**
+   * The last request: its sequence number, its whole command (the product keeps only a fingerprint), and its result.
+   */
   readonly sequence: number;
   readonly text: string;
   readonly result: ChangeResult;
@@ -45,7 +47,7 @@ export class Reference {
   level = 0;
   /** The time by which each deleted file was deleted, once the log has told it. */
   readonly deletedBy = new Map<string, number>();
-  /** The last versions of the files that were forgotten. */
+  /** The last versions of the files whose tombstones were purged. */
   readonly forgotten: number[] = [];
   sessions: readonly Session[] = [];
   /** Requests with a name of their own. */
@@ -252,7 +254,10 @@ export class Effects {
     const mark = isEffective ? markOfCommand(entry.command) : undefined;
     if (mark === undefined) return;
     if (this.effective.has(mark))
-      throw new SafetyViolation('a write takes effect once', `${mark} does again in entry ${entry.index}`);
+      throw new SafetyViolation(
+        'a write takes effect once',
+        `${mark} takes effect again in entry ${entry.index}`,
+      );
     this.effective.add(mark);
   }
 }
@@ -269,7 +274,7 @@ export function checkSnapshot(
   if (contentsOf(state) === contentsOf(replayed)) return;
   throw new SafetyViolation(
     'a snapshot is what its entries make',
-    `server ${id} becomes something else at ${covered.length}`,
+    `server ${id} installs a snapshot that differs from the state after entry ${covered.length}`,
   );
 }
 

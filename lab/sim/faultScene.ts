@@ -4,7 +4,7 @@ import type { DiskCopy } from './simDisk.js';
 import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
 
-/** A server by its id, or whichever leads at that moment. */
+/** A server id, or whichever server is the leader at that moment. */
 export type Target = NodeId | 'leader';
 
 /** A fault begins at `atMs` and ends after `forMs`. */
@@ -13,7 +13,7 @@ export interface FaultTimes {
   readonly forMs: number;
 }
 
-/** The cluster as faults act on it. */
+/** The operations on the cluster that faults use. */
 export interface FaultScene {
   readonly servers: readonly SimServer[];
   /** The servers, and after them the old processes of those that were started elsewhere. */
@@ -27,17 +27,17 @@ export interface FaultScene {
   copyDisksAt(atMs: number, fault: FaultTimes): void;
   /** A disk that was copied for this fault. */
   copyFor(fault: FaultTimes, server: SimServer): DiskCopy | undefined;
-  /** Puts a new server, on an empty disk, at the number of this one, whose process lives on at a place of its own. */
+  /** Gives this server's address to a new server on an empty disk. The old process keeps running at another place. */
   replace(server: SimServer): SimServer;
-  /** The opposite: the old process is started again at its number, and the new server is gone. */
+  /** Undoes {@link replace}: the old server is restarted at its address, and the new server is killed. */
   takeBack(old: SimServer, fresh: SimServer): void;
   /**
-   * Leaves one process of each server whose new one the cluster has not admitted: the new one, or the old one where the
-   * cluster could not do without. An old process that was replaced keeps running; one that has replaced the new one in its
-   * turn gets its number back.
+   * Resolves duplicate processes. If the cluster has not promoted the new process, only one process remains: the new
+   * one, or the old one if the cluster cannot afford to lose its disk. If the new one was promoted, the old process
+   * keeps running, unless it has since been promoted again, in which case it gets its address back.
    */
   endTwins(mayLoseDisk: (server: SimServer) => boolean): void;
-  /** Whether an admission, committed or not, has taken the vote from this server's directory. */
+  /** Whether the promotion of another directory, committed or not, has taken the vote from this server's directory. */
   isDisplaced(server: SimServer): boolean;
   /** Does something later; the returned function cancels it. */
   after(delayMs: number, run: () => void): () => void;
@@ -60,7 +60,7 @@ export function healAll(scene: FaultScene): void {
   }
 }
 
-/** No more disks are lost at a time than servers may be missing: otherwise nothing could save what was acknowledged. */
+/** At most a minority of disks may be lost at a time; otherwise no algorithm could keep all acknowledged writes. */
 function mayLoseDisk(scene: FaultScene, server: SimServer): boolean {
   const { servers } = scene;
   const lost = servers.filter((each) => each !== server && !isEstablished(scene, each)).length;
@@ -76,9 +76,9 @@ export function loseDisk(scene: FaultScene, fault: FaultTimes, server: SimServer
 }
 
 /**
- * A server whose machine is out of reach starts elsewhere. Then the old process is back, and some servers find it in
- * place of the new one. At the end all find the new one again, while the old one keeps running beside it; or the old
- * one is started again and stays, and the new one is gone.
+ * Starts a server elsewhere while its machine is unreachable. Then the old process becomes reachable again, and some
+ * servers are routed to it instead of the new one. When the fault ends, either all are routed to the new process while
+ * the old one keeps running, or the old one is restarted and the new one is killed.
  */
 export function startElsewhere(
   scene: FaultScene,
@@ -142,8 +142,8 @@ interface Move {
 }
 
 /**
- * A server of a cluster that has all its voters starts at another address. The others get the new cluster file as they are
- * started again, for this or any other reason; at the end, all of them.
+ * Moves a server to another address, provided that all servers are voters. Each other server reads the new cluster file
+ * when it is restarted, for any reason. When the fault ends, those that still have the old file are restarted.
  */
 export function moveServer(
   scene: FaultScene,
@@ -171,7 +171,7 @@ export function moveServer(
   };
 }
 
-/** A server that failed ends its process; its operator starts it again on the same disk. */
+/** Restarts a server that has failed on the same disk, as an operator would. */
 export function restartFailed(server: SimServer): void {
   server.disk.repair();
   if (server.process?.node.status.lifecycle !== 'failed') return;
@@ -223,7 +223,7 @@ export function slowLinks({ servers, network }: FaultScene, id: NodeId, extraMs:
   return () => slow(-extraMs);
 }
 
-/** Whether a majority may rest on it: its disk was not lost, and the cluster has it among its voters. */
+/** Whether the server counts towards a majority: its disk was not lost, and it is a voter. */
 function isEstablished(scene: FaultScene, server: SimServer): boolean {
   return !server.isLost && server.disk.durableStanding === 'voter' && !scene.isDisplaced(server);
 }

@@ -1,5 +1,6 @@
-// The faults of the simulator. A new one is one entry of `definitions`; its type and the check of links follow from it.
+// The faults of the simulator. To add one, add an entry to `definitions`; its type and its validation follow from that.
 import type { NodeId } from '../../src/raft/types.js';
+import { counted } from '../../src/util/format.js';
 import { either, isFlag, isNull, listOf, ms, objectWith, SERVERS_MAX, whole, type Check } from './checks.js';
 import {
   cutLinks,
@@ -20,9 +21,9 @@ import { passesIn, shuffledIds, type Shape } from './shapes.js';
 
 /** Everything that the simulator knows about one kind of fault. */
 interface Definition<Members> {
-  /** Its members beside kind and times, each with the check for a plan from a link or a file. */
+  /** The fault's parameters besides kind and times, each with the validator for plans from a link or a file. */
   readonly members: { readonly [Name in keyof Members]: Check<Members[Name]> };
-  /** With this, any plan may have the fault. Without it, only a condition draws it: see conditions.ts. */
+  /** Generates random parameters. A fault without this function occurs only under a condition: see conditions.ts. */
   readonly draw?: (random: Prng, servers: number) => NoInfer<Members>;
   /** Called before the run, for a fault that needs something from the time before it begins. */
   readonly prepare?: (scene: FaultScene, fault: Members & FaultTimes) => void;
@@ -51,7 +52,10 @@ const directions = listOf(serverIds) as Check<readonly (readonly [from: number, 
 
 const moveWay = (value: unknown): value is (typeof moveWays)[number] => moveWays.some((way) => way === value);
 
-/** Kinds with a `draw` are drawn in this order: one more, or another order, changes the plan of every seed. */
+/**
+ * Plans are generated from the kinds with `generate`, in this order: adding or reordering one changes every seed's
+ * plan.
+ */
 const definitions = {
   crash: define({
     members: { targets },
@@ -139,7 +143,7 @@ const definitions = {
         scene,
         (from, to) => from !== over && to !== over && side.includes(from) !== side.includes(to),
       ),
-    words: ({ side, over }) => `${namesOf(side)} and the others reach each other over server ${over} alone`,
+    words: ({ side, over }) => `${namesOf(side)} and the others reach each other only through server ${over}`,
   }),
 
   isolate: define({
@@ -171,17 +175,17 @@ const definitions = {
     words: ({ targets, extraMs }) => `the links of ${namesOf(targets)} are slower by ${extraMs} ms`,
   }),
 
-  // The next five are the shapes of shapes.ts.
+  // The next five are the partial partitions of shapes.ts.
   chain: define({
     members: places,
     begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'chain' }),
-    words: ({ order }) => `servers reach their neighbours alone, in a chain ${order.join('–')}`,
+    words: ({ order }) => `servers reach only their neighbours, in a chain ${order.join('–')}`,
   }),
 
   ring: define({
     members: places,
     begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'ring' }),
-    words: ({ order }) => `servers reach their neighbours alone, in a ring ${order.join('–')}`,
+    words: ({ order }) => `servers reach only their neighbours, in a ring ${order.join('–')}`,
   }),
 
   star: define({
@@ -193,13 +197,13 @@ const definitions = {
   bridges: define({
     members: { ...places, group: serverId, over: serverId },
     begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'bridges' }),
-    words: ({ over }) => `two groups reach each other over ${over === 1 ? 'one server' : `${over} servers`}`,
+    words: ({ over }) => `two groups reach each other only through ${counted(over, 'server')}`,
   }),
 
   oneWay: define({
     members: { ...places, closed: directions },
     begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'oneWay' }),
-    words: () => 'some links pass messages in one direction alone',
+    words: () => 'some links pass messages in one direction only',
   }),
 
   /** The process is killed, and comes back on an empty disk. */
@@ -221,29 +225,28 @@ const definitions = {
     members: { targets, agoMs: ms },
     prepare: (scene, fault) => scene.copyDisksAt(fault.atMs - fault.agoMs, fault),
     begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
-    words: ({ targets, agoMs }) =>
-      `the disk of ${namesOf(targets)} is put back to what it was ${agoMs} ms before`,
+    words: ({ targets, agoMs }) => `the disk of ${namesOf(targets)} is rolled back by ${agoMs} ms`,
   }),
 
   /**
-   * The machine is out of reach, and the server is started elsewhere on an empty disk. After `awayMs` the old process is back,
-   * and the `misled` servers find it in place of the new one. In the end all find the new one again, or (`isOldKept`) the old
-   * process is started again and the new one is gone.
+   * A duplicate process. The machine is unreachable, and the server is started elsewhere on an empty disk. After
+   * `awayMs` the old process is reachable again, and the `misled` servers are routed to it instead of the new one. In
+   * the end all are routed to the new one, or (`isOldKept`) the old process is restarted and the new one is killed.
    */
   twin: define({
     members: { targets, awayMs: ms, misled: serverIds, isOldKept: isFlag },
     begin: (scene, fault) => onEach(scene, fault.targets, (server) => startElsewhere(scene, fault, server)),
-    words: ({ targets }) => `${namesOf(targets)} is out of reach, and started elsewhere on an empty disk`,
+    words: ({ targets }) => `${namesOf(targets)} is unreachable, and is started elsewhere on an empty disk`,
   }),
 
-  /** Until they are started again, the others have another list of servers, and look for it at its old address. */
+  /** Until they are restarted, the other servers keep the old peer list, and so use the old address. */
   move: define({
     members: { targets, way: moveWay, joins: isFlag, order: serverIds, everyMs: ms },
     begin: (scene, fault) => onEach(scene, fault.targets, (server) => moveServer(scene, fault, server)),
-    words: ({ targets }) => `${namesOf(targets)} moves to another address, and the others are started again`,
+    words: ({ targets }) => `${namesOf(targets)} moves to another address, and the others are restarted`,
   }),
 
-  /** The leader is asked to hand over to the server `to`, or to any; its process may be killed a little later. */
+  /** A leadership transfer to the server `to`, or to any server. The old leader may be killed a little later. */
   handOver: define({
     members: { to: serverIdOrNull, killAfterMs: msOrNull },
     begin: (scene, { to, killAfterMs }) =>
@@ -254,10 +257,11 @@ const definitions = {
         scene.after(killAfterMs, () => server.kill());
         return () => server.start();
       }),
-    words: ({ killAfterMs }) => `the leader hands over${killAfterMs === null ? '' : ', and is killed'}`,
+    words: ({ killAfterMs }) =>
+      `the leader transfers its leadership${killAfterMs === null ? '' : ', and is killed'}`,
   }),
 
-  /** The process is killed, and comes back with the older program or the newer one. */
+  /** The process is killed, and restarts with the older or the newer version. */
   changeProgram: define({
     members: { targets, isOlder: isFlag },
     begin: (scene, { targets, isOlder }) =>
@@ -297,7 +301,8 @@ export function faultWords(fault: Fault): string {
 /** @param kind one of {@link drawnKinds} */
 export function drawFault(random: Prng, servers: number, kind: FaultKind, times: FaultTimes): Fault {
   const { draw } = definitions[kind];
-  if (draw === undefined) throw new Error(`the fault ${kind} has no draw of its own: a condition draws it`);
+  if (draw === undefined)
+    throw new Error(`the fault ${kind} has no generator: only a condition generates it`);
   return { ...times, kind, ...draw(random, servers) } as Fault;
 }
 

@@ -7,16 +7,20 @@ export function exitOnBadUsage({ exitCode }: CommanderError): never {
   process.exit(exitCode === 0 ? 0 : 2);
 }
 
-/** Reads the value of a command line flag that counts something. @throws InvalidArgumentError */
+/** Parses a flag value that must be a non-negative integer. @throws InvalidArgumentError */
 export function wholeNumber(text: string): number {
   const number = Number(text);
-  if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Write a whole number.');
+  if (!Number.isSafeInteger(number) || number < 0)
+    throw new InvalidArgumentError('Expected a non-negative integer.');
   return number;
 }
 
 /** The flag of the simulator and of the scenarios. */
 export function conditionsFlag(): Option {
-  return new Option('--with <conditions>', 'conditions to draw from, with commas between them, or "all"')
+  return new Option(
+    '--with <conditions>',
+    'optional faults and checks to enable, as a comma-separated list, or "all"',
+  )
     .argParser(conditionsNamed)
     .default(usualConditions, usualConditions.join());
 }

@@ -12,16 +12,16 @@ import { isWrite, markOf, type RequestOutcome, type SimOperation } from './reque
 import { SafetyViolation } from './safety.js';
 import { withoutPadding } from './simClient.js';
 
-/** `searched`: on some key the order of the log did not explain what was seen, but another order does. */
+/** `searched`: for some key the log order was not a valid linearization, but a search found another order that is. */
 export type Judgement = 'linearizable' | 'searched';
 
-/** Steps of the search on a key that the order of the log does not explain. */
+/** The search budget for a key on which the log order is not a valid linearization. */
 const BUDGET_STEPS = 100_000;
 
 /**
- * Judges what the clients saw: their history must be linearizable. That covers the version rule, what is under each
- * key, and that outcomes were reported honestly: what was reported as failed is never seen, what was acknowledged is
- * never missing. A key that neither the order of the log nor any other that was found explains counts as violated.
+ * Checks that the clients' history is linearizable. That covers the version rule, the value of each key, and the
+ * reported outcomes: a write that was reported as failed is never seen, and an acknowledged one is never missing. A key
+ * counts as a violation if neither the log order nor the search yields a linearization.
  *
  * @param effects the marks of the writes that took effect, in the order of the log
  * @throws SafetyViolation with the operations that show it

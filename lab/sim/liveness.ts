@@ -5,7 +5,9 @@ import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
 
-/** Conditions between servers, and what is promised to a majority that has them all the time. */
+/**
+ * A quality of links and disks, and the deadlines that apply to a majority which has that quality without interruption.
+ */
 interface Grade {
   readonly name: string;
   /** The longest time that a message takes in one direction. */
@@ -48,20 +50,20 @@ const grades: readonly Grade[] = [
   },
 ];
 
-const LOOK_EVERY_MS = 100;
-/** The time between two writes that are tried where no client writes. */
+const CHECK_EVERY_MS = 100;
+/** The interval between probe writes while no client writes. */
 const PROBE_EVERY_MS = 2_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** How much was judged, for the summary. */
+/** How much was checked, for the summary. */
 export interface LivenessCounts {
-  /** Time in which a majority was connected for long enough to be held to the rule. */
+  /** The time during which a majority had been connected long enough for a deadline to apply. */
   connectedMs: number;
-  /** Writes that were tried where no client wrote. */
+  /** Probe writes, which are sent while no client writes. */
   probes: number;
 }
 
-/** The cluster under watch. */
+/** The cluster that is checked. */
 interface LivenessScene {
   readonly servers: readonly SimServer[];
   /** These and the old processes of servers that were started elsewhere. */
@@ -79,7 +81,8 @@ interface LivenessScene {
  */
 export class Liveness {
   /**
-   * Since when, by grade, and by pair of servers as `a * count + b`; the pair of a server with itself is its being up.
+   * Since when each pair of servers has been connected, indexed by grade and by `a * count + b`. The pair of a server
+   * with itself holds since when that server has been up.
    */
   private readonly since: number[][];
   /** The pairs within each smallest majority. */
@@ -94,8 +97,8 @@ export class Liveness {
   readonly counts: LivenessCounts = { connectedMs: 0, probes: 0 };
 
   /**
-   * @param probe has a fresh entry proposed at this server
-   * @param extraMs added to the time for a write, where what is written takes long to carry
+   * @param probe proposes a new entry at this server
+   * @param extraMs added to the commit deadline if values take long to transfer
    */
   constructor(
     private readonly scene: LivenessScene,
@@ -109,7 +112,7 @@ export class Liveness {
     this.majorities = smallestMajorities(count).map((members) => pairsWithin(members, count));
   }
 
-  /** Begins to judge, from now on. */
+  /** Starts checking. */
   start(): void {
     this.ledMs = this.committedMs = this.time.nowMs;
     this.isJudging = true;
@@ -147,7 +150,7 @@ export class Liveness {
   }
 
   private lookAgain(): void {
-    this.time.after(LOOK_EVERY_MS, () => {
+    this.time.after(CHECK_EVERY_MS, () => {
       if (!this.isJudging) return;
       this.look();
       this.lookAgain();
@@ -156,13 +159,13 @@ export class Liveness {
 
   private look(): void {
     const { nowMs } = this.time;
-    // A server that catches up does so quietly.
+    // No event reports that a server has caught up, so poll for it.
     if (this.awaitsMembers) this.changed();
     const leader = this.servingLeader();
     if (leader !== undefined) this.ledMs = nowMs;
     if (this.hasCommitted()) this.committedMs = nowMs;
     if (grades.some(({ leaderWithinMs }, g) => nowMs - (this.connectedSince[g] ?? NEVER) > leaderWithinMs))
-      this.counts.connectedMs += LOOK_EVERY_MS;
+      this.counts.connectedMs += CHECK_EVERY_MS;
     grades.forEach((grade, g) => {
       const since = this.connectedSince[g] ?? NEVER;
       this.require(nowMs - Math.max(since, this.ledMs) <= grade.leaderWithinMs, LEADS, grade, since);
@@ -221,10 +224,10 @@ export class Liveness {
 
   private require(holds: boolean, rule: string, { name }: Grade, since: number): void {
     if (holds) return;
-    const last = `last led ${this.ledMs.toFixed(0)} ms, last write committed ${this.committedMs.toFixed(0)} ms`;
+    const last = `last leader seen at ${this.ledMs.toFixed(0)} ms, last commit at ${this.committedMs.toFixed(0)} ms`;
     throw new SafetyViolation(
       rule,
-      `a majority has had ${name} connections since ${since.toFixed(0)} ms; ${last}; now ${this.time.nowMs.toFixed(0)} ms`,
+      `a majority has been connected at grade "${name}" since ${since.toFixed(0)} ms; ${last}; now ${this.time.nowMs.toFixed(0)} ms`,
     );
   }
 }

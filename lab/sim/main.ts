@@ -7,6 +7,7 @@ import { raftPage } from '../../src/config/builtFiles.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord, toolCommand } from '../../src/config/ownCommand.js';
 import { decodeText } from '../../src/config/savedText.js';
+import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
 import { judgeHistory } from './judge.js';
 import { drawPlan } from './drawPlan.js';
@@ -40,19 +41,22 @@ const HOUR_MS = 3_600_000;
 Error.stackTraceLimit = 1;
 
 const program = new Command('sim')
-  .description('run the production code in simulated clusters, under faults drawn from a seed')
-  .addHelpText('after', '\n`surfstore sim --open LINK` plays a link of raft.html.')
+  .description('deterministic simulation: run the production code in simulated clusters under random faults')
+  .addHelpText('after', '\n`surfstore sim --open LINK` replays a link to raft.html.')
   .option('--seeds <n>', 'how many seeds to run', wholeNumber, 1000)
   .option('--seed <n>', 'the first seed', wholeNumber, 1)
   .option('--hours <n>', 'stop after this many simulated cluster-hours', Number)
-  .option('--servers <n>', 'size of every cluster instead of a drawn one', wholeNumber)
+  .option('--servers <n>', 'the size of every cluster (default: random)', wholeNumber)
   .addOption(conditionsFlag())
-  .option('--bug <id>', 'plant one of the bugs of raft.html in every server', bugNamed)
-  .option('--plan <file>', 'run the plan in this file instead of drawing one')
+  .option('--bug <id>', 'inject one of the bugs that raft.html demonstrates into every server', bugNamed)
+  .option(
+    '--plan <file>',
+    'run the plan (cluster, clients and faults) in this JSON file instead of a random one',
+  )
   .option('--trace', 'print every event')
-  .option('--hashes', 'print the hash over all events of each seed, to compare two builds')
+  .option('--hashes', "print a hash of each seed's events, to compare two builds")
   .addOption(new Option('--shrink', 'the default').default(true).hideHelp())
-  .option('--no-shrink', 'when a run fails, do not look for a smaller plan that fails, too')
+  .option('--no-shrink', 'when a run fails, do not search for a smaller plan that also fails')
   .option('--keep-going', 'continue after a run that failed')
   .exitOverride(exitOnBadUsage);
 const flags = expandHomePaths(program).parse().opts<Flags>();
@@ -93,7 +97,7 @@ async function runSeed(seed: number): Promise<RunResult> {
   if (result.violation !== null || seed % TWICE_EVERY !== 0) return result;
   const again = await runPlan(plan, watched);
   if (again.traceHash === result.traceHash) return result;
-  const message = `the same seed gave two traces: ${result.traceHash} and ${again.traceHash}`;
+  const message = `the same seed produced two different traces: ${result.traceHash} and ${again.traceHash}`;
   return { ...result, violation: { rule: 'determinism', message, lastEvents: [] } };
 }
 
@@ -106,7 +110,7 @@ async function replay(file: string): Promise<number> {
     return 1;
   }
   if (!isPlan(plan)) {
-    process.stderr.write(`${file} holds no plan of a run\n`);
+    process.stderr.write(`${file} does not contain a valid plan\n`);
     return 2;
   }
   const result = await runPlan(plan, withTrace());
@@ -119,14 +123,14 @@ async function replay(file: string): Promise<number> {
   return 1;
 }
 
-/** Says what broke, and how to see it again. */
+/** Prints the violation, and the command that reproduces it. */
 async function report(failed: RunResult): Promise<void> {
   const { seed } = failed.plan;
   const conditions = flags.with.length === 0 ? '' : ` --with ${flags.with.join(',')}`;
   const servers = flags.servers === undefined ? '' : ` --servers ${flags.servers}`;
   const planted = bug === undefined ? '' : ` --bug ${bug}`;
   process.stdout.write(
-    `seed ${seed} failed; see it again with: ${self} --seed ${seed} --seeds 1${servers}${conditions}${planted} --trace\n`,
+    `seed ${seed} failed; reproduce with: ${self} --seed ${seed} --seeds 1${servers}${conditions}${planted} --trace\n`,
   );
   if (!flags.shrink) {
     print(failed);
@@ -140,7 +144,7 @@ async function report(failed: RunResult): Promise<void> {
   const { faults, clients } = smallest.plan;
   const operations = smallest.operations.length;
   process.stdout.write(
-    `shrunk to ${faults.length} faults, ${clients.length} clients, ${operations} operations; see it again with: ${self} --plan ${shellWord(file)}${planted} --trace\n`,
+    `shrunk to ${counted(faults.length, 'fault')}, ${counted(clients.length, 'client')}, ${counted(operations, 'operation')}; reproduce with: ${self} --plan ${shellWord(file)}${planted} --trace\n`,
   );
   await printLink(smallest);
 }
@@ -155,7 +159,7 @@ function print({ violation }: RunResult): void {
 /** The whole run is in the link. */
 async function printLink({ plan }: RunResult): Promise<void> {
   const link = await linkToRun({ plan, bug });
-  process.stdout.write(`or look at it in a browser: ${raftPage.href}${link}\n`);
+  process.stdout.write(`or view it in a browser: ${raftPage.href}${link}\n`);
 }
 
 function withTrace(): RunOptions {

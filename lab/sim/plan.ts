@@ -7,11 +7,11 @@ export interface ClientPlan {
   readonly operations: number;
   readonly thinkMinMs: number;
   readonly thinkMaxMs: number;
-  /** How long it waits before it hangs up; null: never. */
+  /** The timeout of an operation; null: none. */
   readonly patienceMs: number | null;
   readonly reads: number;
   readonly wrongVersions: number;
-  /** Its connection breaks, on the way there or back. */
+  /** The probability that the connection breaks during an attempt. */
   readonly breaks: number;
   /** Operations on keys; the others are on files. */
   readonly keyed: number;
@@ -21,7 +21,7 @@ export interface ClientPlan {
   readonly deletes?: number;
   /** The share of calls that go to any server, which forwards them; the others go to the leader. */
   readonly routed: number;
-  /** Its time limit for a server that routes to the leader. */
+  /** The timeout that a server applies when it forwards the call to the leader. */
   readonly routedMs: number;
   /** Whether it numbers its writes, so that it may repeat them. */
   readonly isNumbered: boolean;
@@ -42,7 +42,10 @@ export interface SnapshotPlan {
   readonly tailEntriesMax: number;
 }
 
-/** Everything that is decided before a run; with the seed of the draws during it, it determines the run. */
+/**
+ * Everything that is decided before a run. A plan determines its run completely. Its property names are a format: they
+ * occur in `--plan` files and in links to the Raft page.
+ */
 export interface Plan {
   readonly seed: number;
   readonly servers: number;
@@ -50,9 +53,9 @@ export interface Plan {
   readonly chaosMs: number;
   readonly network: NetworkBehaviour;
   readonly disk: DiskBehaviour;
-  /** By server: what each write on its disk takes beyond that, from the beginning to the end. @default nothing */
+  /** The extra latency of every disk write throughout the run, by server. @default none */
   readonly syncMs?: readonly number[];
-  /** Whether a majority that is connected must have a leader and commit while faults last. @default false */
+  /** Whether liveness is checked: a connected majority must have a leader and commit during faults. @default false */
   readonly isLivenessJudged?: boolean;
   /** Clocks run at 1 plus or minus this. */
   readonly clockSkew: number;
@@ -67,7 +70,7 @@ export interface Plan {
   readonly waitingCallsMax: number;
   /** Ticks after its start in which a server does not vote, for servers that may lose their disks; 0 by default. */
   readonly voteDelayTicks?: number;
-  /** The servers that begin with the older program, and `--level-after` of the newer one. @default there are no levels */
+  /** The servers that begin with the older version, and `--level-after` of the newer one. @default no feature levels */
   readonly levels?: { readonly older: readonly number[]; readonly afterMs: number };
   readonly snapshots: SnapshotPlan;
   readonly clients: readonly ClientPlan[];

@@ -14,7 +14,7 @@ export class Prng {
     return ((bits ^ (bits >>> 14)) >>> 0) / 2 ** 32;
   }
 
-  /** A whole number from `least` to `most`, both included. */
+  /** An integer from `least` to `most`, inclusive. */
   between(least: number, most: number): number {
     return least + Math.floor(this.next() * (most - least + 1));
   }
@@ -29,7 +29,7 @@ export class Prng {
     return item;
   }
 
-  /** The items in a drawn order. */
+  /** The items in random order. */
   shuffle<T>(items: readonly T[]): T[] {
     const shuffled = [...items];
     for (let last = shuffled.length - 1; last > 0; last -= 1) {
@@ -40,7 +40,7 @@ export class Prng {
   }
 
   /**
-   * An independent source for one part of a run, so that a change in one part does not shift the draws of the others.
+   * An independent stream for one part of a run, so that a change in one part does not shift the numbers of the others.
    */
   fork(label: number): Prng {
     return new Prng(Math.imul(this.seed ^ 0x9e3779b9, 0x85ebca6b) ^ Math.imul(label + 1, 0xc2b2ae35));

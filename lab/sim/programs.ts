@@ -1,4 +1,4 @@
-// The programs in a rolling upgrade: this version, and a model of release 0.2.
+// The versions in a rolling upgrade: this version, and a model of release 0.2.
 import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import { RaftNode } from '../../src/node/raftNode.js';
@@ -8,10 +8,11 @@ import { LevelledNode } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
 import { levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
 
-/** A program, as far as versions differ. */
+/** The parts of a server that differ between versions. */
 export interface Program {
   readonly state: ServiceState;
   node(options: RaftNodeOptions<CommandResult>): RaftNode<CommandResult>;
@@ -54,19 +55,19 @@ export function olderProgram(sessionsMax: number): Program {
   return { state: new OlderState(sessionsMax), node: (options) => new OlderNode(options) };
 }
 
-/** Whether the older program refuses a directory with this log. */
+/** Whether the previous version refuses a directory with this log. */
 export function needsNewerProgram(log: readonly Entry[]): boolean {
   return log.some(({ command }) => levelIn(command) > 0);
 }
 
-/** It knows no request that opens its own session. */
+/** The previous version's state machine, which does not support requests that open their own session. */
 class OlderState extends ServiceState {
   override apply(entry: Entry): CommandResult {
     return super.apply({ ...entry, command: withoutOpening(entry.command) });
   }
 }
 
-/** It reports no level, and can read neither the entry that raises one nor a snapshot that has one. */
+/** The previous version's node. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
 class OlderNode extends RaftNode<CommandResult> {
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     return super.propose(withoutOpening(command), replyAfter);
@@ -100,7 +101,7 @@ export class LevelReports {
     if (silent.length === 0) return undefined;
     return new SafetyViolation(
       'the level waits for all servers',
-      `server ${leader} raises it without a word from server ${silent.join(', ')}`,
+      `server ${leader} raises the feature level before server ${listed(silent)} reported support for it`,
     );
   }
 }

@@ -103,7 +103,7 @@ function listing(files: ReturnType<ServiceState['files']['list']>): FileMap {
   );
 }
 
-/** One operation of a client; `returnedAt` is null while it is under way. Times in simulated milliseconds. */
+/** One operation of a client; `returnedAt` is null while it is in flight. Times in simulated milliseconds. */
 export interface SimOperation {
   readonly id: number;
   readonly client: number;

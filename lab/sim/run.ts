@@ -39,7 +39,7 @@ export interface RunResult {
   readonly clientCounts: ClientCounts;
   readonly livenessCounts: LivenessCounts;
   readonly operations: readonly SimOperation[];
-  /** The judge's verdict; null when it was not asked, or found a violation. */
+  /** The result of the history check; null if the check did not run, or found a violation. */
   readonly judgement: Judgement | null;
 }
 
@@ -47,11 +47,13 @@ export interface RunResult {
 export interface RunOptions {
   /** Called with every event as a line; slows the run down. */
   readonly onTraceLine?: (line: string) => void;
-  /** The judge of what the clients saw, given the writes that took effect in their order; throws SafetyViolation. */
+  /** Checks the clients' history, given the writes that took effect in log order. @throws SafetyViolation */
   readonly judge: (operations: readonly SimOperation[], effects: readonly string[]) => Judgement;
   /** A bug that is planted in all servers, by its id. @default none */
   readonly bug?: string | undefined;
-  /** Called before the servers start, with the run that it is; what it returns is called after every event, and awaited. */
+  /**
+   * Called with the run before the servers start. The function that it returns is called and awaited after every event.
+   */
   readonly record?: (run: Run) => () => Promise<void> | undefined;
   /** Called before the servers start; a test of the checkers breaks something here. */
   readonly prepare?: (cluster: SimCluster) => void;
@@ -64,12 +66,12 @@ const PROBE_CLIENT = -1;
 /** Probes while faults last carry this client number and those below it. */
 const FIRST_PROBER = -10;
 const NOT_JUDGED: LivenessCounts = { connectedMs: 0, probes: 0 };
-/** Reads every key when all is quiet. */
+/** The client that reads every key at the end. */
 const LAST_READER = -2;
 
 /**
- * Runs a plan: chaos with safety checked after every event, then healing, after which the cluster must be as good as
- * new, and finally the judgement of what the clients saw.
+ * Runs a plan in three phases: faults, with safety checked after every event; healing, after which the cluster must
+ * recover fully; and the check of the clients' history.
  */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResult> {
   const time = new VirtualTime();
@@ -104,7 +106,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
   };
 }
 
-/** A client that does what it is told and no more. */
+/** A client that performs only the operations that it is given, without timeouts or broken connections. */
 const steadfast: ClientPlan = {
   operations: 0,
   thinkMinMs: 0,
@@ -124,7 +126,7 @@ const steadfast: ClientPlan = {
 
 /** Awaiting this lets the continuations of settled promises run, one link of a chain at a time. */
 const settled = Promise.resolve();
-/** From the log to the client by way of a router the chain has fewer links. */
+/** More links than the longest promise chain, which leads from the log through a router to the client. */
 const LINKS_MAX = 10;
 
 /** A cluster with its clients, and the steps that a run is made of. */
@@ -184,7 +186,7 @@ export class Run {
     await this.advance(this.plan.chaosMs);
   }
 
-  /** All faults end; then everything that was promised for good times must come true in time. */
+  /** Ends all faults, and checks that the cluster recovers within the deadlines. */
   async healing(): Promise<void> {
     this.cluster.heal();
     for (const client of this.clients) client.stop();
@@ -278,7 +280,7 @@ export class Run {
     });
   }
 
-  /** Lets the judge know the final value of every key. */
+  /** Adds a read of every key's final value to the history. */
   private readAllKeys(): void {
     const state = this.cluster.servers[0]?.process?.state;
     if (state === undefined) return;
@@ -298,7 +300,7 @@ export class Run {
     const endsAt = this.time.nowMs + withinMs;
     while (!holds()) {
       if (this.time.nowMs >= endsAt)
-        throw new SafetyViolation(rule, `not so ${Math.round(withinMs)} ms later`);
+        throw new SafetyViolation(rule, `still not satisfied after ${Math.round(withinMs)} ms`);
       await this.advance(Math.min(endsAt, this.time.nowMs + 50));
     }
   }

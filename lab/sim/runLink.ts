@@ -17,19 +17,19 @@ import { isFault } from './faults.js';
 import type { Plan } from './plan.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
 
-/** A run that can be seen again: its plan is all that decides it, beside the bug that is planted in the servers. */
+/** A reproducible run, which is determined by its plan and by the bug that is injected into the servers. */
 export interface LinkedRun {
   readonly plan: Plan;
   /** A bug that all servers have, by its id. @default none */
   readonly bug?: string | undefined;
-  /** The picture that is shown. @default the last one */
+  /** The frame that is shown. @default the last one */
   readonly position?: number;
 }
 
 /** The beginning of a link to a run, which distinguishes it from other links. */
 export const RUN_PREFIX = '#s1.';
 
-/** The part of an address after `#` with which the page that runs Raft opens this run. */
+/** The URL fragment with which the Raft page opens this run. */
 export async function linkToRun({ plan, bug, position }: LinkedRun): Promise<string> {
   return RUN_PREFIX + (await pack([plan, bug ?? '', ...(position === undefined ? [] : [position])]));
 }
@@ -40,7 +40,7 @@ export async function readRunLink(hash: string): Promise<LinkedRun> {
   const [value, id, position] = Array.isArray(parsed) ? (parsed as unknown[]) : [];
   const bug = bugs.find((each) => each.id === id)?.id;
   if (!isPlan(value) || (bug === undefined && id !== '') || !optional(whole(0, POSITION_MAX))(position))
-    throw new Error('this link holds something else than a run of the simulator');
+    throw new Error('this link does not contain a run of the simulator');
   return {
     plan: value,
     ...(bug === undefined ? {} : { bug }),
@@ -108,7 +108,7 @@ const hasPlanParts = objectWith({
   faults: listOf(isFault),
 } satisfies Record<keyof Plan, Check>);
 
-/** Whether it has all that a plan has, in numbers that a run can do something with. */
+/** Whether the value has all properties of a plan, with numbers in the supported ranges. */
 export function isPlan(value: unknown): value is Plan {
   return hasPlanParts(value);
 }

@@ -2,8 +2,9 @@ import { readPromotion } from '../../src/raft/identity/promotions.js';
 import { majorityOf } from '../../src/raft/config.js';
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId } from '../../src/raft/types.js';
+import { counted } from '../../src/util/format.js';
 
-/** The five properties of the paper's figure 3, and the promise to clients that they are for. */
+/** The five properties of the paper's figure 3, and linearizability, which they exist to provide. */
 export type Property =
   | 'electionSafety'
   | 'leaderAppendOnly'
@@ -30,7 +31,7 @@ export interface WatchedServer {
   readonly id: NodeId;
   /** The id of its durable directory; null or left out without one. */
   readonly directory?: string | null;
-  /** The log with all that was handed to the disk, and the part of it that is durable; entry i at position i - 1. */
+  /** The log with everything that was submitted to the disk, and its durable part; entry i at position i - 1. */
   readonly log: readonly Entry[];
   readonly durableLog: readonly Entry[];
   readonly durableTerm: number;
@@ -172,22 +173,26 @@ export class Safety {
     this.require(
       entry.index === last + 1,
       'state machine safety',
-      `server ${id} applies ${entry.index} after ${last}`,
+      `server ${id} applies entry ${entry.index} after ${last}`,
     );
     this.applied.set(id, entry.index);
     this.noteCommitted(this.server(id), entry.index, term);
     const known = this.committed[entry.index - 1];
     const same = known?.term === entry.term && known.command === entry.command;
-    this.require(same, 'state machine safety', `server ${id} applies another entry ${entry.index}`);
+    this.require(
+      same,
+      'state machine safety',
+      `server ${id} applies a different entry at index ${entry.index}`,
+    );
   }
 
-  /** A state machine becomes a snapshot: of nothing but committed entries, and no step back. */
+  /** A state machine installs a snapshot, which must cover only committed entries and must not go backwards. */
   installedSnapshot(id: NodeId, index: number): void {
     const last = this.applied.get(id) ?? 0;
     this.require(
       index >= last && index <= this.committed.length,
       'state machine safety',
-      `server ${id}, at ${last}, becomes a snapshot up to ${index} of ${this.committed.length} committed entries`,
+      `server ${id} installs a snapshot up to index ${index}; it has applied ${last} entries, and ${this.committed.length} are committed`,
     );
     this.applied.set(id, index);
   }
@@ -211,7 +216,7 @@ export class Safety {
     this.require(
       this.committed[index - 1]?.term === term,
       'a snapshot covers committed entries only',
-      `server ${id} has one up to entry ${index} of term ${term}`,
+      `server ${id} has a snapshot up to entry ${index} of term ${term}`,
     );
   }
 
@@ -234,25 +239,27 @@ export class Safety {
     this.require(
       holds,
       'an acknowledgement is durable before it leaves',
-      `server ${id} acknowledges ${matchIndex}, has ${durableLog.length}`,
+      `server ${id} acknowledges index ${matchIndex}, but its durable log ends at ${durableLog.length}`,
     );
   }
 
-  /** A server that calls an entry committed must hold it, and so must the disks of a majority: those that its log names. */
+  /**
+   * A server that reports an entry as committed must hold it. So must a majority of the directories that its log names.
+   */
   private noteCommitted({ id, log }: WatchedServer, index: number, term: number): void {
     for (let next = this.committed.length + 1; next <= index; next += 1) {
       const entry = log[next - 1];
       if (entry === undefined)
         throw new SafetyViolation(
           'committed entries are held',
-          `server ${id} commits ${next} without having it`,
+          `server ${id} commits entry ${next} without having it`,
         );
       const holders = this.holdersOf(entry, log);
       const enough = holders >= majorityOf(this.count);
       this.require(
         enough,
         'committed entries are on a majority',
-        `entry ${next} of term ${entry.term} is durable on ${holders}`,
+        `entry ${next} of term ${entry.term} is durable on only ${counted(holders, 'server')}`,
       );
       this.committed.push(entry);
       this.committedIn.push(term);
@@ -265,7 +272,7 @@ export class Safety {
       log.filter(({ kind }) => kind === 'admit').map(({ command }) => readPromotion(command)),
     );
     const holders = this.servers.filter(({ id, directory, durableLog, isLost }) => {
-      // Entries that one of them acknowledged before its disk was lost still count at the leader.
+      // What a server acknowledged before its disk was lost still counts at the leader.
       if (isLost) return true;
       const counted = named.get(id) ?? directory;
       return counted === directory && durableLog[index - 1]?.term === term;
@@ -284,7 +291,7 @@ export class Safety {
     this.require(
       same,
       'log matching',
-      `server ${id} writes another entry ${entry.index} of term ${entry.term}`,
+      `server ${id} writes a different entry at index ${entry.index}, term ${entry.term}`,
     );
   }
 

@@ -17,12 +17,12 @@ const HOUR_MS = 3_600_000;
 const FAILURES_SHOWN = 3;
 
 const flags = new Command('scenarios')
-  .description('play named scenarios on simulated clusters of production nodes, each under many seeds')
+  .description('run scripted fault scenarios on simulated clusters of production nodes, each with many seeds')
   .option('--seeds <n>', 'how many seeds for each scenario', wholeNumber, 100)
   .option('--seed <n>', 'the first seed', wholeNumber, 1)
   .option('--only <name>', 'only scenarios whose name contains this')
   .addOption(conditionsFlag())
-  .option('--list', 'list the scenarios, and play none')
+  .option('--list', 'list the scenarios without running them')
   .option('--trace', 'print every event')
   .exitOverride(exitOnBadUsage)
   .parse()
@@ -42,7 +42,7 @@ function list(): number {
 async function playAll(): Promise<number> {
   const startedAt = performance.now();
   if (chosen.length === 0) {
-    process.stderr.write(`no scenario is called "${flags.only ?? ''}"; see --list\n`);
+    process.stderr.write(`no scenario name contains "${flags.only ?? ''}"; see --list\n`);
     return 1;
   }
   const width = Math.max(...chosen.map(({ name }) => name.length));
@@ -89,7 +89,7 @@ async function playSeeds(
 function told({ name }: Scenario, seed: number, message: string): string {
   const conditions = flags.with.length === 0 ? '' : ` --with ${flags.with.join(',')}`;
   const command = `npm run scenarios -- --only "${name}"${conditions} --seed ${seed} --seeds 1 --trace`;
-  return `    seed ${seed}: ${message}\n    see it again with: ${command}\n`;
+  return `    seed ${seed}: ${message}\n    reproduce with: ${command}\n`;
 }
 
 function hours(ms: number): string {

@@ -2,8 +2,8 @@ import type { NodeId } from '../../src/raft/types.js';
 import type { Prng } from './prng.js';
 
 /**
- * A form of the network that is not just two sides. `order` has every server once; the server that leads when it begins takes place
- * `leaderAt` in it, and leaves its own place to the one that was there (null: all stay where they are).
+ * The topology of a partial partition. `order` lists every server once. When the fault begins, the leader swaps places
+ * with the server at index `leaderAt`; null: the order stays as it is.
  */
 export type Shape = { readonly order: readonly NodeId[]; readonly leaderAt: number | null } &
   /** Each server reaches its neighbours in the order; in a ring the last and the first are neighbours, too. */
@@ -51,7 +51,7 @@ function passesBetween(shape: Shape, from: number, to: number): boolean {
   }
 }
 
-/** The ids of all servers in a drawn order. */
+/** The ids of all servers in random order. */
 export function shuffledIds(random: Prng, servers: number): NodeId[] {
   return random.shuffle(Array.from({ length: servers }, (_, id) => id));
 }
@@ -76,7 +76,10 @@ export function drawShape(random: Prng, servers: number): Shape {
   }
 }
 
-/** The first server is not heard, hears no other, or hears one; or any directions are closed. */
+/**
+ * Either the first server cannot send, cannot receive, or receives from one server only; or random directions are
+ * closed.
+ */
 function drawClosed(random: Prng, servers: number): [number, number][] {
   const others = Array.from({ length: servers - 1 }, (_, index) => index + 1);
   switch (random.pick(['unheard', 'deaf', 'hearsOne', 'any'] as const)) {

@@ -106,12 +106,12 @@ export class SimClient {
     return { kind: 'kvPut', key, value: random.pick([[item], [item], item]) };
   }
 
-  private begin(request: Request, patienceMs: number | null, attemptsMax: number, way: ClientRoute): void {
+  private begin(request: Request, timeoutMs: number | null, attemptsMax: number, way: ClientRoute): void {
     const { world, plan } = this;
     const { breaks, routedMs, attemptMs, opensByWrite = false } = plan;
     const operation = world.events.invoked(this.id, request);
     const behaviour: ClientBehaviour = {
-      ...{ patienceMs, attemptsMax, breaks, way, routedMs, attemptMs },
+      ...{ timeoutMs, attemptsMax, breaks, way, routedMs, attemptMs },
       opensByWrite,
     };
     const events = {

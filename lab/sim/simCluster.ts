@@ -2,6 +2,7 @@ import { readPromotion } from '../../src/raft/identity/promotions.js';
 import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
+import { counted } from '../../src/util/format.js';
 import { describeMessage, hashOf, type Trace } from './trace.js';
 import { checkSnapshot, Effects } from './effects.js';
 import { definitionOfFault, type Fault } from './faults.js';
@@ -32,7 +33,7 @@ export interface ClusterCounts {
   readonly faults: Map<string, number>;
 }
 
-/** A listener for the visible events of a cluster, for a picture of it. */
+/** A listener for the events of a cluster that the Raft page displays. */
 interface ClusterWatch {
   /** A message has been sent, and will arrive at that moment. */
   travels(message: Message, arrivesMs: number): void;
@@ -124,7 +125,7 @@ export class SimCluster implements FaultScene {
     this.effects = new Effects(plan.sessionsMax);
   }
 
-  /** @param draws the number of its random stream: every server has its own */
+  /** @param stream the number of the server's own random stream */
   private newServer(id: NodeId, draws: number = id): SimServer {
     const { plan, random, time, network, settings } = this;
     const disk = new SimDisk(random.fork(100 + draws), plan.disk, plan.syncMs?.[id]);
@@ -174,7 +175,7 @@ export class SimCluster implements FaultScene {
       const fresh = this.servers[old.id];
       if (fresh === undefined || old.process === undefined) continue;
       if (fresh.disk.durableStanding === 'voter') {
-        // The new one was replaced in its turn, and may have been restarted before the operator saw it say so.
+        // The new process may have been replaced in turn, and restarted before the operator saw it report that.
         if (lastAdmitted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
       } else if (mayLoseDisk(fresh)) old.kill();
       else this.takeBack(old, fresh);
@@ -186,7 +187,9 @@ export class SimCluster implements FaultScene {
     return (lastAdmitted(id, logs) ?? directory) !== directory;
   }
 
-  /** An operator stops a process that reports it was replaced; its number goes to the one that counts. */
+  /**
+   * An operator stops a process that reports that it was replaced, and gives its address to the other process, if any.
+   */
   private stopReplaced(server: SimServer): void {
     if (!server.isReplaced || this.servers[server.id] !== server) return;
     const old = this.places.find((other) => other.id === server.id && other.isAlive);
@@ -287,7 +290,7 @@ export class SimCluster implements FaultScene {
     if (seen.length >= majorityOf(this.servers.length)) return;
     this.violation ??= new SafetyViolation(
       'no reply without a majority',
-      `server ${server} answers a call of ${arrivedMs.toFixed(3)} ms; only ${seen.length} servers have been up since`,
+      `server ${server} answers a call that arrived at ${arrivedMs.toFixed(3)} ms, with only ${counted(seen.length, 'server')} up since then`,
     );
   }
 
@@ -310,7 +313,7 @@ export class SimCluster implements FaultScene {
     this.trace.note(kind, server, [hashOf(message)], () => describeMessage(message));
   }
 
-  /** Old processes are not seen. */
+  /** The old processes of replaced servers are not displayed. */
   private watchOf(place: number): ClusterWatch | undefined {
     return place < this.plan.servers ? this.watch : undefined;
   }
@@ -374,7 +377,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     serverCount: plan.servers,
     raft: {
       ...defaultRaftConfig,
-      // Lists are compared only where they can differ: every message carries its sender's.
+      // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
       roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',
       voteDelayTicks: plan.voteDelayTicks ?? defaultRaftConfig.voteDelayTicks,
       tailEntriesMax: plan.snapshots.tailEntriesMax,
@@ -395,7 +398,7 @@ function settingsOf(plan: Plan): SimServerSettings {
 /** How long it takes until a process that asks to be stopped is stopped. */
 const REACTION_MS = 1_000;
 
-/** The directory that the newest admission of this server in any of these logs names. */
+/** The directory that the newest promotion of this server in any of these logs names. */
 function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
   const admissions = logs
     .flat()

@@ -81,10 +81,9 @@ export interface DiskBehaviour {
   readonly writeMinMs: number;
   readonly writeMaxMs: number;
   /**
-   * The system finishes the writes of a process that was killed, as it does when only that process ends and not the
-   * whole machine.
+   * Whether the writes of a killed process all complete, as they do when only the process ends and not the machine.
    *
-   * @default a drawn number of them, from the oldest on
+   * @default a random number of them complete, oldest first
    */
   readonly finishesWrites?: boolean;
   /**
@@ -118,7 +117,7 @@ type Write = { readonly host: SimHost; readonly done: (error: Error | null) => v
 export class SimDisk {
   /** Added to every write while positive. */
   slownessMs = 0;
-  /** Called with every batch when it is handed over, and the log as it will be then. */
+  /** Called with every batch when it is submitted, and with the log as it will be after the batch. */
   onHandedOver: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
   /** The entries committed in the cluster so far, for which a snapshot from another server stands. */
   committed: () => readonly Entry[] = () => [];
@@ -128,7 +127,7 @@ export class SimDisk {
   private snapshot: Snapshot | null = null;
   private readonly staged = new StagedSnapshots();
   private readonly durable = new DiskLog();
-  /** The contents once all writes under way are durable. */
+  /** The contents once all writes in flight are durable. */
   private readonly handedOver = new DiskLog();
   private writes: Write[] = [];
   private loads: ((error: Error | null) => void)[] = [];
@@ -153,7 +152,7 @@ export class SimDisk {
     return this.durable.entries;
   }
 
-  /** The log with everything that was handed over, and what was compacted. */
+  /** The log with everything that was submitted, including compacted entries. */
   get log(): readonly Entry[] {
     return this.handedOver.entries;
   }
@@ -177,7 +176,7 @@ export class SimDisk {
     return this.hardState;
   }
 
-  /** The standing of this disk's directory in its cluster; null before it was written to. */
+  /** The member status of this disk's directory; null before the first write. */
   get durableStanding(): MemberStatus | null {
     return this.identity?.standing ?? null;
   }
@@ -197,7 +196,7 @@ export class SimDisk {
     this.failing = false;
   }
 
-  /** Whether writes wait for {@link complete}; those under way are lost with their process. */
+  /** Whether writes wait for {@link complete}; those in flight are lost with their process. */
   get isHeld(): boolean {
     return this.held;
   }
@@ -235,7 +234,7 @@ export class SimDisk {
     };
   }
 
-  /** The process has ended: what was under way is decided. */
+  /** The process has ended: each write in flight either reaches the disk or is lost. */
   loseProcess(): void {
     const { length } = this.writes;
     const survivors = this.held ? 0 : this.random.between(0, length);

@@ -102,7 +102,7 @@ export class SimLink {
   }
 }
 
-/** How long after its failure was reported an answer is still handed over, as by the transport that ships. */
+/** How long after a timeout a response is still delivered, as in the production transport. */
 const LATE_MS = 10_000;
 
 /**
@@ -152,7 +152,9 @@ export class Exchange {
   }
 }
 
-/** As in the transport that ships: what is still being uploaded is aborted, and no heartbeat is waited for. */
+/**
+ * As in the production transport: large requests are aborted, and late heartbeat and pre-vote responses are dropped.
+ */
 export function mayBeLate({ type }: RequestMessage, bytes: number): boolean {
   return type !== 'heartbeat' && type !== 'preVote' && !LinkSpeed.isLarge(bytes);
 }

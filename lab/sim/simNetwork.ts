@@ -12,7 +12,7 @@ import { Exchange, mayBeLate, messageBytes, SimLink } from './simLink.js';
 import type { Prng } from './prng.js';
 import type { SimHost, VirtualTime } from './simHost.js';
 
-/** How messages fare; times in milliseconds, the rest probabilities. */
+/** The behaviour of the network; times are in milliseconds, the rest are probabilities. */
 export interface NetworkBehaviour {
   readonly latencyMinMs: number;
   readonly latencyMaxMs: number;
@@ -45,8 +45,8 @@ export interface ExchangeSettings {
 }
 
 /**
- * Where a process is found: at the number of its server. Only the old process of a server that was started elsewhere has a
- * place of its own, above all numbers.
+ * A place is the network address of a process, and normally equals its server id. Only the old process of a server that
+ * was started elsewhere has a place of its own, which is higher than all ids.
  */
 export interface AtPlace {
   readonly id: NodeId;
@@ -80,7 +80,7 @@ interface NetworkObserver {
   linksChanged(): void;
 }
 
-/** The fate of closed connections has its own random stream. */
+/** The detection of closed connections has its own random stream. */
 const EVIDENCE_FORK = 1;
 
 /** More places than any cluster has. */
@@ -97,7 +97,7 @@ export class SimNetwork {
   /** By place, like all the following fields. */
   private readonly endpoints = new Map<number, Endpoint>();
   private readonly links = new Map<number, SimLink>();
-  /** The places at which servers find others elsewhere than at their numbers. */
+  /** The pairs of servers that are misrouted, and the place that the sender reaches instead. */
   private readonly misled = new Map<number, number>();
   /** The servers that got another address, in order, each with the place to which its old address leads. */
   private readonly moves: { readonly id: NodeId; readonly left: number }[] = [];
@@ -114,7 +114,7 @@ export class SimNetwork {
     this.evidence = random.fork(EVIDENCE_FORK);
   }
 
-  /** How messages fare at present. */
+  /** The current behaviour of the network. */
   get present(): NetworkBehaviour {
     return this.behaviour;
   }
@@ -125,7 +125,7 @@ export class SimNetwork {
     else this.endpoints.set(place, endpoint);
   }
 
-  /** From now on `from` finds server `to` at this place, as with an address that has moved. */
+  /** Routes messages from `from` to server `to` to this place, as a stale address would. */
   mislead(from: NodeId, to: NodeId, place: number): void {
     if (place === to) this.misled.delete(keyOf(from, to));
     else this.misled.set(keyOf(from, to), place);
@@ -151,7 +151,7 @@ export class SimNetwork {
     return this.moves.slice(this.endpoints.get(from)?.knownMoves ?? 0).find(({ id }) => id === to)?.left;
   }
 
-  /** The way from a process to the one that it finds at this number. */
+  /** The route from a process to the process that it reaches under this server id. */
   wayTo(to: NodeId, { place: from }: AtPlace): Way {
     return { from, to: this.misled.get(keyOf(from, to)) ?? this.oldPlaceOf(to, from) ?? to };
   }
@@ -297,8 +297,9 @@ export class SimNetwork {
   }
 
   /**
-   * The connections from a server to all others close. Each peer that notices it tries to reach the server: one that is down,
-   * or refuses, is lost; one that answers is not; without an answer nothing is known. An old process is not looked for.
+   * Closes the connections from a server to all others. Each peer that notices probes the server. A server that is down
+   * or crashed is then reported as lost. A running server is not, and neither is one whose reply to the probe is lost.
+   * The old process of a replaced server is not probed.
    */
   closeConnections({ id, place }: AtPlace): void {
     if (this.behaviour.hidesEnds === true || place !== id) return;
@@ -353,7 +354,7 @@ export class SimNetwork {
     endpoint.host.perform(() => {
       this.observer.delivered(request);
       try {
-        // An answer returns to the process that has asked, even if another one has its number by now.
+        // A response returns to the process that sent the request, even if another process has its address by now.
         endpoint.handler.receive(request, (response) =>
           this.reply(request, response, { from: endpoint.server.place, to: way.from }, answer),
         );
@@ -384,8 +385,8 @@ export class SimNetwork {
   }
 
   /**
-   * Carries one message; returns a function that aborts its upload. The page that runs Raft has ways of its own to do
-   * it.
+   * Carries one message, and returns a function that aborts its upload. The Raft page overrides this method.
+   *
    * @param response null: the request itself is carried
    */
   protected transfer(

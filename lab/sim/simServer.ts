@@ -37,11 +37,11 @@ export interface SimServerSettings {
   readonly replyAfter?: ReplyAfter;
   /** Follows the calls of clients on every server. */
   readonly calls?: Pick<NodeListener, 'callStarted' | 'callAnswered' | 'callFailed'>;
-  /** Whether it stores whose directory it has, and so knows one that was emptied. @default true */
+  /** Whether the server has a data directory with an identity, and so can detect that it was wiped. @default true */
   readonly hasDirectory?: boolean;
-  /** A new election timeout of a server. @default drawn */
+  /** Returns a new election timeout for a server. @default random */
   readonly randomElectionTicks?: (id: NodeId) => number;
-  /** Lets a piece of long work of a server wait for its turn. @default it waits for a drawn time */
+  /** Schedules one piece of a server's long-running work. @default after a random delay */
   readonly defer?: (id: NodeId, host: SimHost, run: () => void) => () => void;
   /**
    * For how long the requests of clients are gathered for one step; then they wait for each other, too, to share a
@@ -57,7 +57,7 @@ const PIECE_MS_MAX = 3;
 /** Its random stream is independent of the one for elections. */
 const PIECE_FORK = 1;
 const CALLS_FORK = 2;
-/** From here on: each life of a process draws ids of its own. */
+/** The first of the random streams for ids; each incarnation of a server has its own. */
 const IDS_FORK = 1000;
 
 /** Receives the events of the process at a place, which is the number of its server; see {@link AtPlace}. */
@@ -82,7 +82,7 @@ export interface SimServerEvents {
   broken(error: Error): void;
 }
 
-/** One life of a server: the production driver, core and state machine on a simulated process. */
+/** One incarnation of a server: the production driver, core and state machine on a simulated process. */
 export interface SimProcess {
   readonly host: SimHost;
   readonly node: RaftNode<CommandResult>;
@@ -94,7 +94,7 @@ export interface SimProcess {
 export class SimServer implements WatchedServer, AtPlace {
   /** Where others find its process. */
   place: number;
-  /** Whether its next processes run the older program, if that can open its disk. */
+  /** Whether the server starts with the previous version from now on, provided that version can open its disk. */
   isOlder = false;
   /** Whether its next processes have `--join`. */
   joins = false;
@@ -165,8 +165,8 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   /**
-   * Whether its disk was emptied or put back, and it has not yet caught up with what was committed then, or is not
-   * taken back by its cluster.
+   * Whether its disk was wiped or rolled back, and it has not yet caught up with what was committed then, or has not
+   * been promoted again.
    */
   get isLost(): boolean {
     if (this.lost === undefined || this.withDirectory !== undefined) return false;
@@ -241,7 +241,7 @@ export class SimServer implements WatchedServer, AtPlace {
     const node = program.node({
       raft: {
         ...settings.raft,
-        // As the program does it: a server that finds nothing may have forgotten a vote.
+        // As in production: a server that starts on an empty disk may have forgotten a vote.
         ...(this.isBlank ? { voteDelayTicks: settings.raft.electionMaxTicks } : {}),
         roster: settings.raft.roster + (knownMoves === 0 ? '' : `.${knownMoves}`),
         joins: this.joins,

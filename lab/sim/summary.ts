@@ -72,12 +72,12 @@ export class Summary {
       `snapshots          ${this.snapshots} taken, ${this.installed} installed or loaded`,
       `faults             ${list(this.faults)}`,
       `slow disks, links  ${this.conditions.slowSyncs} runs with slow disks, ${this.conditions.limited} with limited bandwidth`,
-      `liveness           judged in ${this.liveness.runs} runs, ${hours(this.liveness.connectedMs)} h with a connected majority, ${this.liveness.probes} probes`,
+      `liveness           checked in ${this.liveness.runs} runs, ${hours(this.liveness.connectedMs)} h with a connected majority, ${this.liveness.probes} probes`,
       `operations         ${this.operations} (${list(this.outcomes)})`,
-      `through any server ${this.clients.routed} attempts`,
-      `writes repeated    ${this.clients.repeats} attempts; ${this.clients.repeatedAndDone} were answered that may have been done before`,
-      `sessions           ${this.clients.opened} opened, ${this.clients.expired} found to be forgotten`,
-      `histories          ${this.runs - this.violated()} linearizable, ${this.searched} of them in another order than that of the log`,
+      `sent to any server ${this.clients.routed} attempts`,
+      `write retries      ${this.clients.repeats} attempts; ${this.clients.repeatedAndDone} writes were answered after an attempt with an unknown outcome`,
+      `sessions           ${this.clients.opened} opened, ${this.clients.expired} found expired`,
+      `histories          ${this.runs - this.violated()} linearizable, ${this.searched} of them in an order other than the log order`,
       `violations         ${this.violated()}`,
       ...[...this.violations].map(([rule, seeds]) => `  ${rule}: seeds ${seeds.slice(0, 20).join(' ')}`),
     ];
@@ -113,12 +113,12 @@ function outcomeName(kind: Request['kind'], outcome: RunResult['operations'][num
     case 'written':
       return `${name} done`;
     case 'removed':
-      return `${name} ${outcome.existed ? 'done' : 'of nothing'}`;
+      return `${name} ${outcome.existed ? 'done' : 'not found'}`;
     case 'failed':
     case 'unknown':
       return `${name} ${outcome.kind}`;
     case undefined:
-      return `${name} open`;
+      return `${name} unanswered`;
   }
 }
 

@@ -2,7 +2,7 @@ import { succeeded, type ScenarioCall } from './calls.js';
 import type { Scenario } from './scenario.js';
 import type { ScenarioWorld } from './stage.js';
 
-/** Section 5.3: commands are committed wherever a majority is together, and nowhere else. */
+/** Section 5.3: commands are committed if and only if a majority is connected. */
 export const agreement: readonly Scenario[] = [
   {
     name: 'agreement: basic',
@@ -11,7 +11,7 @@ export const agreement: readonly Scenario[] = [
     async play(stage) {
       const commands: string[] = [];
       for (let count = stage.random.between(3, 10); count > 0; count -= 1) {
-        stage.expect(stage.committed.length === commands.length, 'nothing is committed unasked');
+        stage.expect(stage.committed.length === commands.length, 'only proposed commands are committed');
         commands.push((await stage.commit(stage.ids.length)).command);
       }
       stage.expect(stage.committed.join() === commands.join(), 'the order is that of the calls');
@@ -30,7 +30,7 @@ export const agreement: readonly Scenario[] = [
         calls.push(stage.propose(leader, 'x'.repeat(stage.random.between(0, 5_000))));
         if (stage.random.chance(0.5)) await stage.answers(calls);
       }
-      await stage.until('all servers apply all', () =>
+      await stage.until('all servers apply all commands', () =>
         calls.every((call) => stage.appliedBy(call) === stage.ids.length),
       );
       for (const { command } of calls) {
@@ -131,13 +131,13 @@ export const agreement: readonly Scenario[] = [
       stage.expect(stage.termOf(leader) === term, 'the term stays');
       stage.expect(calls.every(succeeded), 'all succeed');
       const places = new Set(calls.map((call) => stage.indexOf(call)));
-      stage.expect(places.size === calls.length && !places.has(0), 'each has a place of its own');
+      stage.expect(places.size === calls.length && !places.has(0), 'each command has its own log index');
     },
   },
 ];
 
 const CONFLICTS = 50;
-/** One probe for each term in the way, and some more for requests that crossed. */
+/** One probe for each conflicting term, and a few more for requests that crossed. */
 const REJECTIONS_MAX = 20;
 
 function proposeMany(stage: ScenarioWorld, leader: number, count: number): ScenarioCall[] {
@@ -149,7 +149,7 @@ export const conflicts: readonly Scenario[] = [
   {
     name: "agreement: an old leader's uncommitted entries are replaced",
     shows:
-      'entries that only a leader that was cut off holds vanish when it rejoins, and their callers are not told that they succeeded',
+      'entries that only an isolated leader holds are discarded when it rejoins, and their calls do not succeed',
     setup: { servers: [3, 5] },
     async play(stage) {
       await stage.commit(stage.ids.length);
@@ -165,14 +165,14 @@ export const conflicts: readonly Scenario[] = [
       await stage.commit(stage.ids.length);
       await stage.answers(lost);
       for (const call of lost) {
-        stage.expect(!succeeded(call), 'a lost command is not called a success');
+        stage.expect(!succeeded(call), 'a lost command is not reported as successful');
         stage.expect(stage.indexOf(call) === 0, 'a lost command is not committed');
       }
     },
   },
   {
     name: 'agreement: fast back-up over conflicting entries',
-    shows: 'followers with 50 entries of several dead leaders are brought in line with a handful of probes',
+    shows: 'followers with 50 entries from several former leaders are repaired with a few probes',
     setup: { servers: [5] },
     async play(stage) {
       await stage.commit(5);
@@ -201,9 +201,12 @@ export const conflicts: readonly Scenario[] = [
 
       stage.rejoin(...stage.ids);
       await stage.commit(5);
-      stage.expect(stage.traffic.rejections - rejections <= REJECTIONS_MAX, 'few probes find the place');
-      stage.expect(kept.every(succeeded), 'what had a majority succeeded');
-      stage.expect(!lost.some(succeeded), 'what had no majority did not');
+      stage.expect(
+        stage.traffic.rejections - rejections <= REJECTIONS_MAX,
+        'few probes find the last matching entry',
+      );
+      stage.expect(kept.every(succeeded), 'commands that reached a majority succeeded');
+      stage.expect(!lost.some(succeeded), 'commands that reached no majority did not succeed');
     },
   },
 ];

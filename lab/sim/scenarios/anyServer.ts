@@ -38,13 +38,13 @@ function service(title: string, setup: Partial<Setup>, trouble: Trouble): Scenar
   return {
     name: `service: keys, ${title}`,
     shows:
-      'clients that write keys through any server, and repeat writes of unknown outcome, see one order of events',
+      'clients that write keys through any server, and retry writes of unknown outcome, see a linearizable history',
     setup: { servers: [3, 5], clients: [5, 8], keyed: 0.8, network: 'unreliable', ...setup },
     play: (stage) => workThrough(stage, trouble),
   };
 }
 
-/** Every server serves every call: reads through the leader's read index, writes passed on. */
+/** Every server serves every call: reads use the leader's read index, and writes are forwarded. */
 export const anyServer: readonly Scenario[] = [
   {
     name: 'any server: a read on a follower that is behind',
@@ -67,7 +67,8 @@ export const anyServer: readonly Scenario[] = [
   },
   {
     name: 'any server: a read on a follower that is cut off',
-    shows: 'without a way to the leader a read waits, and is not answered from what the follower has',
+    shows:
+      'while the leader is unreachable a read waits, and is not answered from the local state of the follower',
     setup: { servers: [3, 5] },
     async play(stage) {
       await append(stage, 1);
@@ -121,14 +122,14 @@ export const anyServer: readonly Scenario[] = [
         const item = await append(stage, sequence);
         if (isCrash) stage.restore(follower);
         else stage.start(follower);
-        await stage.until('it takes part', () => stage.isUp(follower));
+        await stage.until('the follower is up', () => stage.isUp(follower));
         await expectSees(stage, stage.get(follower, KEY, 'routed'), item);
       }
     },
   },
   {
     name: 'any server: reads in a row',
-    shows: 'what a read on one server has shown, later reads on all servers show, too',
+    shows: 'once a read on one server has returned a value, later reads on all servers return it too',
     setup: { servers: [3, 3, 3, 5, 7], network: 'unreliable' },
     async play(stage) {
       const clientId = await openSession(stage);
@@ -140,7 +141,7 @@ export const anyServer: readonly Scenario[] = [
         while (!isSeen || write.outcome === null) {
           const read = stage.get(stage.random.pick(stage.ids), KEY, 'routed');
           await stage.answers([read]);
-          stage.expect(!isSeen || sees(read, item), 'what was shown stays', item);
+          stage.expect(!isSeen || sees(read, item), 'a value that was read stays visible', item);
           isSeen ||= sees(read, item);
         }
       }
@@ -148,7 +149,8 @@ export const anyServer: readonly Scenario[] = [
   },
   {
     name: 'any server: a write while the leader is replaced',
-    shows: 'a follower that has passed a write on gives it to the next leader as well, and it is done once',
+    shows:
+      'a follower that has forwarded a write also forwards it to the next leader, and it takes effect once',
     setup: { servers: [3, 5] },
     async play(stage) {
       await append(stage, 1);
@@ -163,8 +165,8 @@ export const anyServer: readonly Scenario[] = [
         if (isTaken) await stage.waitFor(() => stage.holds(leader, write), 100, 0.5);
         if (stage.random.chance(0.5)) stage.cut(leader);
         else stage.kill(leader);
-        await stage.until('it is answered', () => sent.answer !== null);
-        stage.expect(sent.answer === 'applied', 'it is done', String(sent.answer));
+        await stage.until('the write is answered', () => sent.answer !== null);
+        stage.expect(sent.answer === 'applied', 'the write is applied', String(sent.answer));
         if (stage.random.chance(0.5)) await stage.advanceBetween(0, 2_000);
         stage.start(leader);
         stage.rejoin(leader);
@@ -172,7 +174,7 @@ export const anyServer: readonly Scenario[] = [
         for (const id of stage.ids) {
           const list = stage.held(id, KEY);
           const times = Array.isArray(list) ? list.filter((item) => item === value).length : 0;
-          stage.expect(times === 1, 'it is done once', `${times} times on server ${id}`);
+          stage.expect(times === 1, 'the write takes effect once', `${times} times on server ${id}`);
         }
       }
     },

@@ -193,7 +193,7 @@ export class SentWrite {
     this.operation = record.invoked(caller, write);
   }
 
-  /** Sends it. The first result that the client hears ends the operation, unless it tells nothing. */
+  /** Sends the write. The first conclusive result that reaches the client ends the operation. */
   send(server: SimServer, way: ClientRoute, isHeard: boolean): WriteAttempt {
     const sent: WriteAttempt = { server: server.id, answer: null, repeated: false, hangUp: () => undefined };
     const end = (answer: Answer): void => {
@@ -228,7 +228,7 @@ export class SentWrite {
     return sent;
   }
 
-  /** The client continues without knowing. No effect once it knows. */
+  /** The client gives up with an unknown outcome. Does nothing if the outcome is already known. */
   giveUp(): void {
     this.end({ kind: 'unknown', reason: 'the client gave up' });
   }

@@ -23,7 +23,9 @@ export const counts: readonly Scenario[] = [
       const before = stage.traffic.requests;
       const calls = Array.from({ length: 10 }, () => stage.propose(leader));
       await stage.answers(calls);
-      await stage.until('all servers apply all', () => calls.every((call) => stage.appliedBy(call) === 3));
+      await stage.until('all servers apply all commands', () =>
+        calls.every((call) => stage.appliedBy(call) === 3),
+      );
       const forTen = stage.traffic.requests - before;
       stage.expect(calls.every(succeeded), 'all succeed');
       stage.expect(forTen <= TEN_ENTRIES_REQUESTS_MAX, 'few requests carry ten entries', `${forTen}`);
@@ -82,7 +84,7 @@ export const slowness: readonly Scenario[] = [
   },
   {
     name: 'slowness: one disk takes a second',
-    shows: 'a follower with a slow disk holds nobody back, whoever leads',
+    shows: 'a follower with a slow disk does not delay commits, whichever server leads',
     setup: { servers: [3, 5], syncMs: [900, 0, 0, 0, 0], disk: { writeMinMs: 0, writeMaxMs: 5 } },
     condition: 'slowSyncs',
     async play(stage) {

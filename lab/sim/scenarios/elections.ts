@@ -64,7 +64,7 @@ export const elections: readonly Scenario[] = [
   },
   {
     name: 'elections: many elections',
-    shows: 'of seven servers three drawn ones are cut off, again and again, and there is a leader each time',
+    shows: 'three random servers of seven are cut off repeatedly, and there is a leader each time',
     setup: { servers: [7] },
     async play(stage) {
       await stage.leader();
@@ -103,7 +103,7 @@ export const elections: readonly Scenario[] = [
   },
   {
     name: 'elections: connections that break',
-    shows: 'a connection that breaks is no evidence while the server behind it answers: nobody is elected',
+    shows: 'a broken connection causes no election as long as the leader still answers',
     setup: { servers: [3, 4, 5, 7] },
     async play(stage) {
       stage.setNetwork('reliable');
@@ -124,5 +124,5 @@ export const elections: readonly Scenario[] = [
   },
 ];
 
-/** Some turns of the followers, and a few exchanges. */
+/** Allows for several election slots of the followers, and a few round trips. */
 const FAILOVER_MS = 400;

@@ -6,15 +6,16 @@ import type { ScenarioWorld } from './stage.js';
 /** How long a connected majority may be without a leader. */
 const LEADER_WITHIN_MS = 5_000;
 
-/** Servers in a drawn order, the leader at one place. */
+/** The servers in random order, with the leader at index `place`. */
 function orderOf(stage: ScenarioWorld, leader: NodeId, place: number): NodeId[] {
   const others = stage.some(stage.ids.length - 1, stage.othersThan(leader));
   return [...others.slice(0, place), leader, ...others.slice(place)];
 }
 
 /**
- * Lays a shape around the present leader, at which a call waits. Within the time allowed a server leads that reaches a
- * majority, and commits; that continues for a drawn time. After healing the call is answered.
+ * Applies a partial partition around the current leader, at which a call is waiting. Within the deadline, a leader that
+ * reaches a majority must commit, and must continue to do so for a random time. After healing, the call must be
+ * answered.
  *
  * @param stays the old leader still reaches a majority, and must not be replaced
  */
@@ -98,7 +99,7 @@ async function constrain(stage: ScenarioWorld, isBehind: boolean): Promise<void>
   const { elections } = stage;
   if (isBehind) {
     await stage.advanceBetween(8_000, 30_000);
-    stage.expect(stage.elections === elections, 'nobody leads who lacks what is committed');
+    stage.expect(stage.elections === elections, 'no server that lacks a committed entry is elected');
   } else stage.expect((await stage.leader(LEADER_WITHIN_MS)) === middle, 'the server in the middle leads');
   stage.shape(null);
   stage.restore(old);
@@ -116,7 +117,7 @@ export const partialConnectivity: readonly Scenario[] = [
   {
     name: 'partial connectivity: quorum loss',
     shows:
-      'all reach one follower and nobody else, so the leader has lost its majority: the one in the middle is elected',
+      'all servers reach only one follower, so the leader has lost its majority, and that follower is elected',
     setup: { servers: [3, 5, 7] },
     condition: 'shapes',
     play: (stage) => serveIn(stage, star(stage, 1), false),
@@ -124,7 +125,7 @@ export const partialConnectivity: readonly Scenario[] = [
   {
     name: 'partial connectivity: constrained election',
     shows:
-      'the only server that reaches a majority lacks a committed entry: nobody can lead, nothing is lost, and healing ends it',
+      'the only server that reaches a majority lacks a committed entry: nobody can lead, nothing is lost, and the cluster recovers after healing',
     setup: { servers: [5, 7] },
     condition: 'shapes',
     play: (stage) => constrain(stage, true),
@@ -139,7 +140,7 @@ export const partialConnectivity: readonly Scenario[] = [
   {
     name: 'partial connectivity: chained',
     shows:
-      'two servers have lost each other and both reach the third: the leader stays, in its term, and serves',
+      'two servers cannot reach each other, but both reach the third: the leader stays, in its term, and serves',
     setup: { servers: [3] },
     condition: 'shapes',
     play: (stage) => serveIn(stage, chain(stage, 0), true),
@@ -176,7 +177,8 @@ export const partialConnectivity: readonly Scenario[] = [
   },
   {
     name: 'partial connectivity: bridges, and one server down',
-    shows: 'the same with one of the others down',
+    shows:
+      'the leader reaches only some of the others, and one of them is down: there is a leader that commits',
     setup: { servers: [5, 7] },
     condition: 'shapes',
     play: (stage) => bridged(stage, stage.ids.length - stage.majority - 1, 1),

@@ -10,7 +10,7 @@ function shows({ outcome }: ScenarioCall, { command }: ScenarioCall): boolean {
   return outcome?.kind === 'read' && outcome.files.has(name);
 }
 
-/** A request that no server has sent, of a drawn kind. */
+/** A request of a random type that no server has sent. */
 function forged(random: Prng, term: number, from: NodeId, to: NodeId): RequestMessage {
   const addressed = { from, to, term };
   const log = { lastLogIndex: random.pick([0, 1_000]), lastLogTerm: random.pick([0, term - 1]) };
@@ -44,7 +44,7 @@ async function forgeTerms(stage: ScenarioWorld, terms: readonly number[]): Promi
   }
 }
 
-/** Bugs that other implementations, or judges of them, have had; by the name of the report where there is one. */
+/** Bugs that were found in other implementations or in their checkers, with the issue number if there is one. */
 export const regressions: readonly Scenario[] = [
   {
     name: 'regression: a deposed leader reads locally',
@@ -94,7 +94,7 @@ export const regressions: readonly Scenario[] = [
   {
     name: 'regression: a stale read after a process pause',
     shows:
-      'a leader that slept through its replacement answers no read from what it knew before (etcd #20418)',
+      'a leader that was replaced while it was paused answers no read from its stale state (etcd #20418)',
     setup: { servers: [3, 5] },
     async play(stage) {
       for (let round = 0; round < 5; round += 1) {
@@ -143,7 +143,7 @@ export const regressions: readonly Scenario[] = [
   {
     name: 'regression: an acknowledged write is lost in a crash',
     shows:
-      'whatever was acknowledged is there although all servers end at that moment, on slow disks (etcd #14370)',
+      'acknowledged writes survive if all servers are killed right afterwards, on slow disks (etcd #14370)',
     setup: { servers: [1, 3, 5], disk: { writeMinMs: 0, writeMaxMs: 150 } },
     async play(stage) {
       const acknowledged: ScenarioCall[] = [];
@@ -169,14 +169,14 @@ export const regressions: readonly Scenario[] = [
   },
   {
     name: 'regression: forged terms near 2^53',
-    shows: 'messages with terms that leave none to campaign in are ignored',
+    shows: 'messages with a term so high that no later election is possible are ignored',
     setup: { servers: [3, 5] },
     async play(stage) {
       await forgeTerms(stage, [2 ** 52, 2 ** 53 - 2, 2 ** 53 - 1, 2 ** 53, Number.MAX_VALUE]);
       for (const id of stage.ids) {
         stage.expect(
           stage.termOf(id) < 2 ** 31,
-          'no server takes over an absurd term',
+          'no server adopts an absurdly high term',
           `${stage.termOf(id)}`,
         );
       }
@@ -184,7 +184,7 @@ export const regressions: readonly Scenario[] = [
   },
   {
     name: 'regression: a wiped server rejoins',
-    shows: 'a server that lost its disk is filled again by the leader, which stays',
+    shows: 'a server that lost its disk is caught up by the leader, which remains leader',
     setup: { servers: [3, 5], voteDelayTicks: 120 },
     async play(stage) {
       for (let count = stage.random.between(1, 50); count > 0; count -= 1) await stage.commit();
@@ -198,7 +198,7 @@ export const regressions: readonly Scenario[] = [
       await stage.advanceBetween(0, 5_000);
       stage.start(wiped);
       await stage.until(
-        'the wiped server is filled again',
+        'the wiped server catches up',
         () => stage.hasApplied(wiped, stage.indexOf(last)),
         5_000,
       );

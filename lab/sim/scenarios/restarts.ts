@@ -37,7 +37,7 @@ export const restarts: readonly Scenario[] = [
   },
   {
     name: 'persistence: majorities take turns',
-    shows: 'whichever servers were off and missed entries, nothing that was committed is taken back',
+    shows: 'whichever servers were off and missed entries, nothing that was committed is lost',
     setup: { servers: [5] },
     async play(stage) {
       for (let round = 0; round < 5; round += 1) {
@@ -167,7 +167,7 @@ async function churn(stage: ScenarioWorld): Promise<void> {
   }
 }
 
-/** The long ones: hours of bad luck. */
+/** The long-running scenarios. */
 export const churns: readonly Scenario[] = [
   {
     name: 'persistence: figure 8',
@@ -184,7 +184,7 @@ export const churns: readonly Scenario[] = [
   },
   {
     name: 'persistence: agreement on an unreliable network',
-    shows: 'bursts of commands are all committed although messages are lost, late and doubled',
+    shows: 'bursts of commands are all committed although messages are lost, delayed and duplicated',
     setup: { servers: [3, 5], network: 'unreliable' },
     async play(stage) {
       for (let round = 0; round < 20; round += 1) {
@@ -211,7 +211,8 @@ export const churns: readonly Scenario[] = [
   },
   {
     name: 'persistence: churn, unreliable network',
-    shows: 'the same with messages that are lost, late and doubled',
+    shows:
+      'every observed commit survives random isolations and restarts while messages are lost, delayed and duplicated',
     setup: { servers: [3, 5], network: 'unreliable' },
     play: churn,
   },

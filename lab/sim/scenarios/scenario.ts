@@ -8,7 +8,7 @@ import { VirtualTime } from '../simHost.js';
 import { drawSetup, type Setup } from './setup.js';
 import { ScenarioWorld } from './stage.js';
 
-/** A story that a cluster must get through, whatever figures the seed draws for it. */
+/** A scripted sequence of faults that a cluster must survive, whatever parameters the seed generates. */
 export interface Scenario {
   /** Group and title, as in "elections: initial election". */
   readonly name: string;

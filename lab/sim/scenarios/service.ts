@@ -12,7 +12,7 @@ export interface Trouble {
   readonly restarts: boolean;
 }
 
-/** Draws a division into two or three groups every second, and takes all servers down and up again. */
+/** Partitions the servers into two or three random groups every second, and stops and restarts all servers. */
 export async function workThrough(stage: ScenarioWorld, { partitions, restarts }: Trouble): Promise<void> {
   await stage.leader();
   stage.startClients();
@@ -36,7 +36,7 @@ export async function workThrough(stage: ScenarioWorld, { partitions, restarts }
   }
   stage.split();
   const before = stage.clientSuccesses;
-  await stage.until('the clients go on', () => stage.clientSuccesses > before);
+  await stage.until('the clients make progress', () => stage.clientSuccesses > before);
 }
 
 /** A service scenario: clients whose whole history is checked. */
@@ -60,13 +60,13 @@ export const services: readonly Scenario[] = [
   service('one client', 'a single client reads what it wrote', { servers: [1, 3, 5], clients: [1] }, calm),
   service(
     'many clients',
-    'clients that write the same files see one order of events',
+    'clients that write the same files see a linearizable history',
     { servers: [1, 3, 5], clients: many, files: [1, 2] },
     calm,
   ),
   service(
     'unreliable network, many clients',
-    'the same while messages between servers are lost, late and doubled',
+    'the history is linearizable while messages between servers are lost, delayed and duplicated',
     { servers: [3, 5], clients: many, network: 'unreliable' },
     calm,
   ),
@@ -84,7 +84,7 @@ export const services: readonly Scenario[] = [
       await stage.advance(50);
       const blocked = [stage.propose(leader), stage.read(leader)];
       const call = await stage.commit();
-      stage.expect(succeeded(call), 'the majority goes on');
+      stage.expect(succeeded(call), 'the majority makes progress');
       await stage.advanceBetween(500, 5_000);
       stage.expect(
         blocked.every(({ outcome }) => outcome === null),
@@ -93,54 +93,54 @@ export const services: readonly Scenario[] = [
       stage.split();
       await stage.answers(blocked);
       const before = stage.clientSuccesses;
-      await stage.until('the clients go on', () => stage.clientSuccesses > before);
+      await stage.until('the clients make progress', () => stage.clientSuccesses > before);
     },
   },
   service(
     'many partitions, one client',
-    'a client works on through ten divisions of the network',
+    'a client keeps working through ten network partitions',
     { servers: [3, 5, 7], clients: [1] },
     splitting,
   ),
   service(
     'many partitions, many clients',
-    'clients on all sides of ten divisions see one order of events',
+    'clients on all sides of ten partitions see a linearizable history',
     { servers: [3, 5, 7], clients: many },
     splitting,
   ),
   service(
     'restarts, one client',
-    'a client works on through restarts of some and of all servers',
+    'a client keeps working through restarts of some and of all servers',
     { servers: [1, 3, 5], clients: [1] },
     restarting,
   ),
   service(
     'restarts, many clients',
-    'nothing that clients were told is lost in restarts of some and of all servers',
+    'no acknowledged write is lost in restarts of some and of all servers',
     { servers: [1, 3, 5], clients: many },
     restarting,
   ),
   service(
     'unreliable network, restarts, many clients',
-    'the same while messages between servers are lost, late and doubled',
+    'no acknowledged write is lost in restarts while messages between servers are lost, delayed and duplicated',
     { servers: [3, 5], clients: many, network: 'unreliable' },
     restarting,
   ),
   service(
     'restarts, partitions, many clients',
-    'restarts while the network is divided',
+    'the history is linearizable with restarts during network partitions',
     { servers: [3, 5], clients: many },
     everything,
   ),
   service(
     'unreliable network, restarts, partitions, many clients',
-    'restarts while the network is divided and loses messages',
+    'the history is linearizable with restarts during network partitions, while messages are lost',
     { servers: [3, 5], clients: many, network: 'unreliable' },
     everything,
   ),
   service(
     'all together',
-    'fifteen clients and seven servers, with everything that can go wrong',
+    'fifteen clients and seven servers, with restarts, partitions and an unreliable network',
     { servers: [7], clients: [15], network: 'unreliable', files: [3, 5] },
     everything,
   ),
@@ -183,7 +183,7 @@ export const stateMachine: readonly Scenario[] = [
       else stage.crash(leader);
       const after = await stage.commit(stage.ids.length - 1);
       await stage.readFromLeader();
-      stage.expect(stage.indexOf(before) < stage.indexOf(after), 'what was there stays');
+      stage.expect(stage.indexOf(before) < stage.indexOf(after), 'earlier commands are kept');
     },
   },
   {

@@ -55,7 +55,7 @@ async function expectOnceEverywhere(stage: ScenarioWorld, write: SentWrite, item
   stage.expect(write.outcome?.kind === 'written', 'the client is told that it is done');
 }
 
-/** The leader goes, in a drawn way. */
+/** Removes the leader, by a random kind of fault. */
 function lose(stage: ScenarioWorld, leader: NodeId): void {
   stage.random.pick([() => stage.crash(leader), () => stage.kill(leader), () => stage.cut(leader)])();
 }
@@ -70,7 +70,8 @@ function bringBack(stage: ScenarioWorld, id: NodeId): void {
 export const sessions: readonly Scenario[] = [
   {
     name: 'sessions: a retry when the entry was committed',
-    shows: 'the leader is lost with the answer; the same request at its successor is answered, and done once',
+    shows:
+      'the leader and its response are lost; a retry at the next leader is answered, and takes effect once',
     setup: { servers: [3, 5] },
     async play(stage) {
       const client = await openSession(stage);
@@ -91,7 +92,8 @@ export const sessions: readonly Scenario[] = [
   },
   {
     name: 'sessions: a retry when the entry was not committed',
-    shows: 'the leader dies when some servers hold the entry: whether it comes back or not, it is done once',
+    shows:
+      'the leader dies when some servers hold the entry: whether or not the entry survives, the write takes effect once',
     setup: { servers: [3, 5] },
     async play(stage) {
       const client = await openSession(stage);
@@ -114,7 +116,7 @@ export const sessions: readonly Scenario[] = [
   },
   {
     name: 'sessions: a retry when the entry was overwritten',
-    shows: 'an entry of a leader that was cut off gives way to the retry of the same request',
+    shows: 'an entry of an isolated leader is replaced by the retry of the same request',
     setup: { servers: [3, 5] },
     async play(stage) {
       const client = await openSession(stage);
@@ -145,13 +147,13 @@ export const sessions: readonly Scenario[] = [
       stage.expect(retry.answer === 'applied', 'the retry has the first result', String(retry.answer));
       const other = stage.write({ kind: 'update', file: 'f', version: 2, content: 'f2' }, request);
       const reused = await sendUntilDone(stage, other);
-      stage.expect(reused.answer === 'reused', 'another command has no use of the name');
+      stage.expect(reused.answer === 'reused', 'another command with the same request id is rejected');
     },
   },
   {
     name: 'sessions: a retry on other servers',
     shows:
-      'one request that goes to every server, at the same moment or later, through the leader, is done once',
+      'one request that goes to every server, at the same moment or later, through the leader, takes effect once',
     setup: { servers: [3, 5, 7], network: 'unreliable' },
     async play(stage) {
       const client = await openSession(stage);
@@ -219,7 +221,7 @@ export const sessions: readonly Scenario[] = [
   {
     name: 'sessions: forgotten alike',
     shows:
-      'the log decides which sessions are forgotten, also on servers that had a snapshot in between, or restarted',
+      'the log decides which sessions are evicted, also on servers that have installed a snapshot or restarted',
     setup: { servers: [3, 5], snapshots: often, sessionsMax: 4 },
     async play(stage) {
       const clients: { id: string; sequence: number }[] = [];
@@ -236,7 +238,10 @@ export const sessions: readonly Scenario[] = [
           const sent = await sendUntilDone(stage, append(stage, client.id, client.sequence));
           if (sent.answer === 'applied') client.sequence += 1;
           else {
-            stage.expect(sent.answer === 'sessionExpired', 'a forgotten client is told so');
+            stage.expect(
+              sent.answer === 'sessionExpired',
+              'a client whose session was evicted gets sessionExpired',
+            );
             clients[clients.indexOf(client)] = await newClient();
           }
         }
@@ -251,7 +256,7 @@ export const sessions: readonly Scenario[] = [
   {
     name: 'sessions: a forgotten client',
     shows:
-      'a retry whose session is forgotten is not done a second time, even the first request of a session; its outcome is unknown',
+      'a retry whose session was evicted is not applied again, even if it is the first request of the session; its outcome is unknown',
     setup: { servers: [3, 5], sessionsMax: 1 },
     async play(stage) {
       for (let last = 1; last < 4; last += 1) {
@@ -272,13 +277,13 @@ export const sessions: readonly Scenario[] = [
   {
     name: 'sessions: opened again and again',
     shows:
-      'an opening whose answer is lost may be repeated: each opens a session of its own, and no two are the same',
+      'a request to open a session may be retried if its response is lost: each attempt opens a distinct session',
     setup: { servers: [3, 5], network: 'unreliable', snapshots: often },
     async play(stage) {
       const opened = new Set<string>();
-      // A server that the first leader has not heard from counts only once it is admitted.
+      // A server that the first leader has not heard from is a voter only once it has been promoted.
       await stage.commit(stage.ids.length);
-      await stage.until('all servers count', () =>
+      await stage.until('all servers are voters', () =>
         stage.ids.every((id) => stage.server(id).disk.durableStanding !== 'learner'),
       );
       for (let round = 0; round < 5; round += 1) {

@@ -4,7 +4,7 @@ import { Prng } from '../prng.js';
 import type { DiskBehaviour } from '../simDisk.js';
 import type { NetworkBehaviour } from '../simNetwork.js';
 
-/** How messages fare in a scenario; the seed draws the figures. */
+/** The kind of network in a scenario; the seed generates its parameters. */
 export type NetworkKind = 'reliable' | 'unreliable' | 'reordering';
 
 /** The setup of a scenario; where there are several values, the seed picks one. */
@@ -16,7 +16,7 @@ export interface Setup {
   readonly clients?: readonly number[];
   /** Files that the clients share. @default one to five */
   readonly files?: readonly number[];
-  /** @default drawn: at most 30 ms for a write */
+  /** @default random, at most 30 ms for a write */
   readonly disk?: DiskBehaviour;
   /** Additional time of each write, on every disk or by server. @default 0 */
   readonly syncMs?: number | readonly number[];
@@ -75,7 +75,7 @@ function syncsOf(syncMs: number | readonly number[], servers: number): readonly 
   return typeof syncMs === 'number' ? Array.from({ length: servers }, () => syncMs) : syncMs;
 }
 
-/** How messages fare from now on. */
+/** Generates the parameters of a network of this kind. */
 export function drawNetworkOf(random: Prng, kind: NetworkKind): NetworkBehaviour {
   switch (kind) {
     case 'reliable': {

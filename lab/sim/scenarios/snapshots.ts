@@ -54,7 +54,7 @@ async function outrun(stage: ScenarioWorld, id: NodeId): Promise<ScenarioCall> {
   let last = await stage.commit(stage.ids.length - 1);
   while (!needsSnapshot(stage, id)) {
     const isLate = stage.nowMs >= endsAt;
-    stage.expect(!isLate, 'logs are compacted', `server ${id} could still be helped by the log`);
+    stage.expect(!isLate, 'logs are compacted', `server ${id} could still catch up from the log`);
     last = await stage.commit(stage.ids.length - 1);
   }
   return last;
@@ -96,7 +96,8 @@ async function catchesUp(stage: ScenarioWorld, id: NodeId, last: ScenarioCall): 
 function behind(title: string, setup: Partial<Setup>, away: Away): Scenario {
   return {
     name: `snapshots: ${title}`,
-    shows: 'a follower that missed more than the log still holds receives a snapshot, eight times over',
+    shows:
+      'a follower that missed more than the log still holds receives a snapshot, in each of eight rounds',
     setup: { servers: [3, 5], snapshots: often, ...setup },
     play: (stage) => fallBehind(stage, away),
   };
@@ -157,7 +158,7 @@ export const snapshots: readonly Scenario[] = [
   },
   {
     name: 'snapshots: an emptied disk',
-    shows: 'a server that lost its disk is caught up by a snapshot, and nobody stands for election',
+    shows: 'a server that lost its disk is caught up by a snapshot, and no election takes place',
     setup: { servers: [3, 5], snapshots: often, voteDelayTicks: 120 },
     async play(stage) {
       await stage.commit(stage.ids.length);
@@ -179,7 +180,8 @@ export const snapshots: readonly Scenario[] = [
   },
   {
     name: 'snapshots: the leader dies in the middle of a transfer',
-    shows: 'another leader, with a snapshot of its own, begins anew; nothing of the two is mixed',
+    shows:
+      'another leader, with a snapshot of its own, restarts the transfer, and chunks of the two snapshots are never mixed',
     setup: { servers: [3, 5], snapshots: often },
     async play(stage) {
       const { leader, follower, last } = await inMidTransfer(stage);
@@ -191,7 +193,8 @@ export const snapshots: readonly Scenario[] = [
   },
   {
     name: 'snapshots: the follower dies in the middle of a transfer',
-    shows: 'what had arrived is forgotten with the process; the follower starts from what it had stored',
+    shows:
+      'the chunks that had arrived are lost with the process; the follower starts from what it had stored',
     setup: { servers: [3, 5], snapshots: often },
     async play(stage) {
       const { follower, last } = await inMidTransfer(stage);
@@ -222,7 +225,7 @@ export const snapshots: readonly Scenario[] = [
   },
   {
     name: 'snapshots: a tail that conflicts',
-    shows: 'entries of a leader that was cut off give way to a snapshot, and its callers are told the truth',
+    shows: 'entries of an isolated leader are replaced by a snapshot, and their calls do not succeed',
     setup: { servers: [3, 5], snapshots: often },
     async play(stage) {
       await stage.commit(stage.ids.length);
@@ -236,7 +239,7 @@ export const snapshots: readonly Scenario[] = [
         stage.rejoin(leader);
         await catchesUp(stage, leader, last);
         await stage.answers(lost);
-        stage.expect(!lost.some(succeeded), 'no caller of a leader that was replaced is told a success');
+        stage.expect(!lost.some(succeeded), 'no call to a deposed leader succeeds');
       }
     },
   },
@@ -264,7 +267,7 @@ async function outrunOld(stage: ScenarioWorld, old: NodeId): Promise<ScenarioCal
 function service(title: string, setup: Partial<Setup>, trouble: Parameters<typeof workThrough>[1]): Scenario {
   return {
     name: `service: snapshots, ${title}`,
-    shows: 'clients see one order of events while logs are compacted and snapshots installed all the time',
+    shows: 'clients see a linearizable history while logs are compacted and snapshots installed all the time',
     setup: { servers: [3, 5], clients: [5, 8], snapshots: often, ...setup },
     play: (stage) => workThrough(stage, trouble),
   };

@@ -122,14 +122,15 @@ export class ScenarioWorld {
     return this.run.advance(this.time.nowMs + ms);
   }
 
-  /** Lets a drawn time pass. */
+  /** Lets a random time pass. */
   advanceBetween(leastMs: number, mostMs: number): Promise<void> {
     return this.advance(this.random.between(leastMs, mostMs));
   }
 
   /** Lets time pass until `holds`; the scenario fails when it does not in `withinMs`. */
   async until(what: string, holds: () => boolean, withinMs = PATIENCE_MS): Promise<void> {
-    if (!(await this.waitFor(holds, withinMs))) this.expect(false, what, `not so after ${withinMs} ms`);
+    if (!(await this.waitFor(holds, withinMs)))
+      this.expect(false, what, `still not satisfied after ${withinMs} ms`);
   }
 
   /** Lets time pass until `holds`, but not longer than `withinMs`; returns whether it holds. */
@@ -174,7 +175,7 @@ export class ScenarioWorld {
     return this.ids.filter((id) => !ids.includes(id));
   }
 
-  /** Drawn servers, all different. */
+  /** Distinct random servers. */
   some(count: number, from: readonly NodeId[] = this.ids): NodeId[] {
     return this.random.shuffle(from).slice(0, count);
   }
@@ -231,7 +232,7 @@ export class ScenarioWorld {
     for (const id of ids) this.server(id).start();
   }
 
-  /** Ends the node in good order; its process stays, and serves no one. */
+  /** Shuts the node down gracefully; its process stays, and serves no one. */
   stop(id: NodeId): void {
     this.process(id).node.stop();
   }
@@ -250,12 +251,12 @@ export class ScenarioWorld {
     this.server(id).resume();
   }
 
-  /** How messages fare from now on. */
+  /** Sets the behaviour of the network from now on. */
   setNetwork(kind: NetworkKind): void {
     this.run.cluster.network.setBehaviour(drawNetworkOf(this.random, kind));
   }
 
-  /** Hands a server a message that no peer has sent. */
+  /** Delivers a forged message to a server. */
   forge(message: RequestMessage): void {
     const { host, node } = this.process(message.to);
     host.perform(() => {

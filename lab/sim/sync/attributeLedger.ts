@@ -13,7 +13,7 @@ interface Choice {
 export class AttributeLedger {
   /** By the composed form of the path, as are the beginnings. */
   private readonly choices = new Map<string, Choice>();
-  /** How often users have made something of this name; infinite when its present identity is unknown. */
+  /** How often users have created something with this name; infinite if the identity of the current one is unknown. */
   private readonly beginnings = new Map<string, number>();
   /** The times at which a text was written. */
   private readonly times = new Map<string, Set<number>>();
@@ -33,7 +33,9 @@ export class AttributeLedger {
     this.returned.add(text);
   }
 
-  /** @param isVisible no client can tell a choice of what was there before: it counts for nothing */
+  /**
+   * @param isVisible false if no client can distinguish the choice from the previous permissions, so that it is ignored
+   */
   chose(client: number, path: string, mode: number, isVisible: boolean): void {
     const earlier = this.choices.get(path.normalize());
     if (!isVisible) {
@@ -46,7 +48,7 @@ export class AttributeLedger {
     this.choices.set(path.normalize(), choice);
   }
 
-  /** With a file or folder its permissions go, and a client may make another one of this name. */
+  /** Permissions are removed with their file or folder, and a client may then create another one with this name. */
   cameOrWent(before: ReadonlySet<string>, after: ReadonlySet<string>): void {
     for (const path of after)
       if (!before.has(path))
@@ -69,7 +71,7 @@ export class AttributeLedger {
       if (by.size > 1 || !isOneThing || here === undefined || here === mode) continue;
       this.ledger.fail(
         'permissions that one user alone has set are kept',
-        `${path} of folder ${client} has ${here.toString(8)}, not ${mode.toString(8)}`,
+        `${path} of folder ${client} has mode ${here.toString(8)}, not ${mode.toString(8)}`,
       );
     }
   }
@@ -85,7 +87,7 @@ export class AttributeLedger {
     if (!this.isExcused && !this.returned.has(text) && !times.includes(Math.floor(ms / tickMs)))
       this.ledger.fail(
         'a file has the time at which it was written',
-        `${name} of folder ${client} has ${ms}, and was written at ${times.map((time) => time * tickMs).join(' ')}`,
+        `${name} of folder ${client} has the modification time ${ms}, but was written at ${times.map((time) => time * tickMs).join(' ')}`,
       );
   }
 }

@@ -8,7 +8,7 @@ import type { Wire } from './wire.js';
 interface CollectorOptions {
   /** The longest pause between collections. */
   readonly pauseMaxMs: number;
-  /** Collections that are killed on their way. */
+  /** The share of collections that are killed before they finish. */
   readonly kills: number;
   readonly servers: number;
 }

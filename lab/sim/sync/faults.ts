@@ -2,7 +2,7 @@ import type { Prng } from '../prng.js';
 import type { Profile } from '../../../src/sync/names.js';
 import type { DriveTraits } from './drive.js';
 
-/** The troubles that real folders, disks and machines bring; a run has any number of them. */
+/** Faults of real folders, disks and machines. A run may have any combination of them. */
 export const syncFaultKinds = [
   'refusedNames',
   'letterCase',

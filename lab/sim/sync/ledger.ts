@@ -24,7 +24,7 @@ export interface LedgerCounts {
   repeatsOfApplied: number;
   epochMoved: number;
   texts: number;
-  /** Texts that the user wrote in the moment that no client can see. */
+  /** Texts that the user wrote in the race window in which no client can detect a change. */
   missed: number;
 }
 
@@ -132,7 +132,7 @@ export class Ledger {
     if (result !== logged)
       this.fail(
         'a request has one result',
-        `${request} is told "${result}", the log says "${logged ?? 'nothing'}"`,
+        `${request} was answered with "${result}", but the log says "${logged ?? 'nothing'}"`,
       );
   }
 
@@ -157,7 +157,7 @@ export class Ledger {
     const text = this.textOf(content);
     const by = text === undefined ? undefined : this.authored.get(keyOf(name, text))?.by;
     if (by?.size === 1 && by.has(client))
-      this.fail('nobody is in conflict with himself', `client ${client} with ${name}, ${text ?? ''}`);
+      this.fail('no client conflicts with its own change', `client ${client} with ${name}, ${text ?? ''}`);
   }
 
   /** A collection has removed a block from a server. */
@@ -183,7 +183,10 @@ export class Ledger {
         this.fail('nothing is lost', `${name} with "${text}" is not in folder ${client}`);
     for (const [name, text] of Object.entries(files))
       if (!this.texts.has(text))
-        this.fail('nothing is made up', `${name} of folder ${client} is "${text}", which nobody wrote`);
+        this.fail(
+          'every file was written by a user',
+          `${name} of folder ${client} is "${text}", which nobody wrote`,
+        );
   }
 
   private take(entry: Entry): void {

@@ -22,17 +22,19 @@ const PROGRESS_MS = 10_000;
 Error.stackTraceLimit = 1;
 
 const flags = new Command('sync-sim')
-  .description('runs the shipped sync client, cluster and block stores under every fault that a seed draws')
+  .description(
+    'deterministic simulation: run the production sync client, cluster and block stores under random faults',
+  )
   .option('--seeds <n>', 'how many seeds to run', wholeNumber, 200)
-  .option('--seed <n>', 'the first seed; printed', wholeNumber, Date.now() % 2 ** 31)
+  .option('--seed <n>', 'the first seed, by default taken from the clock', wholeNumber, Date.now() % 2 ** 31)
   .addOption(
-    new Option('--with <faults...>', 'these and no others (default: drawn)').choices([
-      ...syncFaultKinds,
-      'none',
-    ]),
+    new Option(
+      '--with <faults...>',
+      'inject only these folder, disk and machine faults (default: a random set)',
+    ).choices([...syncFaultKinds, 'none']),
   )
   .option('--trace', 'print every event')
-  .option('--keep-going', 'go on after a run that failed')
+  .option('--keep-going', 'continue after a run that failed')
   .configureOutput({ outputError: (text, write) => write(text) })
   .exitOverride(exitOnBadUsage)
   .parse()
@@ -66,7 +68,7 @@ async function runSeeds(): Promise<number> {
   }
   const seconds = ((performance.now() - startedAt) / 1_000).toFixed(0);
   const lines = [
-    `${runs} runs from seed ${first} on, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours in ${seconds} s`,
+    `${runs} runs starting at seed ${first}, ${(simulatedMs / 3_600_000).toFixed(2)} simulated hours in ${seconds} s`,
     [...totals].map(([name, count]) => `${name} ${count}`).join(', '),
     `violations: ${failed.length}${failed.length === 0 ? '' : `, seeds ${failed.slice(0, 20).join(' ')}`}`,
   ];
@@ -84,7 +86,7 @@ async function runSeed(seed: number): Promise<SyncRunResult> {
   if (result.violation !== null || seed % TWICE_EVERY !== 0) return result;
   const again = await runSyncPlan(plan);
   if (again.traceHash === result.traceHash) return result;
-  const message = `the same seed gave two traces: ${result.traceHash} and ${again.traceHash}`;
+  const message = `the same seed produced two different traces: ${result.traceHash} and ${again.traceHash}`;
   return { ...result, violation: { rule: 'determinism', message, lastEvents: [] } };
 }
 
@@ -93,5 +95,5 @@ function report(seed: number, { violation }: SyncRunResult): void {
   const { lastEvents, rule, message } = violation;
   const again = `npm run sync-sim -- --seed ${seed} --seeds 1 --trace${flags.with === undefined ? '' : ` --with ${flags.with.join(' ')}`}`;
   process.stdout.write(`${lastEvents.join('\n')}\nVIOLATION of "${rule}": ${message}\n`);
-  process.stdout.write(`seed ${seed} failed; see it again with: ${again}\n`);
+  process.stdout.write(`seed ${seed} failed; reproduce with: ${again}\n`);
 }

@@ -387,7 +387,7 @@ export class MemoryFileSystem implements FileSystem {
       throw error;
     }
     const { capacityBytes } = this.drive;
-    // The disk may have room again, but nothing is appended to a torn text.
+    // The disk may have free space again, but nothing is appended to a torn write.
     const room = this.torn.has(file)
       ? -1
       : capacityBytes === Infinity
@@ -396,7 +396,7 @@ export class MemoryFileSystem implements FileSystem {
     if (bytes.length > room) {
       file.bytes = Buffer.concat([file.bytes, bytes.subarray(0, Math.max(0, room))]);
       this.torn.add(file);
-      throw systemError('ENOSPC', `no room for ${path}`);
+      throw systemError('ENOSPC', `no space left for ${path}`);
     }
     file.bytes = Buffer.concat([file.bytes, bytes]);
     file.mtimeMs = file.ctimeMs = this.nowMs();

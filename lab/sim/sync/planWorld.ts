@@ -10,7 +10,7 @@ import {
   type RemoteFile,
 } from '../../../src/sync/plan.js';
 
-/** One file of a drawn triple: what it was, and what became of it on either side. */
+/** One file of a random triple: its original content, and how it changed on either side. */
 export interface DrawnFile {
   readonly before: { readonly version: number; readonly content: Content | null };
   /** Undefined: unchanged. */
@@ -23,7 +23,7 @@ export interface DrawnFile {
 /** A triple of trees, and what happens while its plans are carried out. */
 export interface Triple {
   readonly files: readonly DrawnFile[];
-  /** Draws the order of operations, interruptions, and the changes of another client. */
+  /** The seed for the order of operations, the interruptions, and the changes of another client. */
   readonly seed: number;
   readonly interruptions: number;
   readonly strangers: number;
@@ -52,8 +52,8 @@ const options = { host: 'here' };
 const QUIET_ROUNDS_MAX = 3;
 
 /**
- * Plans and carries out, every batch in a drawn order, with interruptions in the middle of operations and another
- * client that writes in between, until nothing is left to do.
+ * Plans and executes until nothing is left to do. Every batch runs in random order, operations are interrupted midway,
+ * and another client writes in between.
  *
  * @throws Error with the rule that was broken
  */
@@ -146,7 +146,7 @@ class World {
       if (!isLocalChange && !isRemoteChange && !isSame(final, before))
         throw new Error(`nobody changed ${name}, and it changed`);
       if (isLocalChange && isRemoteChange && remote !== null && !isSame(final, remote))
-        throw new Error(`the store's change of ${name} lost its name`);
+        throw new Error(`the store's change of ${name} is no longer under that name`);
       if ((!isLocalChange || !isRemoteChange || isSame(local, remote)) && this.copiesOf(name).length > 0)
         throw new Error(`${name} has a conflict copy, and there was no conflict`);
     });

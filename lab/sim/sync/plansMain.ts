@@ -3,10 +3,11 @@ import fc from 'fast-check';
 import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
 import { checkTriple, triples } from './planWorld.js';
 
-// Checks plans for very many drawn triples of trees; a failing one is shrunk and printed. See docs/verification.md.
+// Checks the sync planner on many random triples of trees. A failing triple is shrunk and printed. See
+// docs/verification.md.
 
 const flags = new Command('sync-plans')
-  .description('checks the plans for drawn triples of folder, store and base')
+  .description('check the sync planner on random triples of folder, store and base (the last synced state)')
   .option('--triples <n>', 'how many', wholeNumber, 1_000_000)
   .option('--seed <n>', 'draws them; printed', wholeNumber, Date.now() % 2 ** 31)
   .exitOverride(exitOnBadUsage)
@@ -21,5 +22,5 @@ if (result.failed) {
   process.exitCode = 1;
 }
 process.stdout.write(
-  `${result.numRuns} triples with seed ${flags.seed} in ${seconds} s: ${result.failed ? 'a rule is broken' : 'no rule is broken'}\n`,
+  `${result.numRuns} triples with seed ${flags.seed} in ${seconds} s: ${result.failed ? 'violation found' : 'no violation'}\n`,
 );

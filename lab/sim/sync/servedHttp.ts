@@ -15,7 +15,7 @@ export interface SimAnswer {
   readonly body: Buffer;
 }
 
-/** Has a shipped route answer a request; `cancel` hangs up. Without a route that matches it is answered with 404. */
+/** Passes a request to a production route; `cancel` disconnects. A request without a matching route gets 404. */
 export function serveHttp(
   routes: readonly Route[],
   { method, url, body = new Uint8Array(0) }: SimRequest,

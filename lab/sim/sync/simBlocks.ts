@@ -25,11 +25,11 @@ import type { FileList } from '../../../src/server/stateMachine/fileMetadata.js'
 import { SharedMemory } from './sharedMemory.js';
 import { serveHttp, type SimAnswer, type SimRequest } from './servedHttp.js';
 
-/** How blocks fare. */
+/** The behaviour of the block stores. */
 export interface BlocksBehaviour {
   /** The longest time that a disk operation takes. */
   readonly diskMaxMs: number;
-  /** Blocks that arrive damaged. */
+  /** The share of blocks that are corrupted in transit. */
   readonly damage: number;
   /** Whether all servers share one store. */
   readonly isShared: boolean;
@@ -75,7 +75,10 @@ export class SimBlocks {
     this.disks = cluster.servers.map(() => this.shared ?? new MemoryBlockStore({}, age));
   }
 
-  /** Whether a server goes through the map: it gives other work a turn by the real clock, and time must stand still. */
+  /**
+   * Whether a server is iterating over the file map. It yields to the real event loop, so virtual time must not
+   * advance.
+   */
   get isMarking(): boolean {
     return this.marking > 0;
   }
@@ -91,7 +94,7 @@ export class SimBlocks {
 
   /** Whether an honest cluster must have found the block since then: some disk has had it all the time. */
   mustBeFound(hash: string, sinceMs: number): boolean {
-    // Damaged bytes count as a missing block.
+    // A corrupt block counts as missing.
     if (this.canDamage) return false;
     return [...(this.holders.get(hash)?.values() ?? [])].some((storedAt) => storedAt < sinceMs);
   }
@@ -107,7 +110,7 @@ export class SimBlocks {
     await this.disks[server]?.remove([hash], () => false);
   }
 
-  /** From now on nothing arrives damaged. */
+  /** From now on no block is corrupted in transit. */
   heal(): void {
     this.behaviour = { ...this.behaviour, damage: 0 };
   }
@@ -117,7 +120,7 @@ export class SimBlocks {
     this.aheadMs += HOURS_MS;
   }
 
-  /** Has one life of a server answer a request about blocks. */
+  /** Has one incarnation of a server answer a block request. */
   serve(server: number, process: SimProcess, request: SimRequest): ReturnType<typeof serveHttp> {
     let routes = this.served.get(process);
     if (routes === undefined) this.served.set(process, (routes = this.routesOf(server, process)));

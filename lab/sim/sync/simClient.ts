@@ -115,7 +115,7 @@ export class SimClient {
     this.thenSync();
   }
 
-  /** The user goes home, and the client is not killed any more. */
+  /** The user stops editing, and the client is no longer killed. */
   stop(): void {
     this.isChaos = false;
     this.mishaps.end();
@@ -197,7 +197,7 @@ export class SimClient {
     world.counts.brokenCopies += 1;
     this.hasLostRecords = true;
     world.attributes.isExcused = true;
-    this.note('mishap', 'a copy has broken off');
+    this.note('mishap', 'a copy of the folder was interrupted');
   }
 
   private begin(isDryRun: boolean): void {
@@ -262,7 +262,10 @@ export class SimClient {
     const where = `${name} by client ${this.id}`;
     if (this.rules.isIgnored(name)) ledger.fail('an ignored file is not synced', where);
     if (kind === 'deleteRemote' && this.lost.has(name))
-      ledger.fail('what was lost by a copy, or deleted while ignored, stays in the store', where);
+      ledger.fail(
+        'a file that was lost in an interrupted copy, or deleted while ignored, stays in the store',
+        where,
+      );
     if (kind !== 'download' && kind !== 'conflict') return;
     // A file that was deleted while ignored comes back, although its time may never have been published. A new file of
     // that name conflicts with it, whoever wrote it.
@@ -296,7 +299,7 @@ export class SimClient {
     }
     this.note('end', `${result.operations.length} operations, ${result.left.length} left`);
     for (const { kind, reason } of result.failedChecks)
-      ledger.fail('no brake without a reason', `client ${this.id}: ${kind}: ${reason}`);
+      ledger.fail('no safety check stops a sync without cause', `client ${this.id}: ${kind}: ${reason}`);
     this.onEnd(result);
   }
 
@@ -321,7 +324,7 @@ export class SimClient {
     if (systemCodeOf(error) === 'ENOSPC' && !hasPlan) {
       this.life = undefined;
       this.world.counts.unbegun += 1;
-      this.note('end', 'no room for the base');
+      this.note('end', 'no space left for the base');
       this.onEnd({ operations: [], left: [], failedChecks: [], isStopped: true });
       return;
     }

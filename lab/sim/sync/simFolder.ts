@@ -16,7 +16,7 @@ export interface FolderWatch {
   authored(name: string, text: string, atMs: number): void;
   /** The user has taken this text away from a name, knowing it. */
   released(name: string, text: string): void;
-  /** The user did something to the file in the moment between the client's last look at it and its taking it away. */
+  /** The user changed the file between the client's last check of it and the client's removal of it. */
   missed(name: string, text: string): void;
   /** The same with the permissions of a file that is replaced. */
   missedMode(name: string): void;
@@ -131,7 +131,7 @@ export class SimFolder extends MemoryFileSystem {
     return this.drive.takes(name) && !this.hasFolder(name);
   }
 
-  /** The client's files that are on their way to a name. */
+  /** The client's temporary files. */
   get temporaries(): string[] {
     return [...this.names.keys()].filter(
       (path) => isTemporary(path) || /^\.surfstore\/(?:tmp\/|[^/]+\.new$)/.test(path),

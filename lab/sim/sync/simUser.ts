@@ -22,8 +22,8 @@ export interface UserNames {
 }
 
 /**
- * The names that users spell in two ways, or use for a file and a folder in turn, by their beginning. One that ends
- * with a digit is made and changed by that user alone; all use the others, and may get into each other's way. Any user
+ * The prefix of names that users spell in two ways, or use for a file and a folder in turn. If the prefix ends with a
+ * digit, only that user creates and changes the names. All users share the others, so those names may collide. Any user
  * may edit and delete the files with accents.
  */
 export function familyOf(path: string): string | undefined {
@@ -54,9 +54,7 @@ export class SimUser {
     return what;
   }
 
-  /**
-   * Follows the client's advice about names that are in each other's way: each such file of this user gets a new name.
-   */
+  /** Follows the client's advice about colliding names: renames each such file of this user. */
   giveUp(family: string): void {
     const { folder } = this;
     const before = folder.paths;

@@ -20,7 +20,7 @@ export interface FolderPlan {
   /** How far its clock is ahead, and the resolution of its modification times. */
   readonly clockAheadMs: number;
   readonly tickMs: number;
-  /** Syncs that end with the client being killed, at a step that is drawn up to this one. */
+  /** The share of syncs in which the client is killed, at a random step up to `lastStepMax`. */
   readonly kills: number;
   readonly lastStepMax: number;
   /** Kills that come with a loss of power. */
@@ -43,20 +43,20 @@ export interface SyncPlan {
   /** The number of garbage collectors, and the longest pause between two collections of each. */
   readonly collectors: number;
   readonly collectMaxMs: number;
-  /** Collections that are killed on their way. */
+  /** The share of collections that are killed before they finish. */
   readonly collectorKills: number;
   /** The longest pause between losses of one copy of a block; null: none is lost. */
   readonly lossMaxMs: number | null;
 }
 
-/** Keeps these random draws independent of the cluster's. */
+/** Keeps these random streams independent of the cluster's. */
 const SYNC_FORK = 40;
 const PROFILE_FORK = 42;
 const SHARED_FORK = 43;
 const FAULTS_FORK = 44;
 const DRIVES_FORK = 45;
 
-/** A cluster as the simulator draws it, with folders in the place of its clients. */
+/** Generates a cluster as the simulator does, with folders in place of its clients. */
 export function drawSyncPlan(
   seed: number,
   faultKinds: readonly SyncFault[] = randomSyncFaults(new Prng(seed).fork(FAULTS_FORK)),

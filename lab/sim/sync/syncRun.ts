@@ -35,7 +35,7 @@ const BLOCKS_FORK = 2;
 const LOSSES_FORK = 3;
 const COLLECTORS_FORK = 10;
 const CLIENTS_FORK = 100;
-/** After all faults have ended: what is under way comes to its end, and a sync takes no longer than this. */
+/** The deadline, after all faults have ended, for operations in flight and for each sync. */
 const QUIET_MS = 60_000;
 /** The most syncs of every folder, one after another, until nothing is left to do. */
 const PASSES_MAX = 6;
@@ -89,7 +89,7 @@ class SyncRun {
     deadlines: 0,
   };
   private isChaos = true;
-  /** How often users had to rename files that were in each other's way. */
+  /** How often users had to rename files whose names collided. */
   private renamings = 0;
 
   constructor(
@@ -177,7 +177,7 @@ class SyncRun {
     this.blocks.heal();
     for (const client of this.clients) client.stop();
     for (const collector of this.collectors) collector.stop();
-    await this.until('what is under way comes to an end', () =>
+    await this.until('operations in flight complete', () =>
       [
         ...this.clients.map(({ isSyncing }) => isSyncing),
         ...this.collectors.map(({ isAtWork }) => isAtWork),
@@ -192,7 +192,7 @@ class SyncRun {
 
   /** @param laterMs how much later it is by then, if clocks have jumped */
   private async settle(laterMs: number): Promise<void> {
-    // A client may have nothing to do but to learn what became of an update of its last life: others see that later.
+    // A client's only work may be to learn the outcome of an update by its previous process, which others see later.
     for (let pass = 1, quiet = 0, lastPass = PASSES_MAX; quiet < 2; pass += 1) {
       const left: LeftFile[] = [];
       const open: unknown[] = [];
@@ -208,14 +208,14 @@ class SyncRun {
       if (pass >= lastPass && quiet === 0)
         throw new SafetyViolation(
           'every file that can be synced is synced',
-          `after ${pass} syncs of each: ${JSON.stringify(open)}`,
+          `after ${pass} syncs of each folder: ${JSON.stringify(open)}`,
         );
     }
   }
 
   /**
-   * Names that two users have put into each other's way are for them to rename, once the client has said so. What one
-   * user alone has done needs no help.
+   * When names of two users collide, the users must rename the files once the client has reported the collision. What a
+   * single user has done must sync without help.
    *
    * @returns whether there were any
    */
@@ -295,10 +295,13 @@ class SyncRun {
       if (this.blocks.aside === 0) return;
       throw new SafetyViolation(
         'a collection finishes earlier ones',
-        `${this.blocks.aside} blocks are still aside`,
+        `${this.blocks.aside} blocks are still set aside`,
       );
     }
-    throw new SafetyViolation('garbage is collected when all is well', `not in ${COLLECTIONS_MAX} attempts`);
+    throw new SafetyViolation(
+      'garbage is collected once all faults have ended',
+      `not in ${COLLECTIONS_MAX} attempts`,
+    );
   }
 
   /** The map is what the folders have, block by block. */
@@ -317,7 +320,7 @@ class SyncRun {
       if (content.length === 0) live.set(name, '');
     }
     if (canonical([...live]) !== canonical(Object.entries(files)))
-      throw new SafetyViolation('folders are what the store has', JSON.stringify([[...live], files]));
+      throw new SafetyViolation('the folders match the store', JSON.stringify([[...live], files]));
   }
 
   private async read(server: number, name: string, hash: string): Promise<Buffer> {
@@ -356,7 +359,7 @@ class SyncRun {
     let isOver = false;
     const end = (): void => void (isOver = true);
     promise.then(end, end);
-    await this.until('what is under way comes to an end', () => isOver);
+    await this.until('operations in flight complete', () => isOver);
     return promise;
   }
 
@@ -364,7 +367,8 @@ class SyncRun {
     const endsAt = this.time.nowMs + QUIET_MS;
     await turn();
     while (!holds()) {
-      if (this.time.nowMs >= endsAt) throw new SafetyViolation(rule, `not so ${QUIET_MS} ms later`);
+      if (this.time.nowMs >= endsAt)
+        throw new SafetyViolation(rule, `still not satisfied after ${QUIET_MS} ms`);
       await this.advance(Math.min(endsAt, this.time.nowMs + 20));
     }
   }

@@ -4,7 +4,7 @@ import type { Prng } from '../prng.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import type { SimProcess, SimServer } from '../simServer.js';
 
-/** How calls of clients fare; all figures except times are probabilities. */
+/** The behaviour of the clients' connections; all values except times are probabilities. */
 export interface WireBehaviour {
   /** A call does not arrive. */
   readonly lost: number;

@@ -50,7 +50,7 @@ describe('the recorder of a history', () => {
     expect(outcomes).to.deep.equal([{ status: 'failed', reason: 'notLeader' }, { status: 'unknown' }]);
   });
 
-  it('a call still under way has an unknown outcome and no end', () => {
+  it('a call still in flight has an unknown outcome and no end', () => {
     const history = recorder();
     const call = history.invoke('c', { kind: 'kvPut', key: 'k', value: ['x'] });
     expect(history.operations()[0]).to.deep.include({ returnedAt: null, outcome: { status: 'unknown' } });

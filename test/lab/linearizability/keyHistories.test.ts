@@ -127,7 +127,7 @@ describe('histories of keys', function () {
       });
   });
 
-  it('any other violation names the answer that has no place, and shows the operations under way', () => {
+  it('any other violation names the answer that has no place, and shows the operations in flight', () => {
     const [written, twice] = [append([0, 1], 'x', 'a'), get([2, 3], 'x', ['a', 'a'])];
     expect(checkKeyValues([written, twice])).to.deep.equal({
       ok: false,

@@ -20,7 +20,7 @@ async function addressHas(page: Page, holds: (moment: LinkedMoment) => boolean):
   }
 }
 
-describe('the page that runs Raft', function () {
+describe('the Raft page', function () {
   this.timeout(240_000);
   const raft = new RaftPage();
   let hasBrowser = false;

@@ -39,7 +39,7 @@ export async function behind(page: Page, door: 'Stories' | 'Break it' | 'More', 
   await page.getByRole('dialog', { includeHidden: true }).waitFor({ state: 'detached' });
 }
 
-/** The page that runs Raft, built for one file of tests, and a browser for it. */
+/** The Raft page, built for one file of tests, and a browser for it. */
 export class RaftPage {
   readonly folder = mkdtempSync(join(tmpdir(), 'raft-page-'));
   readonly file = join(this.folder, 'web', 'raft.html');

@@ -6,7 +6,7 @@ import { recordingOf } from '../../../lab/playground/replayed.js';
 import { verdictOn } from '../../../lab/playground/verdict.js';
 import { emptyRecord, failingRecord, longRecord, passingRecord } from '../../chaos/support/sampleRecords.js';
 
-describe('a run of the chaos monkey on the page that runs Raft', function () {
+describe('a run of the chaos monkey on the Raft page', function () {
   this.timeout(60_000);
 
   /** The picture of a run at a moment. */

@@ -6,7 +6,7 @@ import { replayPage } from '../../../chaos/report/replay.js';
 import { failingRecord } from '../../chaos/support/sampleRecords.js';
 import { axeProblems, behind, RaftPage } from './raftPage.js';
 
-describe('a run of the chaos monkey on the page that runs Raft', function () {
+describe('a run of the chaos monkey on the Raft page', function () {
   this.timeout(240_000);
 
   it('is one file that plays in a browser, and leads to the answers that prove a fault', async function () {
