@@ -4,7 +4,7 @@ import { messageOf } from '../src/util/errors.js';
 import { History } from './playground/history.js';
 import { readLink } from './playground/permalink.js';
 import { properties } from './playground/reasons.js';
-import { judgeHistory } from './sim/judge.js';
+import { checkClientHistory } from './sim/historyCheck.js';
 import { runPlan } from './sim/run.js';
 import { readRunLink, RUN_PREFIX } from './sim/runLink.js';
 
@@ -30,7 +30,10 @@ async function open([link, ...more]: readonly string[]): Promise<number> {
 /** Plays a run of the simulator once more. */
 async function openRun(hash: string): Promise<number> {
   const { plan, bug } = await readRunLink(hash).catch(refuse);
-  const { violation, traceHash, simulatedMs } = await runPlan(plan, { judge: judgeHistory, bug });
+  const { violation, traceHash, simulatedMs } = await runPlan(plan, {
+    checkHistory: checkClientHistory,
+    bug,
+  });
   const lines = [
     `a run of the simulator: seed ${plan.seed}, ${plan.servers} servers, ${plan.faults.length} faults, ${plan.clients.length} clients`,
     ...(bug === undefined ? [] : [`a bug in every server: ${bug}`]),

@@ -23,18 +23,18 @@ export function choicesIn(cluster: ClusterState, budget: Budget, termMax: number
   const { hosts, packets } = cluster;
   const { model, prices: price, echoes } = cluster.space;
   const { servers, twin, grain, reduction } = model;
-  const mayStartTwin = twin && hosts.every((host, place) => place < servers || host === undefined);
+  const mayStartDuplicate = twin && hosts.every((host, place) => place < servers || host === undefined);
   for (let place = 0; place < hosts.length; place += 1) {
     const host = hosts[place];
     if (host === undefined) {
-      if (mayStartTwin) offer({ kind: 'start', place }, 0);
+      if (mayStartDuplicate) offer({ kind: 'start', place }, 0);
       continue;
     }
     for (let at = 0; at < packets.length; at += 1) {
       const packet = packets[at];
       if (packet === undefined || packets.indexOf(packet) < at) continue;
-      const { stage, asker, slot } = packet;
-      if (stage === 'request' ? packet.peer === place % servers : stage !== 'held' && asker === place) {
+      const { stage, caller, slot } = packet;
+      if (stage === 'request' ? packet.peer === place % servers : stage !== 'held' && caller === place) {
         offer({ kind: 'deliver', place, packet }, 0);
         if (stage !== 'failure') offer({ kind: 'duplicate', place, packet }, price.duplicates);
         if (grain !== 'message' && stage === 'request') {
@@ -67,12 +67,12 @@ function offerLocal(
     offer({ kind: 'read', place }, price.reads);
     offer({ kind: 'stuck', place }, price.stalls);
     offer({ kind: 'silence', place }, price.stalls);
-    if (!host.isHandingOver) offer({ kind: 'handover', place }, price.handovers);
+    if (!host.isTransferring) offer({ kind: 'handover', place }, price.handovers);
     if (host.holdsBackEntries) offer({ kind: 'pause', place }, 0);
   } else if (host.term < termMax) offer({ kind: 'timeout', place }, price.timeouts);
-  if (host.isHandingOver) offer({ kind: 'overdue', place }, 0);
+  if (host.isTransferring) offer({ kind: 'overdue', place }, 0);
   if (role !== 'follower') offer({ kind: 'heartbeat', place }, price.heartbeats);
-  if (host.hasNewsForSnapshot) offer({ kind: 'snapshot', place }, price.snapshots);
+  if (host.canSnapshot) offer({ kind: 'snapshot', place }, price.snapshots);
   offer({ kind: 'crash', place }, price.crashes);
   offer({ kind: 'kill', place }, price.kills);
   offer({ kind: 'wipe', place }, price.wipes);
@@ -81,8 +81,8 @@ function offerLocal(
 }
 
 /** The place that the loss of a packet belongs to. */
-function loserOf({ asker, peer }: Packet): Place {
-  return asker === GONE ? peer : asker;
+function loserOf({ caller, peer }: Packet): Place {
+  return caller === GONE ? peer : caller;
 }
 
 export function lossOf(packet: Packet): Move {
@@ -101,7 +101,7 @@ export function take(cluster: ClusterState, { move, answer }: SearchEdge): void 
   else {
     exchange(cluster, move, answer);
     if (grain === 'dialogue' && answer === 'arrives' && move.packet.message?.type !== 'requestVote')
-      goOn(cluster, move.packet, move.place);
+      continueDialogue(cluster, move.packet, move.place);
   }
   if (move.kind === 'timeout') askForPreVotes(cluster, move.place);
   loseSuperseded(cluster);
@@ -112,22 +112,22 @@ function exchange(
   move: Move & { packet: Packet },
   answer: SearchEdge['answer'] = 'arrives',
 ): void {
-  const { asker, peer } = move.packet;
+  const { caller, peer } = move.packet;
   const isOutcome = (packet: Packet): boolean =>
-    packet.asker === asker &&
+    packet.caller === caller &&
     packet.peer === peer &&
     (packet.stage === 'answer' || packet.stage === 'failure');
   cluster.make(move);
   const packet = cluster.packets.at(-1);
   if (packet === undefined || !isOutcome(packet) || answer === 'delayed') return;
   if (answer === 'lost' && packet.stage === 'answer') cluster.make(lossOf(packet));
-  else cluster.make({ kind: 'deliver', place: asker, packet });
+  else cluster.make({ kind: 'deliver', place: caller, packet });
 }
 
-function goOn(cluster: ClusterState, { asker, peer }: Packet, place: Place): void {
+function continueDialogue(cluster: ClusterState, { caller, peer }: Packet, place: Place): void {
   for (let count = 1; count < EXCHANGES_MAX; count += 1) {
     const packet = cluster.packets.find(
-      (each) => each.stage === 'request' && each.asker === asker && each.peer === peer && each.slot === 1,
+      (each) => each.stage === 'request' && each.caller === caller && each.peer === peer && each.slot === 1,
     );
     if (packet === undefined) return;
     exchange(cluster, { kind: 'deliver', place, packet });
@@ -135,10 +135,10 @@ function goOn(cluster: ClusterState, { asker, peer }: Packet, place: Place): voi
 }
 
 /** A pre-vote is not binding, so the servers that grant it are asked at once, and the others only when that is not enough. */
-function askForPreVotes(cluster: ClusterState, asker: Place): void {
+function askForPreVotes(cluster: ClusterState, caller: Place): void {
   const { space, hosts } = cluster;
   const waiting = (): Packet[] =>
-    cluster.packets.filter((each) => each.asker === asker && each.message?.type === 'preVote');
+    cluster.packets.filter((each) => each.caller === caller && each.message?.type === 'preVote');
   for (const mustGrant of [true, false]) {
     for (const packet of waiting()) {
       const voters = hosts
@@ -148,10 +148,10 @@ function askForPreVotes(cluster: ClusterState, asker: Place): void {
             host.place % space.model.servers === packet.peer &&
             (!mustGrant || space.grantsPreVote(host, packet)),
         );
-      // Of two processes of one server, the asker may count only one.
+      // Of two processes of one server, the caller may count only one.
       voters.forEach(({ place }, position) => {
         const kind = position < voters.length - 1 ? 'duplicate' : 'deliver';
-        if (cluster.hostAt(asker).role === 'preCandidate' && cluster.packets.includes(packet))
+        if (cluster.hostAt(caller).role === 'preCandidate' && cluster.packets.includes(packet))
           exchange(cluster, { kind, place, packet });
       });
     }
@@ -164,10 +164,10 @@ function loseSuperseded(cluster: ClusterState): void {
   for (let at = packets.length - 2; at >= 0; at -= 1) {
     const packet = packets[at];
     if (packet?.stage !== 'request' || packet.slot > 0) continue;
-    const { asker, peer } = packet;
+    const { caller, peer } = packet;
     if (
       packets.findLastIndex(
-        (each) => each.stage === 'request' && each.asker === asker && each.peer === peer,
+        (each) => each.stage === 'request' && each.caller === caller && each.peer === peer,
       ) > at
     )
       cluster.make(lossOf(packet));

@@ -2,21 +2,21 @@ import { majorityOf } from '../../src/raft/config.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { StoredState } from '../../src/node/storage.js';
 import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
-import type { Prints } from './digest.js';
+import type { Fingerprints } from './digest.js';
 import { checkCommit, watch } from './fields.js';
 import type { Place } from './model.js';
 import { Numbering } from './numbering.js';
 import { copyOf, digestOf, numbersIn, tokenOf } from './objects.js';
-import type { DiskContents, HostEvent } from './stimulus.js';
+import type { DiskContents, HostEvent } from './hostInput.js';
 
 /** The simulator's safety checker with everything that it remembers of a run. This history is part of a state. */
-export interface Past {
+export interface SafetyHistory {
   readonly id: number;
-  readonly prints: Prints;
+  readonly fingerprints: Fingerprints;
   readonly committed: number;
   readonly safety: Safety;
   /** The history after an event, by the event's id. Null if the event commits, because that depends on all disks. */
-  readonly next: Map<number | string, Past | null>;
+  readonly next: Map<number | string, SafetyHistory | null>;
 }
 
 /** The disk of the host at a place, as far as the checks read it. */
@@ -35,8 +35,8 @@ const NOWHERE: Place = -1;
 
 /** Runs the simulator's safety checks, once for each combination of history and event. */
 export class Checks {
-  readonly pasts: Numbering<Past>;
-  readonly beginning: Past;
+  readonly histories: Numbering<SafetyHistory>;
+  readonly beginning: SafetyHistory;
   private readonly disks = new Map<string, DiskView>();
   private readonly events = new Map<string, CheckedEvent>();
 
@@ -44,19 +44,19 @@ export class Checks {
     private readonly servers: number,
     renamings: readonly (readonly number[])[],
   ) {
-    this.pasts = new Numbering(renamings);
-    this.beginning = this.pastOf(
+    this.histories = new Numbering(renamings);
+    this.beginning = this.historyOf(
       new Safety(Array.from({ length: servers }, (_, place) => this.watched(place, undefined, []))),
     );
   }
 
-  diskOf(place: Place, { durable, handed, lost }: DiskContents): DiskView {
+  diskOf(place: Place, { durable, submitted, lost }: DiskContents): DiskView {
     const log = ({ base, entries }: StoredState): string =>
       `${base.index} ${entries.map(({ term, command }) => `${term}${command}`).join()}`;
     const { term, votedFor } = durable.hardState;
     const stored = [durable, ...lost].flatMap((each) => [each.identity?.directory, log(each)]);
-    const key = [place, term, votedFor, log(handed), ...stored].join('/');
-    const disk = this.disks.get(key) ?? { id: this.disks.size, place, durable, handed, lost };
+    const key = [place, term, votedFor, log(submitted), ...stored].join('/');
+    const disk = this.disks.get(key) ?? { id: this.disks.size, place, durable, submitted, lost };
     this.disks.set(key, disk);
     return disk;
   }
@@ -69,37 +69,41 @@ export class Checks {
   }
 
   /** @throws SafetyViolation */
-  after(past: Past, event: CheckedEvent, hosts: readonly ({ readonly disk: DiskView } | undefined)[]): Past {
-    const known = past.next.get(event.id);
+  after(
+    history: SafetyHistory,
+    event: CheckedEvent,
+    hosts: readonly ({ readonly disk: DiskView } | undefined)[],
+  ): SafetyHistory {
+    const known = history.next.get(event.id);
     if (known) return known;
     const key = `${event.id} ${hosts.map((host) => host?.disk.id).join()}`;
     const next =
-      past.next.get(key) ??
-      this.judge(
-        past,
+      history.next.get(key) ??
+      this.check(
+        history,
         event,
         hosts.map((host) => host?.disk),
       );
-    const commits = next.committed > past.committed;
-    past.next.set(event.id, commits ? null : next);
-    if (commits) past.next.set(key, next);
+    const commits = next.committed > history.committed;
+    history.next.set(event.id, commits ? null : next);
+    if (commits) history.next.set(key, next);
     return next;
   }
 
-  private judge(
-    past: Past,
+  private check(
+    history: SafetyHistory,
     { observed, disk }: CheckedEvent,
     disks: readonly (DiskView | undefined)[],
-  ): Past {
+  ): SafetyHistory {
     const { place } = disk;
-    const { committedEntries: committed } = past.safety;
+    const { committedEntries: committed } = history.safety;
     const present = disks.with(place, disk);
     const watched = present.map((each, at) => this.watched(at, each, committed));
     // An acknowledgement may be counted after its disk was lost.
     for (const [at, each] of present.entries())
       for (const durable of each?.lost ?? [])
-        watched.push(this.watched(at, { durable, handed: durable }, committed));
-    const safety = copyOf(past.safety);
+        watched.push(this.watched(at, { durable, submitted: durable }, committed));
+    const safety = copyOf(history.safety);
     watch(safety, watched);
     switch (observed.kind) {
       case 'started':
@@ -107,8 +111,8 @@ export class Checks {
         // Forget the votes of the lost disk, by moving in the empty record of a place that does not exist.
         if (observed.isDiskLost) safety.moved(NOWHERE, place);
         break;
-      case 'handed':
-        safety.handedOver(place, { ...observed.batch, appended: observed.batch.appended.map(inOrder) });
+      case 'submitted':
+        safety.batchSubmitted(place, { ...observed.batch, appended: observed.batch.appended.map(inOrder) });
         break;
       case 'sent':
         safety.sent(observed.message, place);
@@ -134,7 +138,7 @@ export class Checks {
     watch(safety, []);
     for (const entry of safety.committedEntries.slice(committed.length))
       this.checkVoters(entry, watched, committed);
-    return this.pastOf(safety);
+    return this.historyOf(safety);
   }
 
   /**
@@ -160,11 +164,11 @@ export class Checks {
     );
   }
 
-  private pastOf(safety: Safety): Past {
+  private historyOf(safety: Safety): SafetyHistory {
     const committed = safety.committedEntries.length;
-    return this.pasts.of(digestOf(safety, this.servers), (id, prints) => ({
+    return this.histories.of(digestOf(safety, this.servers), (id, fingerprints) => ({
       id,
-      prints,
+      fingerprints,
       committed,
       safety,
       next: new Map(),
@@ -179,7 +183,7 @@ export class Checks {
     return {
       id: place % this.servers,
       directory: disk?.durable.identity?.directory ?? null,
-      log: disk === undefined ? [] : wholeLog(disk.handed, committed),
+      log: disk === undefined ? [] : wholeLog(disk.submitted, committed),
       durableLog: disk === undefined ? [] : wholeLog(disk.durable, committed),
       durableTerm: disk?.durable.hardState.term ?? 0,
       durableVote: disk?.durable.hardState.votedFor ?? null,

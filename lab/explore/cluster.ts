@@ -1,8 +1,8 @@
-import type { Past } from './checks.js';
-import { hasTwin, type Place } from './model.js';
+import type { SafetyHistory } from './checks.js';
+import { hasDuplicateProcess, type Place } from './model.js';
 import { GONE, type Packet } from './packets.js';
 import { RuleBroken, type HostState, type HostStep, type StateSpace } from './space.js';
-import type { LocalKind } from './stimulus.js';
+import type { LocalKind } from './hostInput.js';
 
 /**
  * The smallest thing that can happen in a cluster; `place` is the process that takes the step.
@@ -19,7 +19,7 @@ export type Move =
     };
 
 /** Observes the moves of a cluster. */
-export interface Witness {
+export interface MoveObserver {
   /** Called before the move, which may break a rule. */
   moves?(cluster: ClusterState, move: Move): void;
   stepped?(step: HostStep): void;
@@ -27,7 +27,7 @@ export interface Witness {
 
 /** One state of the whole cluster, which moves modify in place. It only refers to its parts, so a copy is cheap. */
 export class ClusterState {
-  witness: Witness | undefined = undefined;
+  observer: MoveObserver | undefined = undefined;
   reachedGoal = false;
   /** The places, as bits, whose moves may not commute with those made since this copy was taken. */
   affected = 0;
@@ -37,18 +37,18 @@ export class ClusterState {
     readonly space: StateSpace,
     readonly hosts: (HostState | undefined)[],
     public packets: Packet[],
-    public past: Past,
+    public history: SafetyHistory,
   ) {}
 
   /** No process has started. */
   static empty(space: StateSpace): ClusterState {
     const { servers } = space.model;
-    const places = hasTwin(space.model) ? 2 * servers : servers;
+    const places = hasDuplicateProcess(space.model) ? 2 * servers : servers;
     return new ClusterState(space, new Array<undefined>(places).fill(undefined), [], space.checks.beginning);
   }
 
   copy(): ClusterState {
-    return new ClusterState(this.space, this.hosts.slice(), this.packets.slice(), this.past);
+    return new ClusterState(this.space, this.hosts.slice(), this.packets.slice(), this.history);
   }
 
   hostAt(place: Place): HostState {
@@ -62,12 +62,14 @@ export class ClusterState {
 
   /** @throws RuleBroken */
   make(move: Move): void {
-    this.witness?.moves?.(this, move);
+    this.observer?.moves?.(this, move);
     const { space } = this;
     const { place, packet } = move;
     if (packet === undefined) {
       const host = this.hostAt(place);
-      this.take(move.kind === 'read' ? space.read(host, this.past.committed) : space.local(host, move.kind));
+      this.take(
+        move.kind === 'read' ? space.read(host, this.history.committed) : space.local(host, move.kind),
+      );
     } else {
       if (move.kind === 'deliver' || move.kind === 'lose') this.remove(this.packets.indexOf(packet));
       else this.affect(packet.peer);
@@ -80,27 +82,28 @@ export class ClusterState {
   private arrive(packet: Packet, place: Place): void {
     const step = this.space.arrival(this.hostAt(place), packet);
     this.take(step);
-    if (packet.stage !== 'request' || packet.asker === GONE) return;
-    const { asker, slot } = packet;
+    if (packet.stage !== 'request' || packet.caller === GONE) return;
+    const { caller, slot } = packet;
     const next =
       step.reply === undefined
-        ? this.space.packets.of('held', asker, slot, place, step.held - 1)
+        ? this.space.packets.of('held', caller, slot, place, step.held - 1)
         : this.outcomeOf(packet, step.reply);
-    this.affect(asker);
+    this.affect(caller);
     if (next !== undefined) this.packets.push(next);
   }
 
   private take(step: HostStep): void {
-    this.witness?.stepped?.(step);
+    this.observer?.stepped?.(step);
     const { place } = step.next;
-    const { committed } = this.past;
+    const { committed } = this.history;
     this.hosts[place] = step.next;
     try {
-      for (const event of step.events) this.past = this.space.checks.after(this.past, event, this.hosts);
+      for (const event of step.events)
+        this.history = this.space.checks.after(this.history, event, this.hosts);
     } catch (error) {
       throw new RuleBroken(error);
     }
-    if (step.isVisible || this.past.committed !== committed) this.affected = -1;
+    if (step.isVisible || this.history.committed !== committed) this.affected = -1;
     this.reachedGoal ||= step.reachesGoal;
     for (const { position, answer } of step.released) this.release(place, position, answer);
     if (step.isDisconnected) this.disconnect(place);
@@ -112,26 +115,26 @@ export class ClusterState {
   }
 
   /** @param answer the number of its message; -1: there is none, and the call fails */
-  private outcomeOf({ asker, slot, peer }: Packet, answer: number): Packet | undefined {
+  private outcomeOf({ caller, slot, peer }: Packet, answer: number): Packet | undefined {
     const { packets, model } = this.space;
-    if (answer >= 0) return packets.of('answer', asker, slot, peer % model.servers, answer);
-    return slot === 0 ? undefined : packets.of('failure', asker, slot, peer % model.servers, 0);
+    if (answer >= 0) return packets.of('answer', caller, slot, peer % model.servers, answer);
+    return slot === 0 ? undefined : packets.of('failure', caller, slot, peer % model.servers, 0);
   }
 
   private release(place: Place, position: number, answer: number): void {
     this.change((packet) => {
-      const { stage, asker, slot, peer, content } = packet;
+      const { stage, caller, slot, peer, content } = packet;
       if (stage !== 'held' || peer !== place || content < position) return packet;
-      this.affect(asker);
+      this.affect(caller);
       return content === position
         ? this.outcomeOf(packet, answer)
-        : this.space.packets.of(stage, asker, slot, peer, content - 1);
+        : this.space.packets.of(stage, caller, slot, peer, content - 1);
     });
   }
 
   private disconnect(place: Place): void {
     this.change((packet) => {
-      if (packet.asker !== place) return packet;
+      if (packet.caller !== place) return packet;
       return packet.stage === 'request' ? this.orphan(packet) : undefined;
     });
   }
@@ -143,9 +146,9 @@ export class ClusterState {
   private close(place: Place, server: number, closed: number): void {
     const { packets, model } = this.space;
     this.change((packet) => {
-      const { stage, asker, slot, peer, content } = packet;
-      if (asker !== place || slot !== closed || peer % model.servers !== server) return packet;
-      return stage === 'failure' ? undefined : packets.of(stage, asker, 0, peer, content);
+      const { stage, caller, slot, peer, content } = packet;
+      if (caller !== place || slot !== closed || peer % model.servers !== server) return packet;
+      return stage === 'failure' ? undefined : packets.of(stage, caller, 0, peer, content);
     });
   }
 
@@ -159,14 +162,14 @@ export class ClusterState {
     for (let at = this.packets.length - 1; at >= 0; at -= 1) {
       const packet = this.packets[at];
       if (packet?.stage !== 'answer' || packet.slot > 0 || packet.message === undefined) continue;
-      const host = this.hostAt(packet.asker);
+      const host = this.hostAt(packet.caller);
       const { term } = host.disk.durable.hardState;
-      const isBallot =
+      const isVoteResponse =
         packet.message.type === 'preVoteResponse' ||
         (packet.message.type === 'requestVoteResponse' &&
           host.role !== 'candidate' &&
           host.role !== 'preCandidate');
-      if (packet.message.term > (isBallot ? term : term - 1)) continue;
+      if (packet.message.term > (isVoteResponse ? term : term - 1)) continue;
       if (this.ignores(host, packet)) this.remove(at);
     }
   }

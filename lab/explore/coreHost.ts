@@ -44,7 +44,7 @@ export class CoreHost extends Host {
       return;
     }
     this.stepped(input, output);
-    if (output.batch !== null) this.hand(output.batch);
+    if (output.batch !== null) this.submit(output.batch);
     const leaving =
       this.writes.length === 0 ? [...output.messagesAfterPersist, ...output.messages] : output.messages;
     for (const message of leaving) {
@@ -94,9 +94,11 @@ export class CoreHost extends Host {
   /** Stops waiting for requests whose failure would mean nothing to the core; their answers still arrive. */
   protected finish(): void {
     const { role, term } = this.running?.status ?? {};
-    const isStanding = role === 'candidate' || role === 'preCandidate';
+    const isCampaigning = role === 'candidate' || role === 'preCandidate';
     this.exchanges = this.exchanges.filter((exchange) =>
-      exchange.slot === VOTE ? isStanding && exchange.request.term === term : this.sequenceOf(exchange) > 0,
+      exchange.slot === VOTE
+        ? isCampaigning && exchange.request.term === term
+        : this.sequenceOf(exchange) > 0,
     );
   }
 

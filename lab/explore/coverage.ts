@@ -1,6 +1,6 @@
 import { Session, type Profiler } from 'node:inspector';
 import { basename } from 'node:path';
-import type { Surveyor } from './search.js';
+import type { StepObserver } from './search.js';
 import type { HostStep } from './space.js';
 
 /** A piece of the core's code that some steps run and others do not. */
@@ -28,7 +28,7 @@ const TEXT_CHARS = 70;
  * step of the production code, which makes a step about thirty times slower. Create this object before the first core,
  * because V8 counts blocks only in functions that it compiles afterwards.
  */
-export class BranchCoverage implements Surveyor {
+export class BranchCoverage implements StepObserver {
   private readonly session = new Session();
   private readonly paths: Path[] = [];
   private readonly numbers = new Map<string, number>();

@@ -1,7 +1,7 @@
 import type { Place } from './model.js';
 
 /** 64 bits for each renaming of the servers, as pairs of words. The first pair is for the servers as they are. */
-export type Prints = Int32Array;
+export type Fingerprints = Int32Array;
 
 /** Stands in a fact for "no server". */
 export const NO_SERVER = -1;
@@ -53,13 +53,13 @@ export class Digest {
 
   /** Equal for equal sets of facts. */
   get key(): string {
-    const [high, low] = this.prints([Array.from({ length: this.servers }, (_, server) => server)]);
+    const [high, low] = this.fingerprints([Array.from({ length: this.servers }, (_, server) => server)]);
     return `${high ?? 0} ${low ?? 0}`;
   }
 
-  prints(renamings: readonly (readonly number[])[]): Prints {
+  fingerprints(renamings: readonly (readonly number[])[]): Fingerprints {
     const { servers, sums } = this;
-    const prints = new Int32Array(2 * renamings.length);
+    const fingerprints = new Int32Array(2 * renamings.length);
     renamings.forEach((names, position) => {
       let [high, low] = [0, 0];
       for (let cell = 0; 2 * cell < sums.length; cell += 1) {
@@ -72,9 +72,9 @@ export class Digest {
         low = (low + mixLow(mixLow(sumLow, renamed), sumHigh)) | 0;
       }
       // Mixed once more, because the fingerprints of a state's parts are summed in turn.
-      prints[2 * position] = mixHigh(high, low);
-      prints[2 * position + 1] = mixLow(low, high);
+      fingerprints[2 * position] = mixHigh(high, low);
+      fingerprints[2 * position + 1] = mixLow(low, high);
     });
-    return prints;
+    return fingerprints;
   }
 }

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import { hasTwin, type ClusterModel } from './model.js';
+import { hasDuplicateProcess, type ClusterModel } from './model.js';
 import {
   cpuSeconds,
   Search,
@@ -8,7 +8,7 @@ import {
   type Finding,
   type LevelReport,
   type SearchPlan,
-  type Surveyor,
+  type StepObserver,
 } from './search.js';
 import { RuleBroken, StateSpace } from './space.js';
 import { startOf } from './starts.js';
@@ -30,29 +30,30 @@ interface ExploreOptions {
   /** @default 1, without a thread of its own */
   readonly workers?: number;
   /** Needs a search without workers. */
-  readonly surveyor?: Surveyor | undefined;
+  readonly stepObserver?: StepObserver | undefined;
   readonly onLevel?: (depth: number, report: LevelReport) => void;
 }
 
 /** The threads of one search. */
-interface Crew {
+interface SearchThreads {
   expandLevel(): Promise<LevelReport>;
   stop(): Promise<unknown>;
 }
 
 /** Visits all states of the model, the nearest first, until a rule is broken, the goal is reached, or a limit. */
 export async function explore(plan: SearchPlan, options: ExploreOptions = {}): Promise<Exploration> {
-  const { workers = 1, surveyor, onLevel } = options;
+  const { workers = 1, stepObserver, onLevel } = options;
   const startedAt = cpuSeconds();
   const early = brokenStart(plan.model);
   if (early !== undefined) {
     const counts = { states: 0, transitions: 0, healed: 0, hostStates: 0, hostSteps: 0 };
     return { ...counts, end: 'found', depth: 0, finding: early, cpuSeconds: cpuSeconds() - startedAt };
   }
-  const crew = workers > 1 ? crewOf(plan, workers) : alone(new Search(plan, new VisitedSet(), surveyor));
+  const searchThreads =
+    workers > 1 ? inWorkers(plan, workers) : inThisThread(new Search(plan, new VisitedSet(), stepObserver));
   try {
     for (let depth = 0; ; depth += 1) {
-      const report = await crew.expandLevel();
+      const report = await searchThreads.expandLevel();
       const { open, limit, finding, ...counts } = report;
       const result = { ...counts, depth, cpuSeconds: cpuSeconds() - startedAt };
       if (finding !== undefined)
@@ -62,7 +63,7 @@ export async function explore(plan: SearchPlan, options: ExploreOptions = {}): P
       onLevel?.(depth + 1, report);
     }
   } finally {
-    await crew.stop();
+    await searchThreads.stop();
   }
 }
 
@@ -74,11 +75,16 @@ function brokenStart(model: ClusterModel): Exploration['finding'] {
     return undefined;
   } catch (error) {
     if (!(error instanceof RuleBroken)) throw error;
-    return { words, rule: error.rule, depth: 0, model: { ...model, start: 'empty', twin: hasTwin(model) } };
+    return {
+      words,
+      rule: error.rule,
+      depth: 0,
+      model: { ...model, start: 'empty', twin: hasDuplicateProcess(model) },
+    };
   }
 }
 
-function alone(search: Search): Crew {
+function inThisThread(search: Search): SearchThreads {
   return { expandLevel: () => Promise.resolve(search.expandLevel()), stop: () => Promise.resolve() };
 }
 
@@ -93,7 +99,7 @@ const TABLE_BYTES_MAX = 2 ** 32;
  * the first levels, and then each continues from its share of a level. They share the fingerprint table, and wait for
  * each other after every level, so that the first counterexample is still a shortest one.
  */
-function crewOf(plan: SearchPlan, threads: number): Crew {
+function inWorkers(plan: SearchPlan, threads: number): SearchThreads {
   const slots =
     2 ** Math.floor(Math.log2(Math.min(TABLE_BYTES_MAX, TABLE_SHARE * plan.memoryBytesMax) / SLOT_BYTES));
   const table = new SharedArrayBuffer(slots * SLOT_BYTES);
@@ -106,7 +112,7 @@ function crewOf(plan: SearchPlan, threads: number): Crew {
   return {
     async expandLevel() {
       const shares = !isShared && last.open >= SHARED_FROM;
-      const order: WorkerOrder = { shares, room: (VisitedSet.capacityOf(table) - last.states) / threads };
+      const order: WorkerOrder = { shares, capacity: (VisitedSet.capacityOf(table) - last.states) / threads };
       isShared ||= shares;
       const reports = await Promise.all(
         workers.map(async (worker) => {

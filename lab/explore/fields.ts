@@ -169,7 +169,10 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     inFlight: { as: (inFlight: object | null) => inFlight && without(inFlight, 'sequence', 'ticks') },
     // They are only compared, by reference, with the last known incarnations.
     ...all(
-      { as: (lives: object | null, { identityGuard }) => lives && lives === identityGuard.identity?.met },
+      {
+        as: (incarnations: object | null, { identityGuard }) =>
+          incarnations && incarnations === identityGuard.identity?.met,
+      },
       'incarnationsInFlight',
       'ackedIncarnations',
     ),
@@ -243,7 +246,7 @@ export function holdsBackEntries(core: RaftCore): boolean {
   return parts.roles.leader !== null && majority <= 2 && !isDiskSlow && overdueIn(parts) < log.lastIndex;
 }
 
-export function isHandingOver(core: RaftCore): boolean {
+export function isTransferring(core: RaftCore): boolean {
   return partsOf(core).transfer !== null;
 }
 

@@ -4,15 +4,15 @@ import { goals, type Goal } from './goals.js';
 import {
   allowedKinds,
   COUNT_MAX,
-  counted,
+  countedKinds,
   defaultModel,
   diskKinds,
   drivers,
-  grains,
+  granularities,
   KINDS_MAX,
   modelWith,
   startNames,
-  twinStarts,
+  duplicateStarts,
   type CountedKind,
   type ClusterModel,
 } from './model.js';
@@ -84,7 +84,7 @@ export function exploreCommand(): Command {
       `new terms after the initial state (default: ${defaultModel.terms})`,
       between(0, COUNT_MAX),
     );
-  for (const name of counted) {
+  for (const name of countedKinds) {
     const usual = name === 'timeouts' ? '' : ` (default: ${defaultModel[name]})`;
     const value = name === 'snapshots' ? '[n]' : '<n>';
     command.addOption(
@@ -118,7 +118,7 @@ export function exploreCommand(): Command {
       choice(
         '--grain <name>',
         'the granularity of an action: one message, a request with its response, or consecutive requests to one peer; coarser ones search deeper but skip interleavings',
-        grains,
+        granularities,
       ),
     )
     .addOption(
@@ -182,7 +182,7 @@ export function readFlags(command: Command, words: readonly string[]): ExploreFl
     command.error(
       'error: recovering from a lost disk needs a majority without that server; use --servers 3 or more',
     );
-  if (model.stranger && twinStarts.includes(model.start))
+  if (model.stranger && duplicateStarts.includes(model.start))
     command.error(
       `error: the initial state "${model.start}" already has a duplicate process; omit --stranger`,
     );

@@ -1,11 +1,11 @@
 import type { RaftCore } from '../../src/raft/core.js';
 import type { Output, TraceRecord } from '../../src/raft/output.js';
 import type { CoreStatus } from '../../src/raft/status.js';
-import type { Stimulus } from './stimulus.js';
+import type { HostInput } from './hostInput.js';
 
 /** One action on one host. */
 interface Change {
-  readonly stimulus: Stimulus;
+  readonly input: HostInput;
   readonly before: CoreStatus;
   /** Undefined when the process has stopped. */
   readonly core: RaftCore | undefined;
@@ -32,7 +32,7 @@ export const goals = {
     return before.role === 'leader' && commits(change) && first !== undefined && first.term < before.term;
   },
   'commit by a follower': (change) =>
-    change.before.role === 'follower' && change.stimulus.kind === 'write' && commits(change),
+    change.before.role === 'follower' && change.input.kind === 'write' && commits(change),
   'rejected append': traces('appendRejected'),
   truncation: traces('truncated'),
   'answered read': ({ outputs }) => outputs.some(({ readable }) => readable.length > 0),

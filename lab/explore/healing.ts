@@ -38,10 +38,10 @@ export function settle(cluster: ClusterState, among: readonly Place[], isDone = 
     }
     const packet = cluster.packets.find(({ stage, slot }) => stage !== 'held' || slot > 0);
     if (packet === undefined) return;
-    const { stage, asker, peer } = packet;
-    const place = stage === 'request' ? among.find((each) => each % servers === peer) : asker;
-    if (stage === 'held') cluster.make({ kind: 'giveUp', place: asker, packet });
-    else if (place !== undefined && (stage === 'failure' || asker === GONE || among.includes(asker)))
+    const { stage, caller, peer } = packet;
+    const place = stage === 'request' ? among.find((each) => each % servers === peer) : caller;
+    if (stage === 'held') cluster.make({ kind: 'giveUp', place: caller, packet });
+    else if (place !== undefined && (stage === 'failure' || caller === GONE || among.includes(caller)))
       cluster.make({ kind: 'deliver', place, packet });
     else cluster.make(lossOf(packet));
   }
@@ -68,10 +68,10 @@ export function heal(cluster: ClusterState): void {
     const active = activeIn(cluster);
     const leaders = active.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term);
     const [leader] = leaders;
-    const handing = active.find(({ isHandingOver }) => isHandingOver);
-    if (handing !== undefined) {
-      cluster.make({ kind: 'overdue', place: handing.place });
-      if (cluster.hostAt(handing.place).isHandingOver)
+    const transferring = active.find(({ isTransferring }) => isTransferring);
+    if (transferring !== undefined) {
+      cluster.make({ kind: 'overdue', place: transferring.place });
+      if (cluster.hostAt(transferring.place).isTransferring)
         throw stuck('a leadership transfer continues after its timeout');
     } else if (leader === undefined) {
       const { place = 0 } = active[turn % active.length] ?? {};

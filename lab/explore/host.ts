@@ -14,10 +14,10 @@ import type {
 import { nothingStored, type StoredState } from '../../src/node/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import type { Digest } from './digest.js';
-import { expire, isHandingOver, sequenceInFlight, silenceFollowers } from './fields.js';
-import { FOREIGN_ROSTER, type ClusterModel, type Place } from './model.js';
-import { digestOf, numbersIn, putToRest, tokenOf } from './objects.js';
-import { emptyReaction, type HostEvent, type Reaction, type Stimulus } from './stimulus.js';
+import { expire, isTransferring, sequenceInFlight, silenceFollowers } from './fields.js';
+import { FOREIGN_PEER_LIST, type ClusterModel, type Place } from './model.js';
+import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
+import { emptyReaction, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
 
 /**
  * A request whose sender waits for the outcome. Its sequence number stays here: on the network all requests have the
@@ -67,7 +67,7 @@ export abstract class Host {
   protected exchanges: AwaitedRequest[] = [];
   protected open: OpenRequest[] = [];
   protected reaction = emptyReaction();
-  /** The number of entries that were committed when the read of this stimulus began. */
+  /** The number of entries that were committed when the read of this input began. */
   protected floor = 0;
   /** The same for the reads that wait in the core. */
   private reads: { readonly request: number; readonly floor: number }[] = [];
@@ -79,8 +79,8 @@ export abstract class Host {
   /**
    * Copies of a host share the function that generates ids, and so this counter. `idCount` is each copy's own value.
    */
-  private readonly counter = { draws: 0 };
-  private draws = 0;
+  private readonly counter = { idCount: 0 };
+  private idCount = 0;
   private wipes = 0;
 
   constructor(
@@ -96,7 +96,7 @@ export abstract class Host {
   }
 
   /** The contents of the disk once all writes are done. */
-  get handed(): StoredState {
+  get submitted(): StoredState {
     return this.writes.at(-1)?.after ?? this.durable;
   }
 
@@ -105,14 +105,14 @@ export abstract class Host {
   }
 
   /** @throws Error on a violation that can be detected on this host alone */
-  perform(stimulus: Stimulus): Reaction {
+  perform(input: HostInput): Reaction {
     const reaction = (this.reaction = emptyReaction());
     const { exchanges, durable } = this;
     const committed = this.core?.status.commitIndex ?? 0;
     const sent = JSON.stringify(exchanges);
-    this.counter.draws = this.draws;
-    this.isReceiving = stimulus.kind === 'request';
-    this.dispatch(stimulus);
+    this.counter.idCount = this.idCount;
+    this.isReceiving = input.kind === 'request';
+    this.dispatch(input);
     if (this.model.disks === 'instant')
       while (this.writes.length > 0 && this.core !== undefined) this.write();
     this.finish();
@@ -122,7 +122,7 @@ export abstract class Host {
         'a message stays as it was sent',
         `server ${this.id} modifies a message in flight`,
       );
-    this.draws = this.counter.draws;
+    this.idCount = this.counter.idCount;
     if (this.core === undefined) this.disconnect();
     else this.conclude(this.core, committed);
     this.reaction = emptyReaction();
@@ -141,7 +141,7 @@ export abstract class Host {
 
   /** Equal for hosts that react alike to all that may follow. */
   digest(): Digest {
-    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, draws } = this;
+    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, idCount } = this;
     const exchanges: Record<NodeId, Record<string, unknown>> = {};
     for (const exchange of this.exchanges) {
       const { to, term } = exchange.request;
@@ -168,7 +168,7 @@ export abstract class Host {
       writes,
       staging,
       applied,
-      draws,
+      idCount,
       exchanges,
       open,
       floors,
@@ -188,7 +188,7 @@ export abstract class Host {
   protected abstract takeSnapshot(): void;
   protected abstract written(batch: StorageBatch): void;
   protected abstract staged(snapshot: Snapshot): void;
-  /** Ends a stimulus. */
+  /** Ends an input. */
   protected abstract finish(): void;
   /** The state of the driver, as far as it does not follow from the rest. */
   protected abstract driverFacts(): unknown;
@@ -200,7 +200,7 @@ export abstract class Host {
       ...defaultRaftConfig,
       id: this.id,
       servers,
-      roster: this.roster,
+      roster: this.peerListHash,
       joins: join && this.generation > 0 && this.id > 0,
       ...(large ? { appendBytesMax: 1 } : {}),
       hasDirectory: directories && this.unusedDirectory === undefined,
@@ -211,9 +211,9 @@ export abstract class Host {
   }
 
   /** The digest of the cluster file with which a core starts now. Messages carry none unless files can differ. */
-  private get roster(): string {
+  private get peerListHash(): string {
     const { stranger, moved } = this.model;
-    if (stranger && this.place !== this.id) return FOREIGN_ROSTER;
+    if (stranger && this.place !== this.id) return FOREIGN_PEER_LIST;
     if (moved && this.durable.identity !== null) return 'moved';
     return stranger || moved ? 'first' : '';
   }
@@ -225,7 +225,7 @@ export abstract class Host {
 
   protected idSource(): () => string {
     const { counter, id, generation } = this;
-    return () => tokenOf(id, generation, (counter.draws += 1));
+    return () => tokenOf(id, generation, (counter.idCount += 1));
   }
 
   /** Notes a step of the core. */
@@ -247,11 +247,11 @@ export abstract class Host {
       this.open[this.open.length - 1] = { number: this.requests, answer: answer as ResponseMessage, batch };
   }
 
-  protected hand(batch: StorageBatch): void {
+  protected submit(batch: StorageBatch): void {
     if (batch.truncateFrom !== null && this.core?.status.role === 'leader')
       throw new SafetyViolation('leader append-only', `leader ${this.id} truncates its log`);
-    this.writes.push({ batch, after: afterBatch(this.handed, batch, this.justStaged) });
-    this.observe({ kind: 'handed', batch: { ...batch, number: 0 } });
+    this.writes.push({ batch, after: afterBatch(this.submitted, batch, this.justStaged) });
+    this.observe({ kind: 'submitted', batch: { ...batch, number: 0 } });
   }
 
   /** @param slot 0 when the sender does not care about the outcome */
@@ -307,22 +307,22 @@ export abstract class Host {
     return sequenceInFlight(core, request.to) === request.sequence ? request.sequence : 0;
   }
 
-  private dispatch(stimulus: Stimulus): void {
+  private dispatch(input: HostInput): void {
     const { core } = this;
-    switch (stimulus.kind) {
+    switch (input.kind) {
       case 'request':
         this.requests += 1;
         this.open.push({ number: this.requests });
-        if (core !== undefined) this.receive(stimulus.message, this.requests);
+        if (core !== undefined) this.receive(input.message, this.requests);
         return;
       case 'answer':
       case 'failure':
-        this.end(stimulus);
+        this.end(input);
         return;
       case 'timeout':
       case 'heartbeat':
       case 'overdue':
-        if (core !== undefined) expire(core, stimulus.kind);
+        if (core !== undefined) expire(core, input.kind);
         this.input({ type: 'tick' });
         return;
       case 'pause':
@@ -339,7 +339,7 @@ export abstract class Host {
         this.input({ type: 'handOver' });
         return;
       case 'read':
-        this.floor = stimulus.floor;
+        this.floor = input.floor;
         this.call('read');
         return;
       case 'propose':
@@ -378,7 +378,7 @@ export abstract class Host {
     }
   }
 
-  private end(outcome: Stimulus & { kind: 'answer' | 'failure' }): void {
+  private end(outcome: HostInput & { kind: 'answer' | 'failure' }): void {
     const exchange = this.exchanges.find(
       ({ request, slot }) => request.to === outcome.peer && slot === outcome.slot,
     );
@@ -426,7 +426,7 @@ export abstract class Host {
     if (isNewProcess) {
       this.applied = nothingStored.base;
       this.observe({ kind: 'started', isDiskLost: otherDisk !== undefined });
-    } else this.durable = this.handed;
+    } else this.durable = this.submitted;
     this.writes = [];
     this.boot(isNewProcess);
     // The first tick persists the directory's new incarnation.
@@ -443,16 +443,16 @@ export abstract class Host {
   }
 
   private conclude(core: RaftCore, committedBefore: number): void {
-    putToRest(core);
+    resetTimers(core);
     const { status } = core;
     const { term, role, commitIndex } = status;
     if (this.reaction.outputs.some((output) => output.role?.role === 'leader'))
       this.observe({ kind: 'elected', term });
     if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
-    if (hasUnanswered && !isHandingOver(core))
+    if (hasUnanswered && !isTransferring(core))
       throw new SafetyViolation('every call ends', `server ${this.id} never answers a read or a write`);
-    if (!isStoredIn(this.handed, status))
+    if (!isStoredIn(this.submitted, status))
       throw new SafetyViolation(
         'the persistent state goes to the disk',
         `server ${this.id} would recover a different term, vote, log or member status`,
@@ -469,8 +469,8 @@ export abstract class Host {
   }
 
   private observe(observed: HostEvent): void {
-    const { durable, handed, lost } = this;
-    this.reaction.observations.push({ observed, durable, handed, lost });
+    const { durable, submitted, lost } = this;
+    this.reaction.observations.push({ observed, durable, submitted, lost });
   }
 }
 

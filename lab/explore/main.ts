@@ -3,17 +3,24 @@ import { randomInt } from 'node:crypto';
 import { raftPage } from '../../src/config/builtFiles.js';
 import { shellWord } from '../../src/config/ownCommand.js';
 import { exitOnBadUsage } from '../sim/flagValues.js';
-import { cornerOf } from './corners.js';
+import { randomModel } from './randomModel.js';
 import { BranchCoverage } from './coverage.js';
 import { renamingsOf } from './digest.js';
 import { explore, type Exploration } from './explore.js';
 import { exploreCommand, readFlags } from './flags.js';
 import { flagsOf, type ClusterModel } from './model.js';
-import { picturesOf } from './pictures.js';
+import { linkedTraceOf } from './linkedTrace.js';
 import { cpuSeconds, type LevelReport } from './search.js';
 import { starts } from './starts.js';
-import { ImpossibleMove, playStory, shorten, storyScript, storyText, type PlayedStory } from './story.js';
-import { linkToStory } from './storyLink.js';
+import {
+  ImpossibleMove,
+  replayTrace,
+  shorten,
+  traceScript,
+  traceReport,
+  type ReplayedTrace,
+} from './trace.js';
+import { linkToTrace } from './traceLink.js';
 import { collisionChance } from './visited.js';
 
 const MEGABYTE = 2 ** 20;
@@ -23,14 +30,14 @@ const flags = readFlags(exploreCommand().exitOverride(exitOnBadUsage), process.a
 const cpuSecondsMax = cpuSeconds() + (flags.seconds ?? Infinity) * flags.workers;
 
 if (flags.replay !== undefined) process.exitCode = await replay(flags.replay);
-else if (flags.corner !== undefined) process.exitCode = await searchCorners(flags.corner);
+else if (flags.corner !== undefined) process.exitCode = await searchRandomModels(flags.corner);
 else process.exitCode = await search(flags.model);
 
 async function replay(moves: string): Promise<number> {
   try {
     const words = moves.split(',').filter((word) => word !== '');
-    const played = playStory(flags.model, words, flags.healEvery > 0);
-    await tell(played);
+    const played = replayTrace(flags.model, words, flags.healEvery > 0);
+    await printTrace(played);
     return played.broken === undefined ? 0 : 1;
   } catch (error) {
     if (!(error instanceof ImpossibleMove)) throw error;
@@ -39,11 +46,11 @@ async function replay(moves: string): Promise<number> {
   }
 }
 
-async function searchCorners(first: number | true): Promise<number> {
+async function searchRandomModels(first: number | true): Promise<number> {
   let seed = first === true ? randomInt(2 ** 31) : first;
   do {
     console.log(`random model (--corner ${seed})`);
-    if ((await search(cornerOf(seed))) !== 0) return 1;
+    if ((await search(randomModel(seed))) !== 0) return 1;
     seed += 1;
   } while (cpuSeconds() < cpuSecondsMax);
   return 0;
@@ -53,14 +60,16 @@ async function searchCorners(first: number | true): Promise<number> {
 async function search(model: ClusterModel): Promise<number> {
   const { toward: goal, depth: depthMax = Infinity, healEvery, workers } = flags;
   if (flags.script === undefined) console.log(`${SELF} ${flagsOf(model).join(' ')}`);
-  const surveyor = flags.coverage === undefined ? undefined : new BranchCoverage();
+  const stepObserver = flags.coverage === undefined ? undefined : new BranchCoverage();
   const plan = { model, goal, depthMax, cpuSecondsMax, memoryBytesMax: flags.memory * MEGABYTE, healEvery };
-  const result = await explore(plan, { workers, surveyor, onLevel: printLevel });
+  const result = await explore(plan, { workers, stepObserver, onLevel: printLevel });
   const { finding } = result;
   if (flags.script === undefined || finding === undefined) console.log(summaryOf(result, model));
-  if (surveyor !== undefined) printCoverage(surveyor, model);
+  if (stepObserver !== undefined) printCoverage(stepObserver, model);
   if (finding === undefined) return goal === undefined ? 0 : 1;
-  await tell(playStory(finding.model, shorten(finding.model, finding, goal), finding.rule !== undefined));
+  await printTrace(
+    replayTrace(finding.model, shorten(finding.model, finding, goal), finding.rule !== undefined),
+  );
   return finding.rule === undefined ? 0 : 1;
 }
 
@@ -106,14 +115,14 @@ function printCoverage(coverage: BranchCoverage, model: ClusterModel): void {
   for (const { name } of branches.filter(({ count }) => count === 0)) console.log(`          ${name}`);
 }
 
-async function tell(played: PlayedStory): Promise<void> {
+async function printTrace(played: ReplayedTrace): Promise<void> {
   if (flags.script !== undefined) {
-    process.stdout.write(storyScript(flags.script, played));
+    process.stdout.write(traceScript(flags.script, played));
     return;
   }
   const { start, lines, broken } = played;
   const { model } = start.space;
-  console.log(`\nInitial state: ${starts[model.start].text}.\n${storyText(played)}\n`);
+  console.log(`\nInitial state: ${starts[model.start].text}.\n${traceReport(played)}\n`);
   if (broken !== undefined)
     console.log(`VIOLATION of "${broken.rule}": ${broken.message.replace(`${broken.rule}: `, '')}`);
   console.log(
@@ -122,7 +131,7 @@ async function tell(played: PlayedStory): Promise<void> {
       lines.map(({ word }) => word),
     )}`,
   );
-  console.log(`or view it in a browser: ${raftPage.href}${await linkToStory(picturesOf(played))}`);
+  console.log(`or view it in a browser: ${raftPage.href}${await linkToTrace(linkedTraceOf(played))}`);
 }
 
 function replayCommand(model: ClusterModel, words: readonly string[]): string {

@@ -1,5 +1,5 @@
 /** The actions that a run may take only a limited number of times, in the order of the counters in a {@link Budget}. */
-export const counted = [
+export const countedKinds = [
   'timeouts',
   'heartbeats',
   'entries',
@@ -16,7 +16,7 @@ export const counted = [
   'rollbacks',
   'diskless',
 ] as const;
-export type CountedKind = (typeof counted)[number];
+export type CountedKind = (typeof countedKinds)[number];
 
 export const startNames = [
   'empty',
@@ -34,10 +34,10 @@ export const startNames = [
 ] as const;
 export type StartName = (typeof startNames)[number];
 /** The starts in which the last server has two processes. */
-export const twinStarts: readonly StartName[] = ['joining', 'replaced', 'rebuilt'];
+export const duplicateStarts: readonly StartName[] = ['joining', 'replaced', 'rebuilt'];
 /** The starts that need data directories. */
-export const directoryStarts: readonly StartName[] = [...twinStarts, 'restarted', 'restored'];
-export const grains = ['message', 'exchange', 'dialogue'] as const;
+export const directoryStarts: readonly StartName[] = [...duplicateStarts, 'restarted', 'restored'];
+export const granularities = ['message', 'exchange', 'dialogue'] as const;
 export const diskKinds = ['fast', 'slow', 'instant'] as const;
 export const drivers = ['core', 'node'] as const;
 
@@ -70,7 +70,7 @@ export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
    * its pre-votes; a newer request replaces one that is no longer awaited. `dialogue`: exchanges until the sender has
    * no more requests for this peer. The coarser granularities search deeper, but skip interleavings.
    */
-  readonly grain: (typeof grains)[number];
+  readonly grain: (typeof granularities)[number];
   /** A write is an action of its own, except on `instant` disks. Leaders know that a `slow` disk is slow. */
   readonly disks: (typeof diskKinds)[number];
   /** Whether servers have data directories with identities. */
@@ -134,12 +134,12 @@ export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
 }
 
 /** Whether a server has a second process at the start, or may get one. */
-export function hasTwin({ twin, start }: ClusterModel): boolean {
-  return twin || twinStarts.includes(start);
+export function hasDuplicateProcess({ twin, start }: ClusterModel): boolean {
+  return twin || duplicateStarts.includes(start);
 }
 
 /** The peer-list hash of a process that belongs to another cluster. */
-export const FOREIGN_ROSTER = 'foreign';
+export const FOREIGN_PEER_LIST = 'foreign';
 
 /** The flags of the command line that give this model. */
 export function flagsOf(model: ClusterModel): string[] {
@@ -172,7 +172,7 @@ export const KINDS_MAX = 10;
 export type Prices = Readonly<Record<CountedKind, Budget>>;
 
 export function allowedKinds(model: ClusterModel): CountedKind[] {
-  return counted.filter((name) => model[name] > 0);
+  return countedKinds.filter((name) => model[name] > 0);
 }
 
 /** A kind that the model does not allow costs more than all counters hold. */
@@ -180,12 +180,14 @@ export function pricesOf(model: ClusterModel): Prices {
   const allowed = allowedKinds(model);
   if (allowed.length > KINDS_MAX) throw new Error(`a budget counts ${KINDS_MAX} kinds of action at most`);
   const positionOf = (name: CountedKind): number => (model[name] > 0 ? allowed.indexOf(name) : KINDS_MAX);
-  return Object.fromEntries(counted.map((name) => [name, 1 << (COUNTER_BITS * positionOf(name))])) as Prices;
+  return Object.fromEntries(
+    countedKinds.map((name) => [name, 1 << (COUNTER_BITS * positionOf(name))]),
+  ) as Prices;
 }
 
 export function budgetOf(model: ClusterModel): Budget {
   const prices = pricesOf(model);
-  return counted.reduce((sum, name) => sum + model[name] * prices[name], 0);
+  return countedKinds.reduce((sum, name) => sum + model[name] * prices[name], 0);
 }
 
 /** Affords every action, whatever the model allows. */

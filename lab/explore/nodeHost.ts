@@ -18,7 +18,7 @@ import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';
 
 /** The private parts of a node through which the model triggers what the node would otherwise schedule itself. */
-interface Inside {
+interface NodeInternals {
   post(input: Input): void;
   readonly snapshots: { readonly taker: { take(last: EntryId): void } };
 }
@@ -67,7 +67,7 @@ export class NodeHost extends Host {
   }
 
   protected input(input: Input): void {
-    this.inside?.post(input);
+    this.internals?.post(input);
   }
 
   protected receive(request: RequestMessage, number: number): void {
@@ -90,7 +90,7 @@ export class NodeHost extends Host {
   }
 
   protected takeSnapshot(): void {
-    this.inside?.snapshots.taker.take(this.applied);
+    this.internals?.snapshots.taker.take(this.applied);
   }
 
   protected written(batch: StorageBatch): void {
@@ -119,8 +119,8 @@ export class NodeHost extends Host {
     return { unsent, calls: [...this.calls.values()] };
   }
 
-  private get inside(): Inside | undefined {
-    return this.node as Inside | undefined;
+  private get internals(): NodeInternals | undefined {
+    return this.node as NodeInternals | undefined;
   }
 
   private newNode(): RaftNode<null> {
@@ -169,7 +169,7 @@ export class NodeHost extends Host {
       isSlow: this.model.disks === 'slow',
       persist: (batch, done) => {
         this.completions.set(batch, () => done(null));
-        this.hand(batch);
+        this.submit(batch);
       },
       stage: ({ last, chunks }, done) => {
         const staged = { last, chunks: [...chunks] };

@@ -2,7 +2,7 @@
 // second process of server 2.
 import { choicesIn, lossOf } from './actions.js';
 import { isArrival, type ClusterState, type Move } from './cluster.js';
-import { FOREIGN_ROSTER, FULL_BUDGET, type Place } from './model.js';
+import { FOREIGN_PEER_LIST, FULL_BUDGET, type Place } from './model.js';
 import { numbersIn } from './objects.js';
 import type { Packet } from './packets.js';
 
@@ -11,12 +11,12 @@ export function placeName(place: Place, servers: number): string {
 }
 
 /** The place from which a packet comes, and the one to which it goes; a request goes to a server until it arrives. */
-export function endsOf({ stage, asker, peer, message }: Packet, servers: number): [from: Place, to: Place] {
+export function endsOf({ stage, caller, peer, message }: Packet, servers: number): [from: Place, to: Place] {
   // The id of a directory tells the second process of a server from the first: see `Host.generation`.
   const [, generation = 0] = numbersIn(message?.sender?.directory ?? '');
-  const isSecond = generation % 2 === 1 || message?.sender?.roster === FOREIGN_ROSTER;
+  const isSecond = generation % 2 === 1 || message?.sender?.roster === FOREIGN_PEER_LIST;
   const from = message === undefined ? peer : message.from + (isSecond ? servers : 0);
-  return [from, stage === 'request' ? peer : asker];
+  return [from, stage === 'request' ? peer : caller];
 }
 
 /** The names of the two ends of a move with a packet. */

@@ -1,4 +1,4 @@
-import type { Digest, Prints } from './digest.js';
+import type { Digest, Fingerprints } from './digest.js';
 
 /** Interns equal values and numbers them from 0, so that a state is a short list of numbers. */
 export class Numbering<Item> {
@@ -12,11 +12,11 @@ export class Numbering<Item> {
   }
 
   /** The thing with this digest; `make` is called when it is the first. */
-  of(digest: Digest, make: (id: number, prints: Prints) => Item): Item {
+  of(digest: Digest, make: (id: number, fingerprints: Fingerprints) => Item): Item {
     const { key } = digest;
     const known = this.byKey.get(key);
     if (known !== undefined) return known;
-    const item = make(this.items.length, digest.prints(this.renamings));
+    const item = make(this.items.length, digest.fingerprints(this.renamings));
     this.items.push(item);
     this.byKey.set(key, item);
     return item;

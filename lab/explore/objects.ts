@@ -52,7 +52,7 @@ function eachField(
 }
 
 /** Gives every field that counts time its value at rest. */
-export function putToRest(core: RaftCore): void {
+export function resetTimers(core: RaftCore): void {
   eachField(core, (owner, name, treatment) => {
     if (typeof treatment === 'object' && 'atRest' in treatment)
       owner[name] = treatment.atRest(owner[name] as never, partsOf(core));

@@ -1,5 +1,5 @@
 import type { Message, NodeId } from '../../src/raft/types.js';
-import type { Prints } from './digest.js';
+import type { Fingerprints } from './digest.js';
 import type { Place } from './model.js';
 import { Numbering } from './numbering.js';
 import { digestOf } from './objects.js';
@@ -21,10 +21,10 @@ interface NumberedMessage {
  */
 export interface Packet {
   readonly id: number;
-  readonly prints: Prints;
+  readonly fingerprints: Fingerprints;
   readonly stage: keyof typeof stages;
-  readonly asker: Place;
-  /** The asker's name for the call; 0 when it no longer waits for the outcome. */
+  readonly caller: Place;
+  /** The caller's name for the call; 0 when it no longer waits for the outcome. */
   readonly slot: number;
   /** The server that is asked; while the answer is held, its process. */
   readonly peer: NodeId;
@@ -54,17 +54,23 @@ export class Packets {
     return this.messages.at(id).message;
   }
 
-  of(stage: Packet['stage'], asker: Place, slot: number, peer: NodeId, content: number): Packet {
-    const key = (((content * 4 + stages[stage]) * 16 + asker + 1) * 8 + slot) * 16 + peer;
+  of(stage: Packet['stage'], caller: Place, slot: number, peer: NodeId, content: number): Packet {
+    const key = (((content * 4 + stages[stage]) * 16 + caller + 1) * 8 + slot) * 16 + peer;
     const known = this.byParts.get(key);
     if (known !== undefined) return known;
     const message = stage === 'request' || stage === 'answer' ? this.messageAt(content) : undefined;
-    const facts = { stage, from: asker === GONE ? null : asker, slot, to: peer, content: message ?? content };
-    const packet = this.all.of(digestOf(facts, this.servers), (id, prints) => ({
-      id,
-      prints,
+    const facts = {
       stage,
-      asker,
+      from: caller === GONE ? null : caller,
+      slot,
+      to: peer,
+      content: message ?? content,
+    };
+    const packet = this.all.of(digestOf(facts, this.servers), (id, fingerprints) => ({
+      id,
+      fingerprints,
+      stage,
+      caller,
       slot,
       peer,
       content,

@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 import { choicesIn, take, type SearchEdge } from './actions.js';
-import { ClusterState, type Witness } from './cluster.js';
+import { ClusterState, type MoveObserver } from './cluster.js';
 import type { Goal } from './goals.js';
 import { heal, LIVENESS } from './healing.js';
 import { IntList } from './intList.js';
@@ -48,7 +48,7 @@ export interface LevelReport {
 }
 
 /** Sees every step that a search takes. */
-export interface Surveyor {
+export interface StepObserver {
   readonly probe: Probe;
   /** @param way returns the shortest trace through this step */
   visit(step: HostStep, way: () => readonly string[]): void;
@@ -89,10 +89,10 @@ export class Search {
   constructor(
     private readonly plan: SearchPlan,
     private visited = new VisitedSet(),
-    private readonly surveyor?: Surveyor,
+    private readonly stepObserver?: StepObserver,
   ) {
     const { model } = plan;
-    this.space = new StateSpace(model, plan.goal, surveyor?.probe);
+    this.space = new StateSpace(model, plan.goal, stepObserver?.probe);
     this.start = startOf(this.space);
     this.termMax = model.terms + Math.max(...this.start.hosts.map((host) => host?.term ?? 0));
     this.usesSleep = model.reduction && model.grain === 'message' && model.inFlight === 0;
@@ -115,11 +115,11 @@ export class Search {
   }
 
   /** @param capacity the number of states that this thread may add to a shared table */
-  expandLevel(room = Infinity): LevelReport {
+  expandLevel(capacity = Infinity): LevelReport {
     const { open, states } = this.counts;
     const next = this.takeLevel();
     for (let done = 0; done < open; done += 1) {
-      const limit = done % LIMITS_EVERY === 0 ? this.limitReached(states + room) : undefined;
+      const limit = done % LIMITS_EVERY === 0 ? this.limitReached(states + capacity) : undefined;
       if (limit !== undefined) return { ...this.report, limit };
       const finding = this.expand(next());
       if (finding !== undefined) return { ...this.report, finding };
@@ -148,11 +148,12 @@ export class Search {
       const choice = choices[ordinal];
       if (choice === undefined || (asleep & (1 << choice.move.place)) !== 0) continue;
       const next = cluster.copy();
-      if (this.surveyor !== undefined) next.witness = this.surveying(this.surveyor, number, ordinal);
+      if (this.stepObserver !== undefined)
+        next.observer = this.observerFor(this.stepObserver, number, ordinal);
       this.counts.transitions += 1;
       const rule = ruleBrokenBy(next, choice);
       if (rule !== undefined || next.reachedGoal)
-        return { words: this.wayTo(number, ordinal), rule, depth: this.depth + 1 };
+        return { words: this.traceTo(number, ordinal), rule, depth: this.depth + 1 };
       if (inFlight > 0 && next.packets.length > inFlight) continue;
       const sleepers = this.usesSleep ? ((1 << choice.move.place) - 1) & ~next.affected : 0;
       this.discover(next, budget - choice.cost, sleepers, number, ordinal);
@@ -167,9 +168,9 @@ export class Search {
     this.counts.healed += 1;
     const rule = ruleBrokenBy(cluster.copy(), 'healing');
     if (rule === undefined) return undefined;
-    const words = this.wayTo(number);
+    const words = this.traceTo(number);
     if (rule !== LIVENESS)
-      ruleBrokenBy(Object.assign(cluster.copy(), { witness: writingTo(words) }), 'healing');
+      ruleBrokenBy(Object.assign(cluster.copy(), { observer: writingTo(words) }), 'healing');
     return { words, rule, depth: this.depth };
   }
 
@@ -192,7 +193,7 @@ export class Search {
     queue.push(number);
     queue.push(budget);
     queue.push((asleep << 16) | cluster.packets.length);
-    queue.push(cluster.past.id);
+    queue.push(cluster.history.id);
     for (const host of cluster.hosts) queue.push(host === undefined ? -1 : host.id);
     for (const packet of cluster.packets) queue.push(packet.id);
     this.counts.open += 1;
@@ -210,23 +211,28 @@ export class Search {
       const number = word();
       const budget = word();
       const sizes = word();
-      const past = space.checks.pasts.at(word());
+      const history = space.checks.histories.at(word());
       const hosts = this.start.hosts.map(() => {
         const id = word();
         return id < 0 ? undefined : space.hosts.at(id);
       });
       const packets: Packet[] = [];
       while (packets.length < (sizes & 0xffff)) packets.push(space.packets.all.at(word()));
-      return { number, budget, asleep: sizes >>> 16, cluster: new ClusterState(space, hosts, packets, past) };
+      return {
+        number,
+        budget,
+        asleep: sizes >>> 16,
+        cluster: new ClusterState(space, hosts, packets, history),
+      };
     };
   }
 
   /** The moves from the start to a state, and through one more choice there. */
-  private wayTo(state: number, ...last: readonly number[]): string[] {
+  private traceTo(state: number, ...last: readonly number[]): string[] {
     const ordinals = [...last];
     for (let at = state; at > 0; at = this.trail.at(2 * at)) ordinals.unshift(this.trail.at(2 * at + 1));
     const words: string[] = [];
-    const cluster = Object.assign(this.start.copy(), { witness: writingTo(words) });
+    const cluster = Object.assign(this.start.copy(), { observer: writingTo(words) });
     let budget = budgetOf(this.plan.model);
     for (const ordinal of ordinals) {
       const choice = choicesIn(cluster, budget, this.termMax)[ordinal];
@@ -237,8 +243,8 @@ export class Search {
     return words;
   }
 
-  private surveying(surveyor: Surveyor, state: number, ordinal: number): Witness {
-    return { stepped: (step) => surveyor.visit(step, () => this.wayTo(state, ordinal)) };
+  private observerFor(stepObserver: StepObserver, state: number, ordinal: number): MoveObserver {
+    return { stepped: (step) => stepObserver.visit(step, () => this.traceTo(state, ordinal)) };
   }
 
   private limitReached(statesMax: number): LevelReport['limit'] {
@@ -255,7 +261,7 @@ export class Search {
   }
 }
 
-export function writingTo(words: string[]): Witness {
+export function writingTo(words: string[]): MoveObserver {
   return { moves: (cluster, move) => words.push(wordOf(cluster, move)) };
 }
 

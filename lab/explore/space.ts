@@ -3,8 +3,8 @@ import type { CoreStatus } from '../../src/raft/status.js';
 import { isRequest, type Role } from '../../src/raft/types.js';
 import { Checks, type CheckedEvent, type DiskView } from './checks.js';
 import { CoreHost } from './coreHost.js';
-import { renamingsOf, type Prints } from './digest.js';
-import { holdsBackEntries, isHandingOver } from './fields.js';
+import { renamingsOf, type Fingerprints } from './digest.js';
+import { holdsBackEntries, isTransferring } from './fields.js';
 import { goals, type Goal } from './goals.js';
 import type { Host } from './host.js';
 import { pricesOf, type ClusterModel, type Place, type Prices } from './model.js';
@@ -12,12 +12,12 @@ import { NodeHost } from './nodeHost.js';
 import { Numbering } from './numbering.js';
 import { copyOf } from './objects.js';
 import { Packets, type Packet } from './packets.js';
-import { localKinds, type LocalKind, type Reaction, type Stimulus } from './stimulus.js';
+import { localKinds, type LocalKind, type Reaction, type HostInput } from './hostInput.js';
 
 /** One state of one host, with the little that a search reads of it. */
 export interface HostState {
   readonly id: number;
-  readonly prints: Prints;
+  readonly fingerprints: Fingerprints;
   readonly place: Place;
   /** `down`: it has not started, or has stopped since its directory was replaced. */
   readonly role: Role | 'down';
@@ -29,21 +29,21 @@ export interface HostState {
   readonly isWriting: boolean;
   readonly isStaging: boolean;
   readonly holdsBackEntries: boolean;
-  readonly hasNewsForSnapshot: boolean;
-  readonly isHandingOver: boolean;
+  readonly canSnapshot: boolean;
+  readonly isTransferring: boolean;
   readonly hasBackup: boolean;
   readonly isDiskless: boolean;
   readonly disk: DiskView;
   /** The transition by which the state was first reached, and can be rebuilt. */
-  readonly origin: { readonly state: HostState; readonly stimulus: Stimulus } | undefined;
+  readonly origin: { readonly state: HostState; readonly input: HostInput } | undefined;
   readonly steps: Map<number, HostStep>;
   /** The host itself, while it is among the checkpoints. */
   checkpoint: Host | undefined;
 }
 
-/** The reaction of one state of a host to one stimulus, in numbers. An answer is its message's number; -1: there is none. */
+/** The reaction of one state of a host to one input, in numbers. An answer is its message's number; -1: there is none. */
 export interface HostStep extends Pick<Reaction, 'closed' | 'isDisconnected'> {
-  readonly stimulus: Stimulus;
+  readonly input: HostInput;
   readonly next: HostState;
   readonly requests: readonly Packet[];
   /** Undefined when the answer is held: it then is the last of `held`. */
@@ -84,7 +84,7 @@ const READ_KEYS = localKinds.length;
 const MESSAGE_KEYS = 256;
 
 /**
- * The states of single hosts and the transitions between them. A host is a function of its stimuli, and a cluster has
+ * The states of single hosts and the transitions between them. A host is a function of its inputs, and a cluster has
  * far more states than its hosts, so each transition runs the production code once and is memoized.
  */
 export class StateSpace {
@@ -130,7 +130,7 @@ export class StateSpace {
     return state.steps.get(key) ?? this.compute(state, key, { kind: 'read', floor });
   }
 
-  /** The call of this packet fails at its asker. */
+  /** The call of this packet fails at its caller. */
   failure(state: HostState, { peer: at, slot }: Packet): HostStep {
     const peer = at % this.model.servers;
     const key = -1 - (8 * peer + slot);
@@ -167,7 +167,7 @@ export class StateSpace {
     if (state.checkpoint !== undefined) return copyOf(state.checkpoint);
     if (state.origin === undefined) return this.newHost(state.place);
     const host = this.hostIn(state.origin.state);
-    host.perform(state.origin.stimulus);
+    host.perform(state.origin.input);
     return host;
   }
 
@@ -179,17 +179,17 @@ export class StateSpace {
     return this.model.driver === 'core' && !this.model.rebuild;
   }
 
-  private compute(state: HostState, key: number, stimulus: Stimulus): HostStep {
+  private compute(state: HostState, key: number, input: HostInput): HostStep {
     if (this.copies && state.checkpoint === undefined) this.keep(state, this.hostIn(state));
     const host = this.hostIn(state);
     const before = this.goal && host.core?.status;
-    const { reaction, measured } = this.run(host, stimulus);
-    const next = this.stateOf(host, { state, stimulus });
+    const { reaction, measured } = this.run(host, input);
+    const next = this.stateOf(host, { state, input });
     const { place } = state;
     const { packets, checks } = this;
     const numberOf = (answer: Reaction['reply']): number => (answer ? packets.numbered(answer).id : -1);
     const step: HostStep = {
-      stimulus,
+      input,
       next,
       requests: shared(
         reaction.requests.map(({ request, slot }) =>
@@ -209,10 +209,8 @@ export class StateSpace {
         ),
       ),
       isVisible:
-        stimulus.kind === 'read' ||
-        reaction.changesDisk ||
-        (next.role === 'leader' && state.role !== 'leader'),
-      reachesGoal: this.reaches(stimulus, reaction, before, host),
+        input.kind === 'read' || reaction.changesDisk || (next.role === 'leader' && state.role !== 'leader'),
+      reachesGoal: this.reaches(input, reaction, before, host),
       measured,
     };
     this.computed += 1;
@@ -220,11 +218,11 @@ export class StateSpace {
     return step;
   }
 
-  private run(host: Host, stimulus: Stimulus): { reaction: Reaction; measured: number } {
+  private run(host: Host, input: HostInput): { reaction: Reaction; measured: number } {
     try {
-      if (this.probe === undefined) return { reaction: host.perform(stimulus), measured: 0 };
+      if (this.probe === undefined) return { reaction: host.perform(input), measured: 0 };
       let reaction!: Reaction;
-      const measured = this.probe(() => (reaction = host.perform(stimulus)));
+      const measured = this.probe(() => (reaction = host.perform(input)));
       return { reaction, measured };
     } catch (error) {
       throw new RuleBroken(error);
@@ -232,22 +230,22 @@ export class StateSpace {
   }
 
   private reaches(
-    stimulus: Stimulus,
+    input: HostInput,
     { outputs }: Reaction,
     before: CoreStatus | undefined,
     { core }: Host,
   ): boolean {
     if (this.goal === undefined || before === undefined) return false;
-    return goals[this.goal]({ stimulus, before, core, outputs });
+    return goals[this.goal]({ input, before, core, outputs });
   }
 
   private stateOf(host: Host, origin: HostState['origin']): HostState {
-    return this.hosts.of(host.digest(), (id, prints) => {
-      const { core, place, applied, handed, staging } = host;
+    return this.hosts.of(host.digest(), (id, fingerprints) => {
+      const { core, place, applied, submitted, staging } = host;
       const { role = 'down', term = 0, lastIndex = 0, acknowledged = 0 } = core?.status ?? {};
       const state: HostState = {
         id,
-        prints,
+        fingerprints,
         place,
         role,
         term,
@@ -259,10 +257,10 @@ export class StateSpace {
         isWriting: host.writes.length > 0,
         isStaging: staging.length > 0,
         holdsBackEntries: core !== undefined && holdsBackEntries(core),
-        hasNewsForSnapshot: [handed.snapshot, ...staging].every(
+        canSnapshot: [submitted.snapshot, ...staging].every(
           (each) => applied.index > (each?.last.index ?? 0),
         ),
-        isHandingOver: core !== undefined && isHandingOver(core),
+        isTransferring: core !== undefined && isTransferring(core),
         hasBackup: host.backup !== undefined,
         isDiskless: host.unusedDirectory !== undefined,
         disk: this.checks.diskOf(place, host),

@@ -1,4 +1,4 @@
-import { ClusterState, type Move, type Witness } from './cluster.js';
+import { ClusterState, type Move, type MoveObserver } from './cluster.js';
 import { settle } from './healing.js';
 import type { Place, StartName } from './model.js';
 import type { Packet } from './packets.js';
@@ -11,13 +11,13 @@ class Prelude {
   /** All servers but the last one. */
   readonly most: readonly Place[];
   /** The same, and the second process of the last one. */
-  readonly withTwin: readonly Place[];
+  readonly withDuplicate: readonly Place[];
 
   constructor(readonly cluster: ClusterState) {
     this.all = Array.from({ length: cluster.space.model.servers }, (_, place) => place);
     this.last = this.all.length - 1;
     this.most = this.all.slice(0, -1);
-    this.withTwin = [...this.most, this.last + this.all.length];
+    this.withDuplicate = [...this.most, this.last + this.all.length];
   }
 
   /** Makes the move, and then delivers messages and completes writes among these processes, until idle or `isDone`. */
@@ -51,14 +51,14 @@ class Prelude {
   }
 
   /** The leader has met the second process, and sends it the log at its next heartbeat. */
-  twin(): this {
+  duplicate(): this {
     return this.leader()
-      .play('start', this.last + this.all.length, this.withTwin)
-      .heartbeats(1, this.withTwin);
+      .play('start', this.last + this.all.length, this.withDuplicate)
+      .heartbeats(1, this.withDuplicate);
   }
 
   replaced(): this {
-    return this.twin().heartbeats(2, this.withTwin);
+    return this.duplicate().heartbeats(2, this.withDuplicate);
   }
 }
 
@@ -98,9 +98,9 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
     joining: {
       text: 'server 0 leads, and has just proposed to promote a duplicate process of the last server',
       play: (prelude) => {
-        const { cluster, withTwin } = prelude.twin();
+        const { cluster, withDuplicate } = prelude.duplicate();
         const { lastIndex } = cluster.hostAt(0);
-        prelude.play('heartbeat', 0, withTwin, () => cluster.hostAt(0).lastIndex > lastIndex);
+        prelude.play('heartbeat', 0, withDuplicate, () => cluster.hostAt(0).lastIndex > lastIndex);
       },
     },
     replaced: {
@@ -110,8 +110,12 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
     rebuilt: {
       text: 'the last server was replaced; server 1 lost its disk, and was promoted again after leader 0 took a snapshot',
       play: (prelude) => {
-        const { withTwin } = prelude;
-        prelude.replaced().play('snapshot', 0, withTwin).play('wipe', 1, withTwin).heartbeats(4, withTwin);
+        const { withDuplicate } = prelude;
+        prelude
+          .replaced()
+          .play('snapshot', 0, withDuplicate)
+          .play('wipe', 1, withDuplicate)
+          .heartbeats(4, withDuplicate);
       },
     },
     restarted: {
@@ -135,19 +139,19 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
 /**
  * The state in which the search of this space begins.
  *
- * @param witness follows the moves from the start `empty` on
+ * @param observer follows the moves from the start `empty` on
  * @throws RuleBroken
  */
-export function startOf(space: StateSpace, witness?: Witness): ClusterState {
+export function startOf(space: StateSpace, observer?: MoveObserver): ClusterState {
   const prelude = new Prelude(ClusterState.empty(space));
   const { cluster, all } = prelude;
   for (const place of all) prelude.play('start', place);
   const { start, echoes, rollbacks } = space.model;
   // Unless the initial state makes later copies, a rollback returns to before bootstrap.
   if (rollbacks > 0) for (const place of all) prelude.play('backup', place);
-  cluster.witness = {
+  cluster.observer = {
     moves(before, move) {
-      witness?.moves?.(before, move);
+      observer?.moves?.(before, move);
       if (echoes > 0 && move.kind === 'deliver') noteEcho(space, move);
     },
   };
@@ -160,8 +164,8 @@ function noteEcho(
   { packets, echoes }: StateSpace,
   { place, packet: first }: Move & { packet: Packet },
 ): void {
-  const { stage, asker, peer, content, message } = first;
+  const { stage, caller, peer, content, message } = first;
   if (message === undefined) return;
-  const packet = packets.of(stage, asker, 0, peer, content);
+  const packet = packets.of(stage, caller, 0, peer, content);
   if (!echoes.some((echo) => echo.packet === packet)) echoes.push({ kind: 'echo', place, packet });
 }

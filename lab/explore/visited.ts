@@ -1,5 +1,5 @@
 import type { ClusterState } from './cluster.js';
-import type { Prints } from './digest.js';
+import type { Fingerprints } from './digest.js';
 import { covers, type Budget } from './model.js';
 
 const WORDS = 3;
@@ -16,7 +16,7 @@ export class VisitedSet {
   private table: Int32Array;
   private size = 0;
   private readonly isShared: boolean;
-  private readonly parts: Prints[] = [];
+  private readonly parts: Fingerprints[] = [];
 
   /** @param shared a table that several threads fill, of a power of two of slots; without it the table grows */
   constructor(shared?: SharedArrayBuffer) {
@@ -42,15 +42,15 @@ export class VisitedSet {
    *
    * @returns whether the state is new
    */
-  add({ hosts, packets, past }: ClusterState, budget: Budget): boolean {
+  add({ hosts, packets, history }: ClusterState, budget: Budget): boolean {
     const { parts } = this;
     let count = 0;
-    parts[count++] = past.prints;
-    for (const host of hosts) if (host !== undefined) parts[count++] = host.prints;
-    for (const packet of packets) parts[count++] = packet.prints;
+    parts[count++] = history.fingerprints;
+    for (const host of hosts) if (host !== undefined) parts[count++] = host.fingerprints;
+    for (const packet of packets) parts[count++] = packet.fingerprints;
     let least = 0;
     let high = sumAt(parts, count, 0);
-    for (let at = 2; at < past.prints.length; at += 2) {
+    for (let at = 2; at < history.fingerprints.length; at += 2) {
       const sum = sumAt(parts, count, at);
       if (sum >= high) continue;
       high = sum;
@@ -96,7 +96,7 @@ export class VisitedSet {
   }
 }
 
-function sumAt(parts: readonly Prints[], count: number, at: number): number {
+function sumAt(parts: readonly Fingerprints[], count: number, at: number): number {
   let sum = 0;
   for (let part = 0; part < count; part += 1) sum = (sum + (parts[part]?.[at] ?? 0)) | 0;
   return sum;

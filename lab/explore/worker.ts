@@ -14,14 +14,14 @@ export interface WorkerOrder {
   /** Whether the threads divide this level among them. */
   readonly shares: boolean;
   /** The number of states that this thread may add to the table. */
-  readonly room: number;
+  readonly capacity: number;
 }
 
 const { plan, table, thread, threads } = workerData as WorkerSetup;
 const shared = new VisitedSet(table);
 const search = new Search(plan, thread === 0 ? shared : new VisitedSet());
 
-parentPort?.on('message', ({ shares, room }: WorkerOrder) => {
+parentPort?.on('message', ({ shares, capacity }: WorkerOrder) => {
   if (shares) search.share(thread, threads, shared);
-  parentPort?.postMessage(search.expandLevel(room));
+  parentPort?.postMessage(search.expandLevel(capacity));
 });

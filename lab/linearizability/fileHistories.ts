@@ -184,22 +184,24 @@ function brokenRule(
       of.content.by,
     ]);
   }
-  const witness = first ?? of.seenBy;
+  const evidence = first ?? of.seenBy;
   const least = first === undefined ? 0 : 1;
-  if (witness === undefined || (version >= least && version <= file.writable)) return undefined;
+  if (evidence === undefined || (version >= least && version <= file.writable)) return undefined;
   const how = first === undefined ? 'seen' : 'acknowledged';
   const missing = Math.max(file.writable + 1, 1);
   if (version < missing || version > missing) {
     const cause =
       version < missing ? 'versions start at 1' : `no update could have written version ${missing}`;
-    return violation(`${what} was ${how}, but ${cause}`, [witness]);
+    return violation(`${what} was ${how}, but ${cause}`, [evidence]);
   }
-  const reader = of.content?.by ?? witness;
-  const liar = of.failed.find(({ content }) => of.content === undefined || content === of.content.text);
-  return liar === undefined
+  const reader = of.content?.by ?? evidence;
+  const failedUpdate = of.failed.find(
+    ({ content }) => of.content === undefined || content === of.content.text,
+  );
+  return failedUpdate === undefined
     ? violation(`${what} was seen, but no update could have written what was seen`, [reader])
     : violation(`${what} was seen, but the update that would have written it was reported as failed`, [
-        liar,
+        failedUpdate,
         reader,
       ]);
 }

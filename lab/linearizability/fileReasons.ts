@@ -53,7 +53,7 @@ function lateness(moment: Moment): Part {
   const { source, first, through, second } = traceTo(moment);
   const cause = causeOf(source, first);
   // A snapshot moment ends a trace with an operation of its own, which `deadline` describes.
-  if (through === undefined || moment.happening.type !== 'write' || first === undefined) return cause;
+  if (through === undefined || moment.event.type !== 'write' || first === undefined) return cause;
   const read = through.firstReturned;
   const from = described(read, first.file);
   const to = second === undefined ? '' : ` and ${seenInMap(read, second.file.name)}`;
@@ -70,30 +70,30 @@ function traceTo(end: Moment): Trace {
   let first: FileVersion | undefined;
   let second: FileVersion | undefined;
   let through: MapSnapshot | undefined;
-  for (const { happening } of way.reverse()) {
-    if (happening.type === 'write') {
-      first ??= happening;
-      if (through !== undefined) second ??= happening;
-    } else if (first !== undefined && source.happening.type === 'write') through ??= happening.snapshot;
+  for (const { event } of way.reverse()) {
+    if (event.type === 'write') {
+      first ??= event;
+      if (through !== undefined) second ??= event;
+    } else if (first !== undefined && source.event.type === 'write') through ??= event.snapshot;
   }
   return { source, first, through, second };
 }
 
-function causeOf({ cause, happening }: Moment, subject: FileVersion | undefined): Part {
+function causeOf({ cause, event }: Moment, subject: FileVersion | undefined): Part {
   switch (cause.type) {
     case 'refused':
       return causeOfRefusal(cause.update, cause.next);
     case 'invoked': {
       const [operation] = cause.by;
-      if (operation === undefined || happening.type !== 'write' || operation.kind !== 'update') {
+      if (operation === undefined || event.type !== 'write' || operation.kind !== 'update') {
         const text = operation === undefined ? '' : described(operation, subject?.file);
         return { text, operations: cause.by };
       }
       const time = firstCall(cause.by);
       const { client } = cause.by.find(({ invokedAt }) => invokedAt === time) ?? operation;
-      const what = versionName(happening.version, happening.file.name);
+      const what = versionName(event.version, event.file.name);
       const text = `client ${client} sent the first update that can have written ${what}`;
-      return { text, operations: [...cause.by, ...excluding(happening)] };
+      return { text, operations: [...cause.by, ...excluding(event)] };
     }
     case 'start':
     case 'after':

@@ -99,7 +99,7 @@ type Cause =
 
 /** A point in time at which the file map changes or is observed. The checker has to choose its value. */
 export interface Moment {
-  readonly happening: MomentEvent;
+  readonly event: MomentEvent;
   /** The earliest possible time, as far as is known, and why. */
   earliest: number;
   cause: Cause;
@@ -194,13 +194,13 @@ function write(file: FileHistory, version: number, after: readonly Moment[]): Mo
 }
 
 function follow(
-  happening: MomentEvent,
+  event: MomentEvent,
   after: readonly Moment[],
   before?: Moment,
   refusals: AnsweredCall<Update>[] = [],
 ): Moment {
   const moment: Moment = {
-    happening,
+    event,
     earliest: -Infinity,
     cause: { type: 'start' },
     latest: Infinity,
@@ -265,9 +265,9 @@ function earliestLimit(moments: readonly Moment[]): Moment | undefined {
 }
 
 /** Refused updates to the version after the last one that could have been written: that one never comes. */
-function refusedAfterLast({ happening }: Moment): Moment['refusals'] {
-  if (happening.type !== 'write' || happening.version !== happening.file.writable) return [];
-  return happening.file.versions.get(happening.version + 1)?.refused ?? [];
+function refusedAfterLast({ event }: Moment): Moment['refusals'] {
+  if (event.type !== 'write' || event.version !== event.file.writable) return [];
+  return event.file.versions.get(event.version + 1)?.refused ?? [];
 }
 
 /** Uses up the refusals of this version that returned before it. Returns the moments that this moved. */

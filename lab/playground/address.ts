@@ -1,9 +1,9 @@
 import { effect, signal } from '@preact/signals';
 import type { Replay } from '../runRecord.js';
-import { readStoryLink, STORY_PREFIX } from '../explore/storyLink.js';
+import { readTraceLink, TRACE_PREFIX } from '../explore/traceLink.js';
 import { readRunLink, RUN_PREFIX } from '../sim/runLink.js';
 import { unpack } from '../../src/protocol/pageLinks.js';
-import { recordingOfStory } from './explored.js';
+import { recordingOfTrace } from './explored.js';
 import { FREE_PLAY, type PageModel } from './model.js';
 import { MOMENT_PREFIX, POSITION_MAX, readLink } from './permalink.js';
 import { tour } from './tour.js';
@@ -97,8 +97,8 @@ export class Address {
         this.shown = run;
         this.isOpening = false;
         await ended;
-      } else if (hash.startsWith(STORY_PREFIX))
-        model.openRecording(recordingOfStory(await readStoryLink(hash), hash));
+      } else if (hash.startsWith(TRACE_PREFIX))
+        model.openRecording(recordingOfTrace(await readTraceLink(hash), hash));
       else if (hash.length >= 2) model.openMoment(await readLink(hash));
       else if (storiesDone.peek().includes(tour.id)) model.open(FREE_PLAY);
       else model.tell(tour);

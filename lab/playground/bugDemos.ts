@@ -41,7 +41,7 @@ function laggard(script: Script): Script {
     .say('x=1 is committed, but server 4 does not have it. Now it will ask for votes.');
 }
 
-export const recipes: Readonly<Record<string, BugDemo>> = {
+export const bugDemos: Readonly<Record<string, BugDemo>> = {
   'votes-twice': {
     text: 'Two servers time out at the same moment.',
     harm: 'A voter says yes to both candidates of term 1. That way both could win it.',
@@ -372,7 +372,7 @@ export const recipes: Readonly<Record<string, BugDemo>> = {
 
 /** @throws Error when the bug has no demo */
 export function bugDemoFor(bug: string): BugDemo {
-  const recipe = recipes[bug];
-  if (recipe === undefined) throw new Error(`nothing shows the bug "${bug}"`);
-  return recipe;
+  const demo = bugDemos[bug];
+  if (demo === undefined) throw new Error(`nothing shows the bug "${bug}"`);
+  return demo;
 }

@@ -51,7 +51,7 @@ export function BugPanel({ model }: { model: PageModel }): JSX.Element | null {
 export function isCompared({ world, history, story }: PageModel): boolean {
   if (history?.setup.bug === undefined || world.violation === undefined) return false;
   if (story !== undefined) return story.isEnded;
-  return world.happenings.findLast(({ kind }) => kind === 'broken')?.position === world.position;
+  return world.events.findLast(({ kind }) => kind === 'broken')?.position === world.position;
 }
 
 /** Logs and answers side by side: with the bug, and after the same actions without it. */

@@ -60,7 +60,7 @@ interface Write {
  * The clients' calls and their results. The driver reports a result in the event that produces it, before the promise
  * settles, because a simulation must not depend on the timing of promises.
  */
-export class CallBook {
+export class CallLog {
   private readonly calls: ObservedCall[] = [];
   private readonly waiting = new Map<WaitingCall, { call: ObservedCall; asked: Callee }>();
   private opening: { call: ObservedCall; asked: Callee } | undefined;

@@ -16,7 +16,7 @@ export interface Choice {
   /** Its meaning in a few words. */
   readonly hint?: string;
   readonly key?: string;
-  readonly group: 'ask' | 'harm' | 'mend' | 'more';
+  readonly group: 'ask' | 'harm' | 'repair' | 'more';
   readonly actions: readonly Action[];
 }
 
@@ -97,14 +97,14 @@ function onProcess({ id: server, condition, role }: ServerPicture): Choice[] {
   const stop = choice('harm', 'Stop', 'only its disk stays', 's', 'stop');
   switch (condition) {
     case 'stopped':
-      return [choice('mend', 'Resume', 'from its disk', 's', 'start')];
+      return [choice('repair', 'Resume', 'from its disk', 's', 'start')];
     case 'crashed':
-      return [stop, choice('mend', 'Restore', 'ends the crash', 'c', 'restore')];
+      return [stop, choice('repair', 'Restore', 'ends the crash', 'c', 'restore')];
     case 'halted':
     case 'silent':
       return [stop];
     case 'paused':
-      return [stop, choice('mend', 'Continue', 'ends the pause', 'p', 'resume')];
+      return [stop, choice('repair', 'Continue', 'ends the pause', 'p', 'resume')];
     case 'running':
       return [
         stop,
@@ -124,7 +124,7 @@ function onLinksOf(world: Scene, server: NodeId): Choice[] {
     choices.push({ label: 'Cut off', hint: 'no message passes', key: 'x', group: 'harm', actions: links });
   if (links.some(({ from, to }) => isBroken(world, from, to))) {
     const actions = linksOf('heal', server, ids);
-    choices.push({ label: 'Heal its links', hint: 'messages pass', key: 'h', group: 'mend', actions });
+    choices.push({ label: 'Heal its links', hint: 'messages pass', key: 'h', group: 'repair', actions });
   }
   if (sent.length > 0) {
     const actions = sent.map(({ number }): Action => ({ kind: 'drop', message: number }));
@@ -141,8 +141,8 @@ function onAll(world: Scene): Choice[] {
     ids.filter((to) => isBroken(world, from, to)).map((to): Action => ({ kind: 'heal', from, to })),
   );
   const choices: Choice[] = [];
-  if (back.length > 1) choices.push({ label: 'Bring all back', group: 'mend', actions: back });
-  if (broken.length > 0) choices.push({ label: 'Heal all links', group: 'mend', actions: broken });
+  if (back.length > 1) choices.push({ label: 'Bring all back', group: 'repair', actions: back });
+  if (broken.length > 0) choices.push({ label: 'Heal all links', group: 'repair', actions: broken });
   return choices;
 }
 
@@ -159,7 +159,7 @@ function onLink(world: Scene, a: NodeId, b: NodeId): Choice[] {
     isOpen: (from: NodeId, to: NodeId) => boolean,
   ): Choice[] => {
     const actions = ways.map(([from, to]) => ({ kind, from, to }));
-    const group = kind === 'heal' ? 'mend' : 'harm';
+    const group = kind === 'heal' ? 'repair' : 'harm';
     return ways.some(([from, to]) => isOpen(from, to)) ? [{ label, key, group, actions }] : [];
   };
   return [
@@ -172,7 +172,7 @@ function onLink(world: Scene, a: NodeId, b: NodeId): Choice[] {
       return {
         label: `${isCut ? 'Heal' : 'Cut'} ${from} → ${to}`,
         key: way === 0 ? '>' : '<',
-        group: isCut ? 'mend' : 'harm',
+        group: isCut ? 'repair' : 'harm',
         actions: [{ kind: isCut ? 'heal' : 'cut', from, to }],
       };
     }),

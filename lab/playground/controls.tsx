@@ -10,7 +10,7 @@ export const settings = {
   isPresenting: signal(false),
   hasPointers: signal(false),
   /** The dialog that is open. */
-  door: signal<'Stories' | 'Break it' | 'More' | null>(null),
+  openDialog: signal<'Stories' | 'Break it' | 'More' | null>(null),
 };
 
 interface ButtonProps {

@@ -1,8 +1,8 @@
-import type { LinkedServer, PicturedStory } from '../explore/storyLink.js';
+import type { LinkedServer, LinkedTrace } from '../explore/traceLink.js';
 import type { Message } from '../../src/raft/types.js';
 import { brokenRuleOf } from './reasons.js';
 import { Recording, type Frame } from './recording.js';
-import type { Happening, ServerPicture } from './view.js';
+import type { RunEvent, ServerPicture } from './view.js';
 
 /** No time passes in a trace of the model checker. Its moves are shown this far apart. */
 const MOVE_MS = 200;
@@ -10,16 +10,16 @@ const MOVE_MS = 200;
 const nothing: ReadonlySet<string> = new Set();
 
 /** A trace of the model checker as a recording, with one frame for each move. @param link the link that contains it */
-export function recordingOfStory({ pictures, broken }: PicturedStory, link: string): Recording {
-  const line = (kind: Happening['kind'], text: string, position: number): Happening => ({
+export function recordingOfTrace({ pictures, broken }: LinkedTrace, link: string): Recording {
+  const line = (kind: RunEvent['kind'], text: string, position: number): RunEvent => ({
     position,
     atMs: position * MOVE_MS,
     kind,
     server: null,
     text,
   });
-  const happenings = pictures.map(({ text }, position) => line('step', text, position));
-  if (broken !== null) happenings.push(line('broken', broken.message, pictures.length - 1));
+  const events = pictures.map(({ text }, position) => line('step', text, position));
+  if (broken !== null) events.push(line('broken', broken.message, pictures.length - 1));
   let number = 0;
   const frames = pictures.map(({ servers, flights }, position): Frame => {
     const atMs = position * MOVE_MS;
@@ -42,7 +42,7 @@ export function recordingOfStory({ pictures, broken }: PicturedStory, link: stri
       delivered: position,
       cut: nothing,
       slow: nothing,
-      happenings: position + 1 === pictures.length ? happenings.length : position + 1,
+      events: position + 1 === pictures.length ? events.length : position + 1,
       calls: 0,
       firstCall: 0,
       isSeen: true,
@@ -53,7 +53,7 @@ export function recordingOfStory({ pictures, broken }: PicturedStory, link: stri
     origin: { link, servers: pictures[0]?.servers.length ?? 0 },
     clients: [],
     frames,
-    happenings,
+    events,
     calls: [],
     violation: broken === null ? undefined : brokenRuleOf(broken),
   });

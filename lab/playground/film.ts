@@ -3,7 +3,7 @@ import { bugDemoFor } from './bugDemos.js';
 import { Script, type Caption } from './script.js';
 import { withoutBug, type WorldSetup } from './setup.js';
 import type { Scene } from './view.js';
-import { lineAt, NOTABLE, TURN } from './narration.js';
+import { lineAt, NOTABLE, KEY_EVENT } from './narration.js';
 
 /** A part of a run that is known in advance and plays automatically, such as a bug demo or a step of a story. */
 export interface Film {
@@ -31,22 +31,22 @@ export function paceOf({ flights }: Scene): number {
 
 /** How long time stands still for the sentence of this very moment, in real time. */
 export function readingMs(scene: Scene, hasLogs: boolean): number {
-  if (scene.happenings.at(-1)?.position !== scene.position) return 0;
+  if (scene.events.at(-1)?.position !== scene.position) return 0;
   const line = lineAt(scene, false, hasLogs);
-  if (line?.happening?.position !== scene.position) return 0;
-  if (line.weight >= TURN) return GLANCE_MS + CHAR_MS * line.text.length;
+  if (line?.event?.position !== scene.position) return 0;
+  if (line.weight >= KEY_EVENT) return GLANCE_MS + CHAR_MS * line.text.length;
   return line.weight === NOTABLE ? GLANCE_MS : 0;
 }
 
 /** Runs the demo of a bug to its end: on servers with the bug, or with the same actions on correct servers. */
 export function filmOf(bug: string, isPlanted: boolean): { history: History; film: Film } {
-  const recipe = bugDemoFor(bug);
-  const script = new Script(new History({ ...recipe.setup, bug }), true);
-  recipe.play(script);
+  const demo = bugDemoFor(bug);
+  const script = new Script(new History({ ...demo.setup, bug }), true);
+  demo.play(script);
   const broken = script.history;
   const history = isPlanted ? broken : corrected(broken.setup, broken.actions, broken.world.position);
   const end = history.world.position;
-  const last = { position: end, text: isPlanted ? recipe.harm : recipe.instead };
+  const last = { position: end, text: isPlanted ? demo.harm : demo.instead };
   return { history, film: { end, captions: isPlanted ? [...script.captions, last] : [last] } };
 }
 

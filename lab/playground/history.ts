@@ -14,7 +14,7 @@ export interface Branch {
   readonly isCurrent: boolean;
 }
 
-interface Future {
+interface BranchState {
   readonly id: number;
   readonly parent: number | null;
   readonly forkAt: number;
@@ -25,7 +25,7 @@ interface Future {
 }
 
 /** Beyond this number of branches, the oldest branch without children is dropped. */
-const FUTURES_MAX = 24;
+const BRANCHES_MAX = 24;
 
 /**
  * A run that can be stepped forward and backward, with its branches. An action at an earlier position starts a new
@@ -33,8 +33,8 @@ const FUTURES_MAX = 24;
  */
 export class History {
   private run: Playback;
-  private futures: Future[];
-  private future: Future;
+  private branchStates: BranchState[];
+  private future: BranchState;
   private count = 1;
   private readonly checkpoints: Checkpoints;
 
@@ -44,7 +44,7 @@ export class History {
   ) {
     const sorted = [...actions].sort((a, b) => a.at - b.at);
     this.future = { id: 0, parent: null, forkAt: 0, end: 0, actions: sorted, marks: [] };
-    this.futures = [this.future];
+    this.branchStates = [this.future];
     this.checkpoints = new Checkpoints(setup);
     this.run = new Playback(setup);
     this.run.performDue(sorted);
@@ -64,7 +64,7 @@ export class History {
   }
 
   get branches(): readonly Branch[] {
-    return this.futures.map(({ id, parent, forkAt, end, actions }) => ({
+    return this.branchStates.map(({ id, parent, forkAt, end, actions }) => ({
       id,
       parent,
       forkAt,
@@ -103,8 +103,8 @@ export class History {
   }
 
   /** Works on the checkpoints, for `eventsMax` events at most. @returns false when there is nothing left to do */
-  tend(eventsMax: number): boolean {
-    return this.checkpoints.tend(this.actions, this.run.position, eventsMax);
+  buildCheckpoints(eventsMax: number): boolean {
+    return this.checkpoints.buildCheckpoints(this.actions, this.run.position, eventsMax);
   }
 
   /** Goes on until something can be seen. @returns false when nothing was within `eventsMax` events */
@@ -149,7 +149,7 @@ export class History {
 
   /** Goes to the last moment that was seen in another future. */
   goTo(branch: number): void {
-    const future = this.futures.find(({ id }) => id === branch);
+    const future = this.branchStates.find(({ id }) => id === branch);
     if (future === undefined || future === this.future) return;
     this.checkpoints.park(this.run);
     this.future = future;
@@ -169,11 +169,11 @@ export class History {
       marks: marks.filter((mark) => mark <= at),
     };
     this.count += 1;
-    this.futures.push(this.future);
-    if (this.futures.length <= FUTURES_MAX) return;
-    const parents = new Set(this.futures.map(({ parent }) => parent));
-    const oldest = this.futures.find((future) => !parents.has(future.id) && future !== this.future);
-    this.futures = this.futures.filter((future) => future !== oldest);
+    this.branchStates.push(this.future);
+    if (this.branchStates.length <= BRANCHES_MAX) return;
+    const parents = new Set(this.branchStates.map(({ parent }) => parent));
+    const oldest = this.branchStates.find((future) => !parents.has(future.id) && future !== this.future);
+    this.branchStates = this.branchStates.filter((future) => future !== oldest);
   }
 }
 
@@ -268,7 +268,7 @@ class Checkpoints {
    *
    * @returns false when all are there
    */
-  tend(actions: readonly PlacedAction[], position: number, eventsMax: number): boolean {
+  buildCheckpoints(actions: readonly PlacedAction[], position: number, eventsMax: number): boolean {
     if (this.making?.run.isOn(actions) !== true) this.making = this.begin(actions, position);
     if (this.making === undefined) return false;
     const { run, target } = this.making;

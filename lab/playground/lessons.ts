@@ -75,13 +75,13 @@ const returning: readonly StoryStep[] = [
       all.some((id) => all.every((to) => id === to || (world.isCut(id, to) && world.isCut(to, id)))),
     demo: (world) => linksOf('cut', ((leaderIn(world)?.id ?? 0) + 1) % 5, all),
   },
-  play('Play for five seconds, and watch its term.', ({ happenings, nowMs }) => {
-    const cut = happenings.findLast(({ kind }) => kind === 'fault');
+  play('Play for five seconds, and watch its term.', ({ events, nowMs }) => {
+    const cut = events.findLast(({ kind }) => kind === 'fault');
     return cut !== undefined && nowMs > cut.atMs + 5000;
   }),
   { ...healAll, text: 'Heal its links.' },
-  play('Play for a second.', ({ happenings, nowMs }) => {
-    const healed = happenings.findLast(({ kind }) => kind === 'fault');
+  play('Play for a second.', ({ events, nowMs }) => {
+    const healed = events.findLast(({ kind }) => kind === 'fault');
     return healed !== undefined && nowMs > healed.atMs + 1000;
   }),
   play('Play until all follow one leader.', allFollow),
@@ -273,7 +273,7 @@ const once: Story = {
 };
 
 /** The stories beyond the assignment. */
-export const tales: readonly Story[] = [
+export const lessons: readonly Story[] = [
   ...logLessons,
   read,
   prevotePaper,

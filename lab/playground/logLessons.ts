@@ -8,7 +8,7 @@ import {
   entryAt,
   hasLeader,
   isStopped,
-  isWhole,
+  hasNoCuts,
   play,
   start,
   type Story,
@@ -32,7 +32,7 @@ const figure8: Story = {
   steps: [
     {
       text: '(b) Stop server 0, and heal all links.',
-      isDone: (world) => isStopped(world, 0) && isWhole(world),
+      isDone: (world) => isStopped(world, 0) && hasNoCuts(world),
       demo: () => [{ kind: 'stop', server: 0 }, ...partition('heal', [0, 1], 5)],
     },
     {
@@ -154,7 +154,7 @@ const split: Story = {
   steps: [
     {
       text: 'Let servers 0 and 1 time out at the same moment.',
-      isDone: ({ happenings }) => happenings.filter(({ kind }) => kind === 'campaign').length >= 2,
+      isDone: ({ events }) => events.filter(({ kind }) => kind === 'campaign').length >= 2,
       demo: () => [
         { kind: 'timeout', server: 0 },
         { kind: 'timeout', server: 1 },
@@ -170,7 +170,7 @@ const split: Story = {
     },
     {
       text: 'Heal the two links.',
-      isDone: isWhole,
+      isDone: hasNoCuts,
       demo: () => partition('heal', [0, 1], 4),
     },
     play('Play until a leader is elected.', hasLeader),

@@ -9,12 +9,12 @@ import { onKey } from './keys.js';
 import { Legend } from './legend.js';
 import { Menu } from './menu.js';
 import { PageModel } from './model.js';
-import { Events, Lights, LogsPanel, Voice } from './panels.js';
+import { Events, Lights, LogsPanel, Narration } from './panels.js';
 import { Ring } from './ring.js';
 import { ReplayPanel, RunPanel, StartPanel } from './runPanel.js';
 import { Invitation, StoryPanel } from './storyPanel.js';
 import { Forks, Timeline } from './timeline.js';
-import { verdictOn } from './verdict.js';
+import { healthOf } from './health.js';
 import type { Scene } from './view.js';
 
 const model = new PageModel((draw) => requestAnimationFrame(draw));
@@ -32,7 +32,7 @@ function Page(): JSX.Element {
     <div class={`page ${isPresenting ? 'presenting' : ''} ${isTouring ? 'touring' : ''}`}>
       <header>
         <h1>Raft, seen</h1>
-        {isTouring || <Verdict world={world} />}
+        {isTouring || <HealthLine world={world} />}
         <StartMenu model={model} />
       </header>
       <main>
@@ -44,7 +44,7 @@ function Page(): JSX.Element {
             </div>
             <Legend model={model} />
           </div>
-          <Voice model={model} line={line} />
+          <Narration model={model} line={line} />
         </div>
         <div class="side" role="region" aria-label="About the run" tabIndex={0}>
           <StartPanel model={model} />
@@ -71,10 +71,10 @@ function Page(): JSX.Element {
   );
 }
 
-function Verdict({ world }: { world: Scene }): JSX.Element {
+function HealthLine({ world }: { world: Scene }): JSX.Element {
   const { word, text } =
     world.violation === undefined
-      ? verdictOn(world.views(), (from, to) => world.isCut(from, to))
+      ? healthOf(world.views(), (from, to) => world.isCut(from, to))
       : { word: 'broken', text: world.violation.text };
   return (
     <p class="verdict" title={text}>

@@ -9,7 +9,7 @@ import type { Selection } from './permalink.js';
 import { shareOfPicture } from './ring.js';
 import { messageWords } from './view.js';
 
-const headings = { ask: 'Ask it', harm: 'Harm it', mend: 'Repair' } as const;
+const headings = { ask: 'Ask it', harm: 'Harm it', repair: 'Repair' } as const;
 
 /** Closes the menu, and gives the focus back to its server. */
 export function closeMenu(model: PageModel): void {

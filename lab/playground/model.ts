@@ -29,15 +29,15 @@ const REAL_SPEED = 1;
 /** The most events in one frame, so that the page answers at any speed. */
 const FRAME_EVENTS_MAX = 2500;
 /** Checkpoints are made in the time that frames leave, and in slices while nothing plays. */
-const TEND_EVENTS_A_FRAME = 120;
-const TEND_EVENTS_A_SLICE = 1000;
+const CHECKPOINT_EVENTS_PER_FRAME = 120;
+const CHECKPOINT_EVENTS_PER_SLICE = 1000;
 /** At a higher speed the frames need their time for themselves. */
-const TEND_SPEED_MAX = 0.5;
+const CHECKPOINT_SPEED_MAX = 0.5;
 /** The most changes that one step passes over because there is nothing to say about them. */
 const SILENT_STEPS_MAX = 20;
 
 /** A run, and the story or bug demo that belongs to it. */
-interface Exhibit {
+interface ShownRun {
   readonly history: History | Recording;
   readonly story?: StoryRun | undefined;
   readonly topic?: Topic | undefined;
@@ -60,7 +60,7 @@ export class PageModel {
   /** How often another run was shown, or asked for. */
   shows = 0;
   private readonly version = signal(0);
-  private held: Exhibit = { history: new History(FREE_PLAY) };
+  private held: ShownRun = { history: new History(FREE_PLAY) };
   /** The user goes step by step, and is told of every message. */
   private isStepping = false;
   /** The moment that is drawn lies between two events: messages fly smoothly. */
@@ -69,7 +69,7 @@ export class PageModel {
   private restMs = 0;
   /** Counts the times that playing began: the frames of an earlier time end. */
   private plays = 0;
-  private isTending = false;
+  private isBuildingCheckpoints = false;
 
   /** A new object after each change, whatever has changed. */
   private readonly now = computed(() => ({ version: this.version.value, ...this.held }));
@@ -440,13 +440,13 @@ export class PageModel {
 
   /** Goes on until a server is elected. */
   toElection(): void {
-    const known = this.world.happenings.length;
-    const isWon = (world: Scene): boolean => world.happenings.slice(known).some(isElection);
+    const known = this.world.events.length;
+    const isWon = (world: Scene): boolean => world.events.slice(known).some(isElection);
     this.goOnUntil(isWon, 12_000, 'No election is coming: the leader stays, or no majority is in touch.');
     this.pause();
   }
 
-  private show(shown: Exhibit): void {
+  private show(shown: ShownRun): void {
     if (usualSpeed(shown) !== usualSpeed(this.held)) this.speed.value = usualSpeed(shown);
     this.isPlaying.value = false;
     this.shows += 1;
@@ -525,7 +525,7 @@ export class PageModel {
     this.drawnMs += elapsedMs * speed;
     if (!this.advance(chosen === 'auto')) this.isPlaying.value = false;
     this.drawnMs = Math.min(this.drawnMs, this.world.nowMs);
-    if (speed <= TEND_SPEED_MAX) this.history?.tend(TEND_EVENTS_A_FRAME);
+    if (speed <= CHECKPOINT_SPEED_MAX) this.history?.buildCheckpoints(CHECKPOINT_EVENTS_PER_FRAME);
     this.changed();
   }
 
@@ -555,18 +555,19 @@ export class PageModel {
     if (story !== undefined && film !== undefined && history.world.position >= film.end)
       this.held = { history, story };
     this.version.value += 1;
-    if (!this.isTending && !this.isPlaying.value) this.tend();
+    if (!this.isBuildingCheckpoints && !this.isPlaying.value) this.buildCheckpoints();
   }
 
   /** Makes checkpoints while nothing plays. */
-  private tend(): void {
-    this.isTending = !this.isPlaying.value && this.history?.tend(TEND_EVENTS_A_SLICE) === true;
-    if (this.isTending) setTimeout(() => this.tend());
+  private buildCheckpoints(): void {
+    this.isBuildingCheckpoints =
+      !this.isPlaying.value && this.history?.buildCheckpoints(CHECKPOINT_EVENTS_PER_SLICE) === true;
+    if (this.isBuildingCheckpoints) setTimeout(() => this.buildCheckpoints());
   }
 }
 
 /** A recorded run has too many events to wait for each. */
-function usualSpeed({ history }: Exhibit): Speed | 'auto' {
+function usualSpeed({ history }: ShownRun): Speed | 'auto' {
   if (history instanceof History) return 'auto';
   return history.replay === undefined ? SLOW_SPEED : REAL_SPEED;
 }

@@ -4,12 +4,12 @@ import type { Message, NodeId } from '../../src/raft/types.js';
 import { seconds } from '../../src/dashboard/format.js';
 import { reasons, type Reason } from './reasons.js';
 import { TICK_MS } from './setup.js';
-import { listedInOrder, messageWords, named, type Flight, type Happening, type Scene } from './view.js';
+import { listedInOrder, messageWords, named, type Flight, type RunEvent, type Scene } from './view.js';
 
 /** The weights of sentences. A detail is shown only while stepping; at a key event, a film waits for the reader. */
 const DETAIL = 0;
 export const NOTABLE = 1;
-export const TURN = 2;
+export const KEY_EVENT = 2;
 const BROKEN = 3;
 
 /** A sentence about the run, and the things that it names. */
@@ -21,7 +21,7 @@ export interface NarrationLine {
   /** The index of the entry that it is about. */
   readonly entry?: number | undefined;
   readonly reason: Reason;
-  readonly happening?: Happening;
+  readonly event?: RunEvent;
 }
 
 /** Two sentences of one moment are said together when they fit into this many characters. */
@@ -29,7 +29,7 @@ const LINE_CHARS = 170;
 /** After this time without events, the narration explains what keeps the cluster stable. */
 const QUIET_MS = 400;
 /** How far back a sentence is looked for. */
-const HAPPENINGS_MAX = 300;
+const EVENTS_MAX = 300;
 
 /**
  * The latest thing to say about a moment; undefined when nothing has happened.
@@ -49,20 +49,20 @@ export function lineAt(scene: Scene, isDetailed: boolean, hasLogs = true): Narra
     .sort((a, b) => b.atMs - a.atMs)[0];
 }
 
-/** The sentences of these happenings, the oldest first. */
-export function linesOf(happenings: readonly Happening[], size: number): NarrationLine[] {
-  return happenings.flatMap((happening) => {
-    const moment = happenings.filter(({ position }) => position === happening.position);
-    return lineOf(happening, moment, size) ?? [];
+/** The sentences of these events, the oldest first. */
+export function linesOf(events: readonly RunEvent[], size: number): NarrationLine[] {
+  return events.flatMap((event) => {
+    const moment = events.filter(({ position }) => position === event.position);
+    return lineOf(event, moment, size) ?? [];
   });
 }
 
 function latest(scene: Scene, isWanted: (line: NarrationLine) => boolean): NarrationLine | undefined {
-  const happenings = scene.happenings.slice(-HAPPENINGS_MAX);
+  const events = scene.events.slice(-EVENTS_MAX);
   const size = scene.views().length;
-  while (happenings.length > 0) {
-    const last = happenings.at(-1)?.position;
-    const moment = happenings.splice(happenings.findLastIndex(({ position }) => position !== last) + 1);
+  while (events.length > 0) {
+    const last = events.at(-1)?.position;
+    const moment = events.splice(events.findLastIndex(({ position }) => position !== last) + 1);
     const lines = linesOf(moment, size).filter(isWanted);
     const weight = Math.max(...lines.map((line) => line.weight));
     const [line, before] = lines.filter((each) => each.weight === weight).reverse();
@@ -78,68 +78,68 @@ function latest(scene: Scene, isWanted: (line: NarrationLine) => boolean): Narra
   return undefined;
 }
 
-/** A sentence, its weight, and the servers that it names beside the one of its happening. */
-type Saying = readonly [text: string, weight: number, others?: readonly NodeId[]];
+/** A sentence, its weight, and the servers that it names beside the one of its event. */
+type Sentence = readonly [text: string, weight: number, others?: readonly NodeId[]];
 
-/** Undefined when another happening of the moment says it better. */
-function lineOf(happening: Happening, moment: readonly Happening[], size: number): NarrationLine | undefined {
-  const { record, server, atMs, entry } = happening;
-  const saying =
+/** Undefined when another event of the moment says it better. */
+function lineOf(event: RunEvent, moment: readonly RunEvent[], size: number): NarrationLine | undefined {
+  const { record, server, atMs, entry } = event;
+  const sentence =
     record === undefined || server === null
-      ? sayingOf(happening, moment)
-      : sayingOfRecord(record, server, happening, moment, size);
-  if (saying === undefined) return undefined;
-  const [words, weight, others = []] = saying;
+      ? sentenceOf(event, moment)
+      : sentenceOfRecord(record, server, event, moment, size);
+  if (sentence === undefined) return undefined;
+  const [words, weight, others = []] = sentence;
   const text = `${words.charAt(0).toUpperCase()}${words.slice(1)}.`;
   const servers = server === null ? others : [server, ...others];
   const isFollowing = record?.kind === 'role' && record.role === 'follower';
-  const reason = isFollowing ? reasons.heartbeat : reasons[happening.kind];
-  return { text, weight, atMs, servers, entry: entry?.index, reason, happening };
+  const reason = isFollowing ? reasons.heartbeat : reasons[event.kind];
+  return { text, weight, atMs, servers, entry: entry?.index, reason, event };
 }
 
-function sayingOf(happening: Happening, moment: readonly Happening[]): Saying | undefined {
-  const { kind, server, text, link, entry, holders } = happening;
+function sentenceOf(event: RunEvent, moment: readonly RunEvent[]): Sentence | undefined {
+  const { kind, server, text, link, entry, holders } = event;
   const alike = moment.filter((other) => other.kind === kind && other.link?.kind === link?.kind);
-  if (link !== undefined) return happening === alike.at(-1) ? linksSaying(alike) : undefined;
+  if (link !== undefined) return event === alike.at(-1) ? linksSentence(alike) : undefined;
   if (kind === 'broken') return [`broken: ${text}`, BROKEN];
   if (kind === 'lost') return [text, DETAIL];
   if (kind === 'commit') {
     const isOpening = alike.every((each) => each.entry?.kind !== 'command');
     const isLast = entry === alike.at(-1)?.entry;
-    return isLast ? [text, isOpening ? DETAIL : TURN, holders ?? []] : undefined;
+    return isLast ? [text, isOpening ? DETAIL : KEY_EVENT, holders ?? []] : undefined;
   }
   // A leader that steps down or stops fails its calls, and is the more important event.
   if (kind === 'answer' && moment.some((other) => other.kind === 'fault' || other.kind === 'newerTerm'))
     return [text, NOTABLE];
-  if (server === null || kind === 'call' || kind === 'answer') return [text, TURN];
+  if (server === null || kind === 'call' || kind === 'answer') return [text, KEY_EVENT];
   const same = alike.filter((other) => other.text === text);
-  if (happening !== same.at(-1)) return undefined;
+  if (event !== same.at(-1)) return undefined;
   const servers = same.flatMap((other) => other.server ?? []);
-  return [`${named(servers)} ${same.length > 1 ? text.replace(/^is /, 'are ') : text}`, TURN, servers];
+  return [`${named(servers)} ${same.length > 1 ? text.replace(/^is /, 'are ') : text}`, KEY_EVENT, servers];
 }
 
 /** Cutting a server off changes many links, and is one thing to say. */
-function linksSaying(changes: readonly Happening[]): Saying | undefined {
+function linksSentence(changes: readonly RunEvent[]): Sentence | undefined {
   const links = changes.flatMap(({ link }) => link ?? []);
   const [first] = links;
   if (first === undefined) return undefined;
-  if (links.length === 1) return [changes[0]?.text ?? '', TURN, [first.from, first.to]];
+  if (links.length === 1) return [changes[0]?.text ?? '', KEY_EVENT, [first.from, first.to]];
   const near = links.filter(({ to }) => to === first.to).map(({ from }) => from);
   const far = links.filter(({ from }) => from === first.from).map(({ to }) => to);
   const state = { cut: 'cut', heal: 'working again', slow: 'slow', lossy: 'lossy' }[first.kind];
-  if (links.length !== 2 * near.length * far.length) return [`${links.length} links are ${state}`, TURN];
+  if (links.length !== 2 * near.length * far.length) return [`${links.length} links are ${state}`, KEY_EVENT];
   const are = near.length === 1 ? 'is' : 'are';
-  if (first.kind === 'cut') return [`${named(near)} ${are} cut off from ${named(far)}`, TURN, near];
-  return [`the links between ${named(near)} and ${named(far)} are ${state}`, TURN, near];
+  if (first.kind === 'cut') return [`${named(near)} ${are} cut off from ${named(far)}`, KEY_EVENT, near];
+  return [`the links between ${named(near)} and ${named(far)} are ${state}`, KEY_EVENT, near];
 }
 
-function sayingOfRecord(
+function sentenceOfRecord(
   record: TraceRecord,
   id: NodeId,
-  { text, change }: Happening,
-  moment: readonly Happening[],
+  { text, change }: RunEvent,
+  moment: readonly RunEvent[],
   size: number,
-): Saying | undefined {
+): Sentence | undefined {
   const who = `server ${id}`;
   const { term } = record;
   const own = moment.flatMap((other) => (other.server === id ? (other.record ?? []) : []));
@@ -149,16 +149,16 @@ function sayingOfRecord(
       const asks = isCandidate
         ? `It asks the others for their vote in term ${term + 1}`
         : 'Before it raises its term, it asks whether it would win: a pre-vote';
-      return [`${who} ${causeOf(record)}. ${asks}`, TURN];
+      return [`${who} ${causeOf(record)}. ${asks}`, KEY_EVENT];
     }
     case 'role':
       if (record.role === 'follower' && record.leader !== null)
         return [`${who} hears from leader ${record.leader}, and follows it`, DETAIL, [record.leader]];
       if (record.role !== 'candidate' || own.some(({ kind }) => kind === 'campaign')) return undefined;
-      return [`a majority would vote for ${who}. It asks for their vote in term ${term}`, TURN];
+      return [`a majority would vote for ${who}. It asks for their vote in term ${term}`, KEY_EVENT];
     case 'newerTerm': {
       const learns = `${who} learns from server ${record.from} that term ${term} has begun`;
-      if (change?.before.role === 'leader') return [`${learns}, and steps down`, TURN, [record.from]];
+      if (change?.before.role === 'leader') return [`${learns}, and steps down`, KEY_EVENT, [record.from]];
       return own.some(({ kind }) => kind === 'ballot') ? undefined : [learns, DETAIL, [record.from]];
     }
     case 'ballot': {
@@ -175,20 +175,20 @@ function sayingOfRecord(
       const { votes } = record;
       const enough = votes.length >= majorityOf(size) ? 'a majority' : 'no majority';
       const count = `${votes.length} of ${size}, ${enough}`;
-      return [`${who} has the votes of ${named(votes)}: ${count}. It leads term ${term}`, TURN, votes];
+      return [`${who} has the votes of ${named(votes)}: ${count}. It leads term ${term}`, KEY_EVENT, votes];
     }
     case 'leaderLost':
       return [`${who} finds its connections to leader ${record.leader} closed`, NOTABLE, [record.leader]];
     case 'appendRejected':
       return [
         `${who} rejects the new entries: it lacks the one before them, entry ${record.previous.index} of term ${record.previous.term}`,
-        TURN,
+        KEY_EVENT,
         [record.leader],
       ];
     case 'truncated':
       return [
         `${who} replaces its log from entry ${record.from} on with the leader’s, which differs there`,
-        TURN,
+        KEY_EVENT,
       ];
     case 'probe':
       return [`${who} tries the log of server ${record.peer} from entry ${record.nextIndex} on`, DETAIL];
@@ -198,7 +198,7 @@ function sayingOfRecord(
     case 'handOver':
     case 'snapshotSent':
     case 'snapshotInstalled':
-      return [`${who} ${text}`, TURN];
+      return [`${who} ${text}`, KEY_EVENT];
   }
 }
 

@@ -7,7 +7,7 @@ import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
 import type { ServerState } from './view.js';
-import { linesOf, TURN, type NarrationLine } from './narration.js';
+import { linesOf, KEY_EVENT, type NarrationLine } from './narration.js';
 
 const EVENTS_SHOWN = 60;
 /** The position at which “Why?” was opened: it closes when time moves. */
@@ -15,9 +15,15 @@ const whyAt = signal(-1);
 const areEventsOpen = signal(false);
 
 /** One large sentence about this moment, and the rule behind it. */
-export function Voice({ model, line }: { model: PageModel; line: NarrationLine | undefined }): JSX.Element {
+export function Narration({
+  model,
+  line,
+}: {
+  model: PageModel;
+  line: NarrationLine | undefined;
+}): JSX.Element {
   const { caption, world, setup } = model;
-  const isBroken = line?.happening?.kind === 'broken';
+  const isBroken = line?.event?.kind === 'broken';
   const isPlaying = model.isPlaying.value;
   const calm =
     model.isRecorded || setup.start !== undefined
@@ -26,7 +32,7 @@ export function Voice({ model, line }: { model: PageModel; line: NarrationLine |
   const isOpen = whyAt.value === world.position && !isPlaying && line !== undefined;
   return (
     <section
-      class={`voice ${isBroken ? 'broken' : caption === undefined ? '' : 'turn'}`}
+      class={`narration ${isBroken ? 'broken' : caption === undefined ? '' : 'turn'}`}
       aria-label="What happens"
     >
       {/* At a fixed speed the sentences come faster than they can be spoken. */}
@@ -59,13 +65,13 @@ export function Voice({ model, line }: { model: PageModel; line: NarrationLine |
   );
 }
 
-function Why({ line: { reason, happening } }: { line: NarrationLine }): JSX.Element {
+function Why({ line: { reason, event } }: { line: NarrationLine }): JSX.Element {
   return (
     <>
       <p>
         <Prose text={reason.rule} />
       </p>
-      {happening?.change !== undefined && <Change {...happening.change} />}
+      {event?.change !== undefined && <Change {...event.change} />}
       <p class="quiet">
         {reason.section.replace(/^(?=section|figure)/, 'Raft paper, ')}. In the source:{' '}
         <code>{reason.file}</code>
@@ -76,9 +82,9 @@ function Why({ line: { reason, happening } }: { line: NarrationLine }): JSX.Elem
 
 /** The whole narration, newest first. Each line can show its reason, and links to its moment. */
 export function Events({ model }: { model: PageModel }): JSX.Element {
-  const { happenings } = model.world;
+  const { events } = model.world;
   const isOpen = areEventsOpen.value;
-  const lines = isOpen ? linesOf(happenings.slice(-EVENTS_SHOWN), model.setup.servers) : [];
+  const lines = isOpen ? linesOf(events.slice(-EVENTS_SHOWN), model.setup.servers) : [];
   return (
     <details
       class="card events"
@@ -90,7 +96,7 @@ export function Events({ model }: { model: PageModel }): JSX.Element {
         {lines.reverse().map((line) => (
           <li
             key={`${line.atMs} ${line.text}`}
-            class={`event ${line.happening?.kind ?? ''} ${line.weight >= TURN ? 'turn' : ''}`}
+            class={`event ${line.event?.kind ?? ''} ${line.weight >= KEY_EVENT ? 'turn' : ''}`}
           >
             <details>
               <summary>
@@ -98,7 +104,7 @@ export function Events({ model }: { model: PageModel }): JSX.Element {
                 <Prose text={line.text} />
               </summary>
               <Why line={line} />
-              <Button label="Go to this moment" press={() => model.seek(line.happening?.position ?? 0)} />
+              <Button label="Go to this moment" press={() => model.seek(line.event?.position ?? 0)} />
             </details>
           </li>
         ))}

@@ -1,5 +1,5 @@
 import { SafetyViolation, type Property } from '../sim/safety.js';
-import type { BrokenRule, Happening } from './view.js';
+import type { BrokenRule, RunEvent } from './view.js';
 
 /** The rule behind an event: where it stands in the paper or the dissertation, and the source file that owns it. */
 export interface Reason {
@@ -8,7 +8,7 @@ export interface Reason {
   readonly file: string;
 }
 
-export const reasons: Readonly<Record<Happening['kind'] | 'heartbeat' | 'append', Reason>> = {
+export const reasons: Readonly<Record<RunEvent['kind'] | 'heartbeat' | 'append', Reason>> = {
   heartbeat: {
     rule: 'A leader sends heartbeats well within the election timeout. Each one restarts the timer of a follower, so nobody begins an election.',
     section: 'section 5.2',

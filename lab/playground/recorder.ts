@@ -1,11 +1,11 @@
 import type { Message } from '../../src/raft/types.js';
-import { judgeHistory } from '../sim/judge.js';
-import { faultWords } from '../sim/faults.js';
+import { checkClientHistory } from '../sim/historyCheck.js';
+import { describeFault } from '../sim/faults.js';
 import type { Request, RequestOutcome, SimOperation } from '../sim/requests.js';
 import { type Run, type RunResult, runPlan } from '../sim/run.js';
 import type { LinkedRun } from '../sim/runLink.js';
 import { clientName } from './calls.js';
-import { Chronicle } from './chronicle.js';
+import { EventLog } from './eventLog.js';
 import { brokenRuleOf } from './reasons.js';
 import { type Frame, Recording } from './recording.js';
 import { TICK_MS } from './setup.js';
@@ -26,7 +26,7 @@ export async function recordRun(
 ): Promise<Recording> {
   let recorder: Recorder | undefined;
   const result = await runPlan(run.plan, {
-    judge: judgeHistory,
+    checkHistory: checkClientHistory,
     bug: run.bug,
     record: (observed) => {
       recorder = new Recorder(observed);
@@ -60,7 +60,7 @@ function pacedBy(
 /** Takes the pictures of one run. */
 class Recorder {
   private readonly frames: Frame[] = [];
-  private readonly chronicle: Chronicle;
+  private readonly eventLog: EventLog;
   private flights: readonly Flight[] = [];
   private sent = 0;
   /** The changes that the last picture shows. */
@@ -70,20 +70,20 @@ class Recorder {
 
   constructor(private readonly run: Run) {
     const { cluster } = run;
-    this.chronicle = new Chronicle(cluster.servers, () => ({
+    this.eventLog = new EventLog(cluster.servers, () => ({
       position: this.frames.length,
       nowMs: run.nowMs,
     }));
-    cluster.watch = {
+    cluster.observer = {
       travels: (message, arrivesMs) => this.travels(message, arrivesMs),
-      lost: (message) => this.chronicle.lost(message),
-      traced: (id, records) => this.chronicle.traced(id, records),
-      committed: (id, entry) => this.chronicle.committed(id, entry),
-      snapshotTaken: (id, index) => this.chronicle.snapshotTaken(id, index),
-      lifecycle: (id, state) => this.chronicle.lifecycle(id, state),
-      faultBegins: (fault) => this.chronicle.note('fault', null, faultWords(fault)),
-      faultEnds: (fault) => this.chronicle.note('fault', null, `over: ${faultWords(fault)}`),
-      healed: () => this.chronicle.note('fault', null, 'all faults end: the cluster must now recover'),
+      lost: (message) => this.eventLog.lost(message),
+      traced: (id, records) => this.eventLog.traced(id, records),
+      committed: (id, entry) => this.eventLog.committed(id, entry),
+      snapshotTaken: (id, index) => this.eventLog.snapshotTaken(id, index),
+      lifecycle: (id, state) => this.eventLog.lifecycle(id, state),
+      faultBegins: (fault) => this.eventLog.note('fault', null, describeFault(fault)),
+      faultEnds: (fault) => this.eventLog.note('fault', null, `over: ${describeFault(fault)}`),
+      healed: () => this.eventLog.note('fault', null, 'all faults end: the cluster must now recover'),
     };
   }
 
@@ -91,7 +91,7 @@ class Recorder {
   look(): void {
     this.lookAtCalls();
     const last = this.frames.at(-1);
-    const isSeen = this.chronicle.changes > this.shown;
+    const isSeen = this.eventLog.changes > this.shown;
     if (isSeen || last === undefined || this.run.nowMs >= last.atMs + TICK_MS) this.take(isSeen, last);
   }
 
@@ -99,29 +99,29 @@ class Recorder {
   finish(run: LinkedRun, { violation }: RunResult): Recording {
     this.lookAtCalls();
     const broken = violation === null ? undefined : brokenRuleOf(violation);
-    if (broken !== undefined) this.chronicle.broken(broken.text);
+    if (broken !== undefined) this.eventLog.broken(broken.text);
     this.take(true, this.frames.at(-1));
-    const { happenings } = this.chronicle;
+    const { events } = this.eventLog;
     const calls = this.run.operations.map(callOf);
     const clients = run.plan.clients.map((_, id) => ({ id, name: clientName(id), session: null }));
     const { frames } = this;
-    return new Recording({ origin: { run }, clients, frames, happenings, calls, violation: broken });
+    return new Recording({ origin: { run }, clients, frames, events, calls, violation: broken });
   }
 
   private take(isSeen: boolean, last: Frame | undefined): void {
     const { cluster, nowMs, traceHash } = this.run;
-    if (isSeen) this.chronicle.explain();
-    this.shown = this.chronicle.changes;
+    if (isSeen) this.eventLog.explain();
+    this.shown = this.eventLog.changes;
     if (this.flights.some(({ arrivesMs }) => arrivesMs <= nowMs))
       this.flights = this.flights.filter(({ arrivesMs }) => arrivesMs > nowMs);
     this.frames.push({
       atMs: nowMs,
-      servers: this.chronicle.pictures(),
+      servers: this.eventLog.pictures(),
       flights: this.flights,
       delivered: this.sent - this.flights.length,
       cut: this.links(last?.cut, (from, to) => cluster.network.isCut(from, to)),
       slow: this.links(last?.slow, (from, to) => cluster.network.extraMs(from, to) > 0),
-      happenings: this.chronicle.happenings.length,
+      events: this.eventLog.events.length,
       calls: this.begun,
       firstCall: 0,
       isSeen,
@@ -131,7 +131,7 @@ class Recorder {
 
   private travels(message: Message, arrivesMs: number): void {
     this.sent += 1;
-    this.chronicle.changes += 1;
+    this.eventLog.changes += 1;
     const { nowMs: leftMs } = this.run;
     this.flights = [
       ...this.flights,
@@ -155,7 +155,7 @@ class Recorder {
   private noteCall(number: number, kind: 'call' | 'answer', words: (call: CallPicture) => string): void {
     const operation = this.run.operations[number];
     if (operation === undefined) return;
-    this.chronicle.note(kind, null, `client ${clientName(operation.client)}${words(callOf(operation))}`);
+    this.eventLog.note(kind, null, `client ${clientName(operation.client)}${words(callOf(operation))}`);
   }
 
   /** The links of which something holds; those of the last picture when they are the same. */

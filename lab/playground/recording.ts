@@ -2,7 +2,7 @@ import type { Replay } from '../runRecord.js';
 import type { NodeId } from '../../src/raft/types.js';
 import type { LinkedRun } from '../sim/runLink.js';
 import type { WorldSetup } from './setup.js';
-import type { BrokenRule, CallPicture, ClientView, Flight, Happening, Scene, ServerPicture } from './view.js';
+import type { BrokenRule, CallPicture, ClientView, Flight, RunEvent, Scene, ServerPicture } from './view.js';
 
 /** All that is drawn of a run at one moment; what did not change since the one before is shared with it. */
 export interface Frame {
@@ -14,7 +14,7 @@ export interface Frame {
   readonly cut: ReadonlySet<string>;
   readonly slow: ReadonlySet<string>;
   /** The numbers of events so far, and of calls that had begun; those before `firstCall` are no longer drawn. */
-  readonly happenings: number;
+  readonly events: number;
   readonly calls: number;
   readonly firstCall: number;
   /** Whether something happened that can be seen: clocks tick without it. */
@@ -37,7 +37,7 @@ interface RecordedRun {
   readonly clients: readonly ClientView[];
   /** There is at least one. */
   readonly frames: readonly Frame[];
-  readonly happenings: readonly Happening[];
+  readonly events: readonly RunEvent[];
   /** The calls as they ended. */
   readonly calls: readonly CallPicture[];
   /** It ended the run; undefined: everything held. */
@@ -166,8 +166,8 @@ class RecordedMoment implements Scene {
     return this.frame.hash;
   }
 
-  get happenings(): readonly Happening[] {
-    return this.recorded.happenings.slice(0, this.frame.happenings);
+  get events(): readonly RunEvent[] {
+    return this.recorded.events.slice(0, this.frame.events);
   }
 
   get violation(): BrokenRule | undefined {

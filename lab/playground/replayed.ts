@@ -6,7 +6,7 @@ import {
   CALLS_SHOWN_MS,
   CALLS_TOLD,
   type CallPicture,
-  type Happening,
+  type RunEvent,
   type ServerCondition,
   type ServerPicture,
 } from './view.js';
@@ -30,21 +30,21 @@ const conditions: readonly (readonly [Fault['kind'], ServerCondition])[] = [
  * A run of real servers as the page shows it: pictures made of what the chaos monkey saw and did. It saw no messages and no logs.
  */
 export function recordingOf(replay: Replay): Recording {
-  const happenings = happeningsIn(replay);
+  const events = eventsIn(replay);
   const calls = callsOf(replay);
-  const frames = framesOf(replay, happenings, calls);
+  const frames = framesOf(replay, events, calls);
   const failed = replay.checks.find(({ verdict }) => verdict === 'fail');
   return new Recording({
     origin: { replay },
     clients: replay.clients.map((name, id) => ({ id, name, session: null })),
     frames,
-    happenings: happenings.map((each) => ({ ...each, position: positionOf(frames, each.atMs) })),
+    events: events.map((each) => ({ ...each, position: positionOf(frames, each.atMs) })),
     calls,
     violation: failed === undefined ? undefined : { property: null, rule: failed.name, text: failed.summary },
   });
 }
 
-function framesOf(replay: Replay, happenings: readonly Happening[], calls: readonly CallPicture[]): Frame[] {
+function framesOf(replay: Replay, events: readonly RunEvent[], calls: readonly CallPicture[]): Frame[] {
   const { durationMs, samples } = replay;
   const stepMs = Math.max(FRAME_MS, durationMs / FRAMES_MAX);
   const inOrder = samples.toSorted((one, other) => one.at - other.at);
@@ -61,7 +61,7 @@ function framesOf(replay: Replay, happenings: readonly Happening[], calls: reado
       latest[next.server] = next;
       sampled += 1;
     }
-    while ((happenings[happened]?.atMs ?? Infinity) <= atMs) happened += 1;
+    while ((events[happened]?.atMs ?? Infinity) <= atMs) happened += 1;
     while ((calls[begun]?.atMs ?? Infinity) <= atMs) begun += 1;
     const goneMs = atMs - CALLS_SHOWN_MS;
     while (firstCall < begun - CALLS_TOLD && (calls[firstCall]?.endMs ?? Infinity) < goneMs) firstCall += 1;
@@ -75,7 +75,7 @@ function framesOf(replay: Replay, happenings: readonly Happening[], calls: reado
       delivered: 0,
       cut: areFaultsNew || last === undefined ? faults.cutLinks() : last.cut,
       slow: nothing,
-      happenings: happened,
+      events: happened,
       calls: begun,
       firstCall,
       isSeen: happened > before || last === undefined || last.servers.some(differsFrom(servers)),
@@ -149,8 +149,8 @@ function differsFrom(servers: readonly ServerPicture[]): (was: ServerPicture) =>
   };
 }
 
-function happeningsIn({ steps, elections, checks, durationMs }: Replay): Happening[] {
-  const line = (kind: Happening['kind'], atMs: number, server: NodeId | null, text: string): Happening => ({
+function eventsIn({ steps, elections, checks, durationMs }: Replay): RunEvent[] {
+  const line = (kind: RunEvent['kind'], atMs: number, server: NodeId | null, text: string): RunEvent => ({
     position: 0,
     atMs,
     kind,

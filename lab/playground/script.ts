@@ -46,7 +46,7 @@ export class Script {
     const [first] = actions;
     // A message or a process must be caught at this very moment.
     const canWait = first !== undefined && first.kind !== 'stop' && !('message' in first);
-    const isTaken = this.world.happenings.at(-1)?.position === this.world.position;
+    const isTaken = this.world.events.at(-1)?.position === this.world.position;
     if (this.isFilmed && canWait && isTaken && !this.isOver) this.history.next();
     if (!this.isOver) for (const action of actions) this.history.act(action);
     return this;

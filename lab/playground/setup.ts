@@ -8,7 +8,7 @@ import { type DiskBehaviour, DiskLog, type SimDisk } from '../sim/simDisk.js';
 import type { VirtualTime } from '../sim/simHost.js';
 import type { SimProcess, SimServer, SimServerSettings } from '../sim/simServer.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { CallBook } from './calls.js';
+import type { CallLog } from './calls.js';
 import type { Wire } from './wire.js';
 import type { StartServer, Start } from '../../src/protocol/pageLinks.js';
 
@@ -51,7 +51,7 @@ export function withoutBug({ seed, servers, mode }: WorldSetup): WorldSetup {
 /** The settings that all servers of a world have. */
 export function settingsOf(
   { servers, mode, snapshotEvery = Infinity }: WorldSetup,
-  calls: CallBook,
+  calls: CallLog,
 ): SimServerSettings {
   const isPaper = mode === 'paper';
   return {
@@ -113,10 +113,10 @@ function committedAt({ servers }: Start): readonly Entry[] {
 function fillDisk(disk: SimDisk, id: NodeId, start: Start): void {
   const { term, votedFor, commitIndex, isLearner, log } = serverIn(start, id);
   const last = log[commitIndex - 1];
-  const isFounded = start.servers.some((server) => server.log.length > 0);
+  const isBootstrapped = start.servers.some((server) => server.log.length > 0);
   disk.putBack({
     hardState: { term, votedFor },
-    identity: isFounded ? identityOf(id, isLearner) : null,
+    identity: isBootstrapped ? identityOf(id, isLearner) : null,
     snapshot: last === undefined ? null : { last: { term: last.term, index: last.index }, chunks: noState() },
     log: DiskLog.of(log),
   });

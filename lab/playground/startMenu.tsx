@@ -11,7 +11,7 @@ import { EXERCISES, stories } from './stories.js';
 import type { Story } from './storyParts.js';
 import { challenge, tour } from './tour.js';
 
-const { door, isPresenting, hasPointers } = settings;
+const { openDialog, isPresenting, hasPointers } = settings;
 
 /** The stories in the list: those that an assignment asks for are found by its words. */
 const groups: readonly (readonly [string, readonly Story[]])[] = [
@@ -41,12 +41,12 @@ const keys = {
 
 /** The ways to everything that is not needed right now. */
 export function StartMenu({ model }: { model: PageModel }): JSX.Element {
-  const opener = (name: typeof door.value & string): JSX.Element => (
+  const opener = (name: typeof openDialog.value & string): JSX.Element => (
     <Button
       label={name}
       press={() => {
         model.pause();
-        door.value = name;
+        openDialog.value = name;
       }}
     />
   );
@@ -65,25 +65,25 @@ export function StartMenu({ model }: { model: PageModel }): JSX.Element {
         </button>
       )}
       {isPlain || opener('More')}
-      {door.value !== null && (
+      {openDialog.value !== null && (
         <dialog
           ref={showModal}
-          aria-label={door.value}
+          aria-label={openDialog.value}
           onClose={({ currentTarget }) => {
-            if (currentTarget.isConnected) door.value = null;
+            if (currentTarget.isConnected) openDialog.value = null;
           }}
           onClick={closeOnChoice}
         >
           <div>
             <div class="title">
-              <h2>{door.value}</h2>
+              <h2>{openDialog.value}</h2>
               <button class="plain" aria-label="Close">
                 ✕
               </button>
             </div>
-            {door.value === 'Stories' ? (
+            {openDialog.value === 'Stories' ? (
               <Stories model={model} />
-            ) : door.value === 'More' ? (
+            ) : openDialog.value === 'More' ? (
               <More model={model} />
             ) : (
               <Bugs model={model} />
@@ -104,7 +104,7 @@ function closeOnChoice({ target, currentTarget }: TargetedMouseEvent<HTMLDialogE
   if (target !== currentTarget && !(target instanceof Element && target.closest('button') !== null)) return;
   currentTarget.close();
   // The event `close` comes later, when another dialog may be open.
-  door.value = null;
+  openDialog.value = null;
 }
 
 function Stories({ model }: { model: PageModel }): JSX.Element {
@@ -146,7 +146,7 @@ function Bugs({ model }: { model: PageModel }): JSX.Element {
             {name} <small>{text}</small>
           </h3>
           <div class="list">
-            {bugs.filter((bug) => bug.light === light).map(({ id, title }) => film(title, id))}
+            {bugs.filter((bug) => bug.property === light).map(({ id, title }) => film(title, id))}
           </div>
         </>
       ))}

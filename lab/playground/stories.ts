@@ -13,7 +13,7 @@ import {
   type Story,
   type StoryStep,
 } from './storyParts.js';
-import { tales } from './lessons.js';
+import { lessons } from './lessons.js';
 import { isElection } from './view.js';
 
 /** Stops three of five; shared by the two stories that differ in their rules only. */
@@ -50,11 +50,11 @@ export const stories: readonly Story[] = [
     steps: [
       {
         text: 'Play, and watch the rings run down, until the election timeout of one server has passed.',
-        isDone: ({ happenings }) => happenings.some(({ kind }) => kind === 'campaign'),
+        isDone: ({ events }) => events.some(({ kind }) => kind === 'campaign'),
       },
       {
         text: 'Step or play until a majority has voted and a leader is elected.',
-        isDone: ({ happenings }) => happenings.some(isElection),
+        isDone: ({ events }) => events.some(isElection),
       },
       { text: 'Go on until all servers follow it. What makes their rings fill up again?', isDone: allFollow },
     ],
@@ -189,8 +189,8 @@ export const stories: readonly Story[] = [
       ...minority,
       {
         text: 'Play for six seconds or more, and watch the terms.',
-        isDone: ({ happenings, nowMs }) => {
-          const stopped = happenings.findLast(({ kind }) => kind === 'fault');
+        isDone: ({ events, nowMs }) => {
+          const stopped = events.findLast(({ kind }) => kind === 'fault');
           return stopped !== undefined && nowMs > stopped.atMs + 6000;
         },
       },
@@ -203,5 +203,5 @@ export const stories: readonly Story[] = [
     ],
     task: 'Compare with story 3: what does a server that comes back disturb there, and not here?',
   },
-  ...tales,
+  ...lessons,
 ];

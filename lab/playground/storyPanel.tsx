@@ -145,7 +145,7 @@ function Ending({ model, run, answer }: StoryProps & { answer: number | null }):
   return (
     <>
       <div role="status" class="words">
-        {prediction !== undefined && <Judgement prediction={prediction} guess={guess} />}
+        {prediction !== undefined && <PredictionResult prediction={prediction} guess={guess} />}
         {isChecked && (
           <p class={story === challenge ? 'question' : 'about'}>
             <Prose text={story.task} />
@@ -173,14 +173,14 @@ function Ending({ model, run, answer }: StoryProps & { answer: number | null }):
               press={() => model.tell(next)}
             />
           )}
-          <Button label="All stories" press={() => (settings.door.value = 'Stories')} />
+          <Button label="All stories" press={() => (settings.openDialog.value = 'Stories')} />
         </div>
       )}
     </>
   );
 }
 
-function Judgement({
+function PredictionResult({
   prediction: { question, answers, right },
   guess,
 }: {
@@ -193,7 +193,7 @@ function Judgement({
   return (
     <p>
       <Prose text={question} />{' '}
-      <b class={`judgement ${guess === right ? 'holds' : ''}`}>
+      <b class={`prediction-result ${guess === right ? 'holds' : ''}`}>
         <Prose
           text={guess === right ? `✓ As you expected: ${happened}` : `${miss}What happened: ${happened}`}
         />

@@ -117,7 +117,7 @@ export function play(text: string, isDone: (world: World, memory: StoryMemory) =
   return { text, isDone };
 }
 
-export function isWhole(world: World): boolean {
+export function hasNoCuts(world: World): boolean {
   const ids = world.views().map(({ id }) => id);
   return ids.every((from) => ids.every((to) => !world.isCut(from, to)));
 }
@@ -140,6 +140,6 @@ export const start = (server: number): Action => ({ kind: 'start', server });
 
 export const healAll: StoryStep = {
   text: 'Heal all links.',
-  isDone: isWhole,
+  isDone: hasNoCuts,
   demo: () => all.flatMap((server) => linksOf('heal', server, all)),
 };

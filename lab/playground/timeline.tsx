@@ -187,7 +187,7 @@ export function Forks({ model }: { model: PageModel }): JSX.Element | null {
         aria-label="The futures that were seen"
       >
         {branches.map((branch) => (
-          <Future
+          <BranchLine
             key={branch.id}
             branch={branch}
             y={y(branch.id)}
@@ -207,7 +207,7 @@ export function Forks({ model }: { model: PageModel }): JSX.Element | null {
   );
 }
 
-function Future(props: {
+function BranchLine(props: {
   branch: Branch;
   y: number;
   from: number;

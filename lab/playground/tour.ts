@@ -1,6 +1,6 @@
 import { linksOf, type Action } from './actions.js';
 import { leaderIn } from './script.js';
-import { areAllUp, isWhole, startAll, type Story } from './storyParts.js';
+import { areAllUp, hasNoCuts, startAll, type Story } from './storyParts.js';
 import { isElection } from './view.js';
 import type { World } from './world.js';
 
@@ -34,7 +34,7 @@ export const tour: Story = {
       heading: 'New to Raft?',
       idea: 'Raft makes several servers agree on the same data, even when some of them fail. One leads, and the others follow. These three have no leader yet. Each waits for a random time: its outer ring is its timer.',
       text: 'Start the timers',
-      isDone: ({ happenings }) => happenings.some(({ kind }) => kind === 'campaign'),
+      isDone: ({ events }) => events.some(({ kind }) => kind === 'campaign'),
     },
     {
       heading: 'The first to time out asks for votes',
@@ -46,13 +46,13 @@ export const tour: Story = {
       heading: 'One vote per server and term',
       idea: 'A server gives its one vote to the first candidate that asks (on a condition that comes later). To win takes a majority: 2 of 3. So two candidates can never win the same term.',
       text: 'Count the votes',
-      isDone: ({ happenings }) => happenings.some(isElection),
+      isDone: ({ events }) => events.some(isElection),
     },
     {
       heading: 'A majority makes a leader',
       idea: 'The winner is no better than the others: it asked first, and its own vote and the first to arrive are a majority. Now it sends a message at short intervals, a heartbeat. Each one restarts a follower’s timer, so nobody begins another election.',
       text: 'Watch the heartbeats',
-      isDone: ({ happenings, nowMs }) => nowMs > (happenings.find(isElection)?.atMs ?? nowMs) + 750,
+      isDone: ({ events, nowMs }) => nowMs > (events.find(isElection)?.atMs ?? nowMs) + 750,
     },
     {
       heading: 'Each server keeps a log',
@@ -94,7 +94,7 @@ export const tour: Story = {
       idea: 'All three logs are alike again. Now let the network fail instead: the leader runs on, and clients reach it, but the other servers do not. To them that looks like a crash.',
       text: 'Click the leader, then Cut off.',
       isDone: (world) => isLedAfter(world, world.views()[cutOff(world) ?? -1]?.term ?? Infinity),
-      demo: (world) => (isWhole(world) ? linksOf('cut', leaderIn(world)?.id ?? 0, three) : []),
+      demo: (world) => (hasNoCuts(world) ? linksOf('cut', leaderIn(world)?.id ?? 0, three) : []),
     },
     {
       heading: 'Two leaders!',
@@ -124,7 +124,7 @@ export const tour: Story = {
       heading: 'The newer term wins',
       idea: 'The old leader saw the newer term and stepped down. Its x=2 was never committed, and is replaced. Client B cannot see that, so its answer is “unknown”. It was never told “done”: no promise is broken.',
       text: 'Sum it up',
-      isDone: ({ happenings, nowMs }) => nowMs > (happenings.at(-1)?.atMs ?? nowMs) + 450,
+      isDone: ({ events, nowMs }) => nowMs > (events.at(-1)?.atMs ?? nowMs) + 450,
     },
   ],
   task: 'Now the page is yours: click any server, move through time below, or take a rule out with “Break it”. Remember:',

@@ -27,7 +27,7 @@ export interface ServerState {
 }
 
 /** Something worth a line in the list of events. */
-export interface Happening {
+export interface RunEvent {
   readonly position: number;
   readonly atMs: number;
   readonly kind:
@@ -47,7 +47,7 @@ export interface Happening {
   change?: { readonly before: ServerState; readonly after: ServerState };
 }
 
-export function isElection({ kind }: Happening): boolean {
+export function isElection({ kind }: RunEvent): boolean {
   return kind === 'elected';
 }
 
@@ -123,7 +123,7 @@ export interface Scene {
   readonly flights: readonly Flight[];
   /** How many messages have arrived. */
   readonly delivered: number;
-  readonly happenings: readonly Happening[];
+  readonly events: readonly RunEvent[];
   readonly calls: { readonly all: readonly CallPicture[]; readonly clients: readonly ClientView[] };
   /** Undefined while everything holds. */
   readonly violation: BrokenRule | undefined;

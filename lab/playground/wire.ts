@@ -18,7 +18,7 @@ const COPY_MS = 25;
 const untouched = { latencyMinMs: LATENCY_MIN_MS, latencyMaxMs: LATENCY_MAX_MS, tail: 0, tailMs: 0 };
 
 /** A message in flight, with what happens at its end. */
-interface Parcel extends Flight {
+interface CarriedMessage extends Flight {
   readonly arrive: () => void;
   cancel: () => void;
 }
@@ -33,7 +33,7 @@ interface WireEvents {
  * The simulator's network, with messages that are visible in flight and can be dropped, held, duplicated or sped up.
  */
 export class Wire extends SimNetwork {
-  private readonly carried = new Map<number, Parcel>();
+  private readonly carried = new Map<number, CarriedMessage>();
   private readonly lossy = new Set<string>();
   private readonly latencies: Prng;
   private readonly losses: Prng;
@@ -189,7 +189,7 @@ export class Wire extends SimNetwork {
     return this.count;
   }
 
-  private take(flight: Parcel): void {
+  private take(flight: CarriedMessage): void {
     const cancel = this.clock.after(flight.arrivesMs - this.clock.nowMs, () => {
       this.carried.delete(flight.number);
       this.delivered += 1;

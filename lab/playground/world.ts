@@ -15,15 +15,15 @@ import {
   type OnMessage,
   type OnServer,
 } from './actions.js';
-import { contradictionIn, answerWords, CallBook, KEY, questionWords, type ObservedCall } from './calls.js';
+import { contradictionIn, answerWords, CallLog, KEY, questionWords, type ObservedCall } from './calls.js';
 import { propertyBrokenBy } from './reasons.js';
-import { Chronicle } from './chronicle.js';
+import { EventLog } from './eventLog.js';
 import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } from './setup.js';
 import type { Start } from '../../src/protocol/pageLinks.js';
 import {
   messageWords,
   type Flight,
-  type Happening,
+  type RunEvent,
   type Scene,
   type ServerPicture,
   type BrokenRule,
@@ -38,7 +38,7 @@ import { Wire } from './wire.js';
 export class World implements Scene {
   /** How many events have happened. */
   position = 0;
-  readonly calls: CallBook;
+  readonly calls: CallLog;
   /** The property that is broken, and how; undefined while all hold. */
   violation: BrokenRule | undefined;
   applied: Scene['applied'];
@@ -47,7 +47,7 @@ export class World implements Scene {
   private readonly network: Wire;
   private readonly servers: readonly SimServer[];
   private readonly safety: Safety;
-  private readonly chronicle: Chronicle;
+  private readonly eventLog: EventLog;
   /** By entry, the outcome at the first server to apply it: its result, and the value under the key. */
   private readonly outcomes: string[] = [];
   /** By server, the last term that it has led. */
@@ -59,7 +59,7 @@ export class World implements Scene {
       sent: (message) => this.sent(message),
       lost: (message) => this.lost(message),
     });
-    this.calls = new CallBook(
+    this.calls = new CallLog(
       () => this.time.nowMs,
       (call) => this.callEnded(call),
     );
@@ -82,18 +82,18 @@ export class World implements Scene {
     this.safety = new Safety(this.servers);
     for (const server of this.servers) {
       server.disk.committed = () => this.safety.committedEntries;
-      server.disk.onHandedOver = (batch) => {
+      server.disk.onSubmitted = (batch) => {
         const core = server.process?.node.status.core;
         if (batch.truncateFrom !== null && core?.role === 'leader')
           throw new SafetyViolation('leader append-only', `leader ${server.id} truncates its log`);
         // The entry that opens a term is submitted to the disk before the change of role is reported.
         const opensTerm = batch.appended.some(({ kind, term }) => kind !== 'command' && term === core?.term);
         if (core?.role === 'leader' && opensTerm) this.becameLeader(server.id, core.term);
-        this.safety.handedOver(server.id, batch);
+        this.safety.batchSubmitted(server.id, batch);
       };
     }
-    this.chronicle = new Chronicle(this.servers, () => this);
-    this.safety.onCommitted = (id, entry) => this.chronicle.committed(id, entry);
+    this.eventLog = new EventLog(this.servers, () => this);
+    this.safety.onCommitted = (id, entry) => this.eventLog.committed(id, entry);
     if (setup.start === undefined) for (const server of this.servers) server.start();
     else this.begin(setup.start);
     this.beat();
@@ -102,7 +102,7 @@ export class World implements Scene {
   private begin(start: Start): void {
     const { time, network, safety, servers } = this;
     beginWith(start, { time, network, safety, servers });
-    this.chronicle.beginWith(start.servers.map(({ commitIndex }) => commitIndex));
+    this.eventLog.beginWith(start.servers.map(({ commitIndex }) => commitIndex));
   }
 
   get nowMs(): number {
@@ -111,11 +111,11 @@ export class World implements Scene {
 
   /** How often something happened that can be seen: clocks tick without it. */
   get changes(): number {
-    return this.chronicle.changes;
+    return this.eventLog.changes;
   }
 
-  get happenings(): readonly Happening[] {
-    return this.chronicle.happenings;
+  get events(): readonly RunEvent[] {
+    return this.eventLog.events;
   }
 
   /** The messages that are in flight. */
@@ -145,7 +145,7 @@ export class World implements Scene {
   }
 
   views(): ServerPicture[] {
-    return this.chronicle
+    return this.eventLog
       .pictures()
       .map((view) =>
         view.condition === 'halted' ? { ...view, hasLed: this.ledTerms[view.id] === view.term } : view,
@@ -157,12 +157,12 @@ export class World implements Scene {
     const { changes } = this;
     this.position += 1;
     this.time.step(Number.POSITIVE_INFINITY);
-    if (this.changes !== changes) this.chronicle.explain();
+    if (this.changes !== changes) this.eventLog.explain();
   }
 
   /** Does it at this very moment; what makes no sense now has no effect, as a restore of a server that is up. */
   perform(action: Action): void {
-    this.chronicle.changes += 1;
+    this.eventLog.changes += 1;
     const numbers = Object.values(action).filter((value) => typeof value === 'number');
     this.trace.note('action', null, [actionKinds.indexOf(action.kind), ...numbers], () => '');
     switch (subjectOf(action.kind)) {
@@ -178,7 +178,7 @@ export class World implements Scene {
         const { from, to } = action as OnLink;
         const words = this.network.change(action as OnLink);
         if (words !== undefined)
-          this.chronicle.note('fault', null, `the link from ${from} to ${to} ${words}`, {
+          this.eventLog.note('fault', null, `the link from ${from} to ${to} ${words}`, {
             link: action as OnLink,
           });
         break;
@@ -187,7 +187,7 @@ export class World implements Scene {
         this.touch(action as OnMessage);
         break;
     }
-    this.chronicle.explain();
+    this.eventLog.explain();
   }
 
   /** A hash of all events so far and of the present state. */
@@ -195,7 +195,7 @@ export class World implements Scene {
     const state = JSON.stringify([
       this.position,
       this.nowMs,
-      this.chronicle.pictures(),
+      this.eventLog.pictures(),
       this.calls.all,
       this.flights,
     ]);
@@ -208,7 +208,7 @@ export class World implements Scene {
     const touched = this.network.touch(action);
     if (touched === undefined) return;
     const { message, words } = touched;
-    this.chronicle.note(
+    this.eventLog.note(
       'fault',
       null,
       `${messageWords(message)} from ${message.from} to ${message.to} ${words}`,
@@ -220,7 +220,7 @@ export class World implements Scene {
     const call = this.calls.ask(action, process);
     // An answer that came at once has said it all.
     if (call?.outcome === 'waiting')
-      this.chronicle.note('call', id, `${questionWords(call)}${action.kind === 'retry' ? ' once more' : ''}`);
+      this.eventLog.note('call', id, `${questionWords(call)}${action.kind === 'retry' ? ' once more' : ''}`);
   }
 
   private actOn(kind: OnServer['kind'], server: SimServer): void {
@@ -234,24 +234,24 @@ export class World implements Scene {
         break;
       case 'stop':
         if (process === undefined) return;
-        this.chronicle.note('fault', id, 'is stopped: only the disk stays');
+        this.eventLog.note('fault', id, 'is stopped: only the disk stays');
         server.kill();
         this.network.endOf(id);
         this.calls.connectionLost(id);
         break;
       case 'start':
         if (process !== undefined) return;
-        this.chronicle.note('fault', id, 'is started again, from the disk');
+        this.eventLog.note('fault', id, 'is started again, from the disk');
         server.start();
         break;
       case 'pause':
         if (process === undefined || process.host.isPaused) return;
-        this.chronicle.note('fault', id, 'is paused: no time passes there, and nothing is forgotten');
+        this.eventLog.note('fault', id, 'is paused: no time passes there, and nothing is forgotten');
         server.pause();
         break;
       case 'resume':
         if (process?.host.isPaused !== true) return;
-        this.chronicle.note('fault', id, 'is running again, and catching up');
+        this.eventLog.note('fault', id, 'is running again, and catching up');
         server.resume();
         break;
       case 'timeout':
@@ -266,19 +266,19 @@ export class World implements Scene {
   }
 
   private sent(message: Message): void {
-    this.chronicle.changes += 1;
+    this.eventLog.changes += 1;
     this.trace.note('send', message.from, [hashOf(message)], () => '');
     this.safety.sent(message);
   }
 
   private lost(message: Message): void {
-    this.chronicle.changes += 1;
+    this.eventLog.changes += 1;
     this.trace.note('lost', null, [hashOf(message)], () => '');
-    this.chronicle.lost(message);
+    this.eventLog.lost(message);
   }
 
   private callEnded(call: ObservedCall): void {
-    this.chronicle.note('answer', call.server, answerWords(call));
+    this.eventLog.note('answer', call.server, answerWords(call));
     if (call.kind !== 'read' || this.violation !== undefined) return;
     const contradiction = contradictionIn(this.calls.all);
     if (contradiction !== undefined) this.breaks('linearizability', contradiction);
@@ -290,16 +290,16 @@ export class World implements Scene {
         this.trace.note('role', id, [term], () => role);
         if (role === 'leader') this.becameLeader(id, term);
       },
-      traced: (id, records) => this.chronicle.traced(id, records),
+      traced: (id, records) => this.eventLog.traced(id, records),
       applying: (id, entry, term) => {
-        this.chronicle.changes += 1;
+        this.eventLog.changes += 1;
         this.applied = { server: id, index: entry.index, atMs: this.nowMs };
         this.trace.note('apply', id, [entry.index, entry.term], () => entry.command);
         this.safety.appliedEntry(id, entry, term);
       },
       applied: (id, entry, result) => this.checkOutcome(id, entry.index, result),
       installed: (id, index) => this.safety.installedSnapshot(id, index),
-      snapshotTaken: (id, index) => this.chronicle.snapshotTaken(id, index),
+      snapshotTaken: (id, index) => this.eventLog.snapshotTaken(id, index),
       started: (id) => {
         this.safety.startedAnew(id);
         const { process } = this.server(id);
@@ -307,7 +307,7 @@ export class World implements Scene {
       },
       lifecycle: (id, state) => {
         this.trace.note('lifecycle', id, [], () => state);
-        this.chronicle.lifecycle(id, state);
+        this.eventLog.lifecycle(id, state);
       },
       changed: () => undefined,
       broken: (error) => this.broken(error),
@@ -332,7 +332,7 @@ export class World implements Scene {
 
   private breaks(property: Property, text: string): void {
     this.violation = { property, text };
-    this.chronicle.broken(text);
+    this.eventLog.broken(text);
   }
 
   private server(id: NodeId): SimServer {

@@ -15,7 +15,7 @@ const LATENCY_MAX_MS = 3;
 const RETRY_MS = 100;
 
 /** Which server a client asks: the one that it believes to be the leader, or any server, which forwards the call. */
-export type ClientRoute = 'straight' | 'routed';
+export type ClientRoute = 'direct' | 'routed';
 
 /** A client's timeouts and retry policy for one operation. */
 export interface ClientBehaviour {
@@ -24,7 +24,7 @@ export interface ClientBehaviour {
   readonly attemptsMax: number;
   /** The probability that the connection breaks during an attempt. */
   readonly breaks: number;
-  readonly way: ClientRoute;
+  readonly route: ClientRoute;
   /** The timeout that a server applies when it forwards the call to the leader. */
   readonly routedMs: number;
   /** The timeout of a single attempt, after which the client disconnects and retries; null: none. */
@@ -49,7 +49,7 @@ export interface ClientCounts {
 
 /** The client's callbacks for an attempt. */
 interface AttemptEvents {
-  choose(way: ClientRoute): SimServer;
+  choose(route: ClientRoute): SimServer;
   hint(leader: number | null): void;
   /** A server has answered a call that reached it at `arrivedMs`. */
   answered(server: number, arrivedMs: number): void;
@@ -65,7 +65,7 @@ type Reply =
 
 interface Attempt {
   readonly server: SimServer;
-  readonly way: ClientRoute;
+  readonly route: ClientRoute;
   /** The command of a write, or the one that opens a session for it. */
   readonly command: string;
 }
@@ -106,20 +106,20 @@ export class RepeatedRequest {
 
   private attempt(): void {
     if (this.ended) return;
-    const way = this.way();
-    const server = this.events.choose(way);
+    const route = this.route();
+    const server = this.events.choose(route);
     this.server = server;
-    if (way === 'routed') this.counts.routed += 1;
+    if (route === 'routed') this.counts.routed += 1;
     if (isWrite(this.request) && this.sessions !== undefined && this.numbered === undefined) {
       this.numbered = this.beginByWrite(this.sessions, server);
       if (this.numbered === undefined) {
-        this.call({ server, way, command: encodeOpenSession() }, (reply) => this.takeSession(reply));
+        this.call({ server, route, command: encodeOpenSession() }, (reply) => this.takeSession(reply));
         return;
       }
     }
     if (this.mayBeDone) this.counts.repeats += 1;
     const command = isWrite(this.request) ? commandOf(this.request, this.numbered?.request) : '';
-    this.call({ server, way, command }, (reply) => this.take(reply));
+    this.call({ server, route, command }, (reply) => this.take(reply));
   }
 
   /** As the key/value service of a server does for clients that do not number their writes. */
@@ -130,8 +130,8 @@ export class RepeatedRequest {
   }
 
   /** A router retries by itself, so it only gets requests that may be repeated. */
-  private way(): ClientRoute {
-    return isWrite(this.request) && this.sessions === undefined ? 'straight' : this.behaviour.way;
+  private route(): ClientRoute {
+    return isWrite(this.request) && this.sessions === undefined ? 'direct' : this.behaviour.route;
   }
 
   /** The write has not been sent yet, even if a session was opened. An unused session is eventually evicted. */
@@ -241,10 +241,10 @@ export class RepeatedRequest {
         answer({ retry: 'connection refused' });
         return;
       }
-      const forget = process.host.onKill(() => lose('the connection was lost'));
+      const unsubscribe = process.host.onKill(() => lose('the connection was lost'));
       process.host.perform(() =>
         this.serve(attempt, process, (value) => {
-          forget();
+          unsubscribe();
           answer(value);
         }),
       );
@@ -252,7 +252,7 @@ export class RepeatedRequest {
   }
 
   private serve(
-    { server, way, command }: Attempt,
+    { server, route, command }: Attempt,
     { node, router, state }: SimProcess,
     answer: (reply: Reply) => void,
   ): void {
@@ -269,9 +269,9 @@ export class RepeatedRequest {
     const fail = (error: unknown): void => answer(replyToError(error));
     try {
       if (!isWrite(request)) {
-        const pending = way === 'routed' ? router.read(routedMs) : node.read();
+        const pending = route === 'routed' ? router.read(routedMs) : node.read();
         waitFor<unknown>(pending, () => ({ outcome: answerTo(request, state) }));
-      } else if (way === 'routed') waitFor(router.propose(command, routedMs), (routed) => routed);
+      } else if (route === 'routed') waitFor(router.propose(command, routedMs), (routed) => routed);
       else waitFor(node.propose(command), (result) => ({ result, repeated: false }));
     } catch (error) {
       fail(error);

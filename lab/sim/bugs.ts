@@ -17,13 +17,13 @@ interface Bug {
   /** The section of the paper that has the rule. */
   readonly section: string;
   /** The safety property that the bug violates. */
-  readonly light: Property;
+  readonly property: Property;
   /** Injects the bug into a process that has just been created. */
   plant(process: SimProcess, id: NodeId): void;
 }
 
 /** The parts of a core that bugs are planted in; they are private, and keep their names in a bundled page. */
-interface Inside {
+interface CoreInternals {
   readonly state: RaftState;
   readonly roles: { readonly leader: Leader | null };
   readonly invariants: { check(): void };
@@ -32,12 +32,12 @@ interface Inside {
 }
 
 /** Changes each core of a process: it gets a new one whenever it is restored. */
-function inCore(change: (core: Inside) => void): Bug['plant'] {
+function inCore(change: (core: CoreInternals) => void): Bug['plant'] {
   return ({ node }) => {
-    let current: Inside | undefined;
+    let current: CoreInternals | undefined;
     Object.defineProperty(node, 'core', {
       get: () => current,
-      set: (core: Inside | undefined) => {
+      set: (core: CoreInternals | undefined) => {
         // Disable the core's own invariant checks, so that the external checks detect the bug.
         if (core !== undefined) core.invariants.check = () => undefined;
         if (core !== undefined) change(core);
@@ -79,7 +79,7 @@ function onOutput(change: (state: RaftState, output: Output) => Output): Bug['pl
   });
 }
 
-function judgesLogs(isUpToDate: (log: RaftLog, term: number, index: number) => boolean): Bug['plant'] {
+function comparesLogs(isUpToDate: (log: RaftLog, term: number, index: number) => boolean): Bug['plant'] {
   return inCore(({ state: { log } }) => {
     log.isUpToDate = (term, index) => isUpToDate(log, term, index);
   });
@@ -113,7 +113,7 @@ const elections: readonly Bug[] = [
     title: 'A voter votes for everybody',
     text: 'It does not remember that it has voted in this term already.',
     section: '5.2',
-    light: 'electionSafety',
+    property: 'electionSafety',
     plant: onReceive((state, message) => {
       if (message.type === 'requestVote' && message.term === state.term && state.role === 'follower')
         state.votedFor = null;
@@ -125,7 +125,7 @@ const elections: readonly Bug[] = [
     title: 'A restart forgets the vote',
     text: 'Term and log are read from the disk, the vote is not.',
     section: '5.1, persistent state',
-    light: 'electionSafety',
+    property: 'electionSafety',
     plant: inCore(({ state }) => {
       state.votedFor = null;
     }),
@@ -135,7 +135,7 @@ const elections: readonly Bug[] = [
     title: 'The vote leaves before it is on the disk',
     text: 'A voter that crashes now has promised something that it will not remember.',
     section: '5.1, figure 2',
-    light: 'electionSafety',
+    property: 'electionSafety',
     plant: answersAtOnce('requestVoteResponse'),
   },
   {
@@ -143,7 +143,7 @@ const elections: readonly Bug[] = [
     title: 'Half of the servers elect a leader',
     text: 'One vote less than a majority is enough: two such halves need not share a server.',
     section: '5.2',
-    light: 'electionSafety',
+    property: 'electionSafety',
     plant: inCore(({ state }) => {
       Object.defineProperty(state, 'majority', { value: Math.max(1, state.majority - 1) });
     }),
@@ -153,24 +153,24 @@ const elections: readonly Bug[] = [
     title: 'Anybody is good enough to lead',
     text: 'A voter does not compare logs, so that a leader may lack what is committed.',
     section: '5.4.1',
-    light: 'leaderCompleteness',
-    plant: judgesLogs(() => true),
+    property: 'leaderCompleteness',
+    plant: comparesLogs(() => true),
   },
   {
     id: 'longer-log-wins',
     title: 'The longer log wins',
     text: 'A voter compares the lengths of logs, and not the terms of their last entries.',
     section: '5.4.1',
-    light: 'leaderCompleteness',
-    plant: judgesLogs((log, _term, index) => index >= log.lastIndex),
+    property: 'leaderCompleteness',
+    plant: comparesLogs((log, _term, index) => index >= log.lastIndex),
   },
   {
     id: 'newer-term-wins',
     title: 'The last term is enough',
     text: 'A voter compares the terms of the last entries, and not how many there are.',
     section: '5.4.1',
-    light: 'leaderCompleteness',
-    plant: judgesLogs((log, term) => term >= log.lastTerm),
+    property: 'leaderCompleteness',
+    plant: comparesLogs((log, term) => term >= log.lastTerm),
   },
 ];
 
@@ -180,7 +180,7 @@ const logs: readonly Bug[] = [
     title: 'Entries are appended to anything',
     text: 'A follower takes entries although its log holds another entry before them.',
     section: '5.3, the consistency check',
-    light: 'logMatching',
+    property: 'logMatching',
     plant: onAppend((state, append) => {
       const own = state.log.termAt(append.prevLogIndex);
       return own === undefined ? append : { ...append, prevLogTerm: own };
@@ -191,7 +191,7 @@ const logs: readonly Bug[] = [
     title: 'Old entries get the new term',
     text: 'A leader sends entries of earlier terms as though they were its own.',
     section: '5.4.2',
-    light: 'logMatching',
+    property: 'logMatching',
     plant: onOutput((state, output) => ({
       ...output,
       messages: output.messages.map((message) =>
@@ -204,7 +204,7 @@ const logs: readonly Bug[] = [
     title: 'A follower keeps what it has',
     text: 'It takes the entries that it lacks, and deletes none that contradicts the leader.',
     section: '5.3, figure 2, AppendEntries 3',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: onAppend((state, append) => {
       const kept = append.entries.map((entry) => state.log.entryAt(entry.index) ?? entry);
       return { ...append, entries: kept, prevLogTerm: state.log.termAt(append.prevLogIndex) ?? 0 };
@@ -215,7 +215,7 @@ const logs: readonly Bug[] = [
     title: 'A late append cuts the log',
     text: 'A follower drops all that follows the entries of an append, also where nothing contradicts it.',
     section: '5.3, figure 2, AppendEntries 3',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: onAppend((state, append) => {
       const end = append.prevLogIndex + append.entries.length;
       const fits = state.log.termAt(append.prevLogIndex) === append.prevLogTerm;
@@ -228,7 +228,7 @@ const logs: readonly Bug[] = [
     title: 'A leader tidies its log',
     text: 'It replaces the last entry that is not committed yet, instead of adding one.',
     section: '5.3, figure 3',
-    light: 'leaderAppendOnly',
+    property: 'leaderAppendOnly',
     plant: asLeader((state, _leader, { type }) => {
       if (type === 'propose' && state.log.lastIndex > state.commitIndex) truncate(state, state.log.lastIndex);
     }),
@@ -238,7 +238,7 @@ const logs: readonly Bug[] = [
     title: 'A leader takes over another log',
     text: 'When a follower rejects an append, the leader drops its own entry instead of going back.',
     section: '5.3',
-    light: 'leaderAppendOnly',
+    property: 'leaderAppendOnly',
     plant: onReceive((state, message) => {
       const isRejection = message.type === 'appendEntriesResponse' && message.conflict !== null;
       if (isRejection && state.role === 'leader' && state.log.lastIndex > 1)
@@ -254,7 +254,7 @@ const commits: readonly Bug[] = [
     title: 'Entries of old terms are counted',
     text: 'A leader calls an earlier leader’s entry committed as soon as a majority holds it: figure 8.',
     section: '5.4.2, figure 8',
-    light: 'leaderCompleteness',
+    property: 'leaderCompleteness',
     plant: asLeader((state, { followers }) => {
       const held = [...followers.values()].map(({ matchIndex }) => matchIndex);
       commitAll(state, majorityReached([state.log.stableIndex, ...held]));
@@ -265,7 +265,7 @@ const commits: readonly Bug[] = [
     title: 'The leader’s own disk is enough',
     text: 'A leader calls an entry committed without waiting for others.',
     section: '5.3',
-    light: 'leaderCompleteness',
+    property: 'leaderCompleteness',
     plant: asLeader((state) => commitAll(state, state.log.stableIndex)),
   },
   {
@@ -273,7 +273,7 @@ const commits: readonly Bug[] = [
     title: 'A follower acknowledges before its disk',
     text: 'The leader counts an entry that a crash may still take away.',
     section: '5.3, figure 2, persistent state',
-    light: 'leaderCompleteness',
+    property: 'leaderCompleteness',
     plant: answersAtOnce('appendEntriesResponse'),
   },
   {
@@ -281,7 +281,7 @@ const commits: readonly Bug[] = [
     title: 'The leader’s commit index is taken over blindly',
     text: 'A follower commits up to it without knowing that its own entries are the leader’s.',
     section: '5.3, figure 2, AppendEntries 5',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: onAppend((state, append) => {
       commitAll(state, append.leaderCommit);
       return append;
@@ -292,7 +292,7 @@ const commits: readonly Bug[] = [
     title: 'An entry is applied twice',
     text: 'A server does not remember how far it has applied its log.',
     section: '5.3, lastApplied',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: onOutput((_state, output) => ({ ...output, committed: twice(output.committed) })),
   },
   {
@@ -300,7 +300,7 @@ const commits: readonly Bug[] = [
     title: 'Only the last entry is applied',
     text: 'A server that learns of several commits at once applies the newest alone.',
     section: '5.3, lastApplied',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: onOutput((_state, output) => ({ ...output, committed: output.committed.slice(-1) })),
   },
   {
@@ -308,7 +308,7 @@ const commits: readonly Bug[] = [
     title: 'One server calculates differently',
     text: 'The state machine of server 0 looks at something besides the log, such as a clock.',
     section: '2, replicated state machines',
-    light: 'stateMachineSafety',
+    property: 'stateMachineSafety',
     plant: ({ state }, id) => {
       if (id !== 0) return;
       const apply = state.apply.bind(state);
@@ -324,7 +324,7 @@ const clients: readonly Bug[] = [
     title: 'A lost write: the client is told too early',
     text: 'A leader says “done” when the entry is in its own log.',
     section: '5.3',
-    light: 'linearizability',
+    property: 'linearizability',
     plant: ({ node }) => {
       const { pending } = node as unknown as { pending: Pending };
       pending.accepted = (request) => pending.answer(request, 'applied');
@@ -335,7 +335,7 @@ const clients: readonly Bug[] = [
     title: 'A leader reads without asking',
     text: 'It answers reads from its own state, and may have been replaced long ago.',
     section: '8',
-    light: 'linearizability',
+    property: 'linearizability',
     plant: asLeader((_state, { reads }) => {
       reads.takeReady = (_round, commitIndex) =>
         ReadIndex.prototype.takeReady.call(reads, Number.POSITIVE_INFINITY, commitIndex);
@@ -346,7 +346,7 @@ const clients: readonly Bug[] = [
     title: 'A new leader reads too soon',
     text: 'It does not wait until an entry of its own term tells it what is committed.',
     section: '8, the no-op',
-    light: 'linearizability',
+    property: 'linearizability',
     plant: asLeader((_state, leader) => void Object.assign(leader, { termStartIndex: 0 })),
   },
   {
@@ -354,7 +354,7 @@ const clients: readonly Bug[] = [
     title: 'A retry is carried out again',
     text: 'The servers do not remember which requests of a session they have carried out.',
     section: '8; dissertation 6.3',
-    light: 'linearizability',
+    property: 'linearizability',
     plant: ({ state }) => {
       state.sessions.once = (_request, run) => run();
     },

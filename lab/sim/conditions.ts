@@ -1,9 +1,9 @@
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Fault } from './faults.js';
-import { moveWays, type FaultTimes, type Target } from './faultScene.js';
+import { moveWays, type FaultTimes, type Target } from './faultContext.js';
 import type { Plan } from './plan.js';
 import type { Prng } from './prng.js';
-import { drawShape, shuffledIds } from './shapes.js';
+import { generateShape, shuffledIds } from './shapes.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 
 /**
@@ -26,7 +26,7 @@ export const allConditions = [
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
-export const usualConditions: readonly Condition[] = [
+export const defaultConditions: readonly Condition[] = [
   'liveness',
   'shapes',
   'slowSyncs',
@@ -40,11 +40,11 @@ const SHAPES_FORK = 0;
 const DISKS_FORK = 1;
 const VALUES_FORK = 2;
 const LOST_FORK = 3;
-const COPIES_FORK = 4;
+const ROLLBACKS_FORK = 4;
 const RESETS_FORK = 5;
-const TWINS_FORK = 6;
+const DUPLICATES_FORK = 6;
 const MOVES_FORK = 7;
-const HAND_OVERS_FORK = 8;
+const TRANSFERS_FORK = 8;
 const LEVELS_FORK = 9;
 const DISKLESS_FORK = 10;
 
@@ -56,11 +56,11 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('slowSyncs')) wider = withSlowSyncs(wider, random.fork(DISKS_FORK));
   if (has('largeValues')) wider = withLargeValues(wider, random.fork(VALUES_FORK));
   if (has('lostDisks')) wider = withLostDisks(wider, random.fork(LOST_FORK));
-  if (has('oldCopies')) wider = withOldCopies(wider, random.fork(COPIES_FORK));
+  if (has('oldCopies')) wider = withRollbacks(wider, random.fork(ROLLBACKS_FORK));
   if (has('resets')) wider = withResets(wider, random.fork(RESETS_FORK));
-  if (has('twins')) wider = withTwins(wider, random.fork(TWINS_FORK));
+  if (has('twins')) wider = withDuplicateProcesses(wider, random.fork(DUPLICATES_FORK));
   if (has('moves')) wider = withMoves(wider, random.fork(MOVES_FORK));
-  if (has('handOvers')) wider = withHandOvers(wider, random.fork(HAND_OVERS_FORK));
+  if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
@@ -77,7 +77,7 @@ function withShapes(plan: Plan, random: Prng): Plan {
   let atMs = random.between(1_000, 5_000);
   for (let count = random.between(1, 2); count > 0; count -= 1) {
     const forMs = random.chance(0.1) ? 40_000 : random.between(8_000, 20_000);
-    faults.push({ atMs, forMs, ...drawShape(random, plan.servers) });
+    faults.push({ atMs, forMs, ...generateShape(random, plan.servers) });
     if (random.chance(0.3)) {
       const kind = random.pick(['crash', 'kill'] as const);
       const early = { atMs: Math.max(0, atMs - random.between(0, 2_000)), forMs: forMs + 4_000 };
@@ -136,7 +136,7 @@ const UPLOADS_PER_ATTEMPT = 4;
 /** Clients that write large values, over slow links. */
 function withLargeValues(plan: Plan, random: Prng): Plan {
   if (random.chance(0.9)) return plan;
-  const [isAlone, isPatient] = [random.chance(0.6), random.chance(0.7)];
+  const [isAlone, hasNoTimeout] = [random.chance(0.6), random.chance(0.7)];
   const bytesPerSecond = random.pick([1_250_000, 6_250_000, 12_500_000]);
   const itemChars = Math.min(random.pick([200_000, 1_000_000, 4_000_000, 8_000_000]), bytesPerSecond);
   const uploadMs = (itemChars / bytesPerSecond) * 1000;
@@ -146,7 +146,7 @@ function withLargeValues(plan: Plan, random: Prng): Plan {
     operations: Math.min(client.operations, operations),
     keyed: 1,
     puts: 1,
-    ...(isPatient
+    ...(hasNoTimeout
       ? { patienceMs: null, attemptMs: null, breaks: 0 }
       : { attemptMs: client.attemptMs && Math.max(client.attemptMs, uploadMs * UPLOADS_PER_ATTEMPT) }),
   }));
@@ -174,7 +174,7 @@ function withLostDisks(plan: Plan, random: Prng): Plan {
  * Rolls a data directory back to a copy that was taken while its process ran. The rollback cannot be detected if only
  * servers that are down know the directory's later state, so this is not a default condition.
  */
-function withOldCopies(plan: Plan, random: Prng): Plan {
+function withRollbacks(plan: Plan, random: Prng): Plan {
   return withDiskFaults(plan, random, (when, targets) => {
     const agoMs = random.between(200, Math.min(when.atMs, 8_000));
     return { ...when, kind: 'rollback', targets, agoMs };
@@ -186,7 +186,7 @@ function withOldCopies(plan: Plan, random: Prng): Plan {
  * whose machine is unreachable. When the old process is reachable again, the leader or a server that is routed to the
  * old process is often isolated too.
  */
-function withTwins(plan: Plan, random: Prng): Plan {
+function withDuplicateProcesses(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3 || random.chance(0.3)) return plan;
   const faults: Fault[] = [];
   for (let count = random.between(1, 2); count > 0; count -= 1) {
@@ -226,7 +226,7 @@ function withMoves(plan: Plan, random: Prng): Plan {
 }
 
 /** Leadership transfers at random times. Some leaders are killed before, around or after the end of the transfer. */
-function withHandOvers(plan: Plan, random: Prng): Plan {
+function withLeadershipTransfers(plan: Plan, random: Prng): Plan {
   const faults = Array.from({ length: random.between(1, 20) }, (): Fault => {
     const killAfterMs = random.chance(0.6) ? null : random.between(0, random.pick([10, 100, 700]));
     return {
@@ -297,7 +297,7 @@ function withDiskFaults(
 }
 
 /** The extra time in ms for which the clients' writes may occupy links and disks, compared with small writes. */
-export function carryMs({ network, itemChars, clients, syncMs = [] }: Plan): number {
+export function transferMs({ network, itemChars, clients, syncMs = [] }: Plan): number {
   const { bytesPerSecond } = network;
   const uploadMs =
     bytesPerSecond === undefined ? 0 : (clients.length * 4 * itemChars * 1000) / bytesPerSecond;
@@ -311,8 +311,8 @@ export function carryMs({ network, itemChars, clients, syncMs = [] }: Plan): num
 export function catchUpMs(plan: Plan): number {
   const { network, itemChars, clients, syncMs = [] } = plan;
   const { bytesPerSecond } = network;
-  if (bytesPerSecond === undefined) return carryMs(plan);
+  if (bytesPerSecond === undefined) return transferMs(plan);
   const written = clients.reduce((sum, { operations }) => sum + operations * itemChars, 0);
   const appends = (2 * written) / defaultRaftConfig.appendBytesMax;
-  return carryMs(plan) + (2 * written * 1000) / bytesPerSecond + appends * Math.max(0, ...syncMs);
+  return transferMs(plan) + (2 * written * 1000) / bytesPerSecond + appends * Math.max(0, ...syncMs);
 }

@@ -1,7 +1,17 @@
 // The faults of the simulator. To add one, add an entry to `definitions`; its type and its validation follow from that.
 import type { NodeId } from '../../src/raft/types.js';
 import { counted } from '../../src/util/format.js';
-import { either, isFlag, isNull, listOf, ms, objectWith, SERVERS_MAX, whole, type Check } from './checks.js';
+import {
+  either,
+  isBoolean,
+  isNull,
+  listOf,
+  ms,
+  objectWith,
+  SERVERS_MAX,
+  integer,
+  type Check,
+} from './validators.js';
 import {
   cutLinks,
   loseDisk,
@@ -12,10 +22,10 @@ import {
   slowLinks,
   startDiskless,
   startElsewhere,
-  type FaultScene,
+  type FaultContext,
   type FaultTimes,
   type Target,
-} from './faultScene.js';
+} from './faultContext.js';
 import type { Prng } from './prng.js';
 import { passesIn, shuffledIds, type Shape } from './shapes.js';
 
@@ -24,16 +34,16 @@ interface Definition<Members> {
   /** The fault's parameters besides kind and times, each with the validator for plans from a link or a file. */
   readonly members: { readonly [Name in keyof Members]: Check<Members[Name]> };
   /** Generates random parameters. A fault without this function occurs only under a condition: see conditions.ts. */
-  readonly draw?: (random: Prng, servers: number) => NoInfer<Members>;
+  readonly generate?: (random: Prng, servers: number) => NoInfer<Members>;
   /** Called before the run, for a fault that needs something from the time before it begins. */
-  readonly prepare?: (scene: FaultScene, fault: Members & FaultTimes) => void;
+  readonly prepare?: (context: FaultContext, fault: Members & FaultTimes) => void;
   /**
    * Begins the fault, and returns the function that ends it. Faults overlap freely: an end undoes only what its own
    * beginning did, and nothing when that is already undone. `healAll` ends all faults without these functions.
    */
-  readonly begin: (scene: FaultScene, fault: Members & FaultTimes) => () => void;
+  readonly begin: (context: FaultContext, fault: Members & FaultTimes) => () => void;
   /** A few words for the Raft page. */
-  readonly words: (fault: Members) => string;
+  readonly describe: (fault: Members) => string;
 }
 
 /** Lets the compiler find the type of the members from their checks. */
@@ -41,7 +51,7 @@ function define<Members extends object>(definition: Definition<Members>): Defini
   return definition;
 }
 
-const serverId = whole(0, SERVERS_MAX - 1);
+const serverId = integer(0, SERVERS_MAX - 1);
 const serverIds = listOf(serverId);
 const targets = listOf(either(serverId, (value) => value === 'leader'));
 const serverIdOrNull = either(serverId, isNull);
@@ -59,173 +69,180 @@ const moveWay = (value: unknown): value is (typeof moveWays)[number] => moveWays
 const definitions = {
   crash: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, (server) => {
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, (server) => {
         server.process?.node.crash();
         return () => server.process?.node.restore();
       }),
-    words: ({ targets }) => `crash of ${namesOf(targets)}`,
+    describe: ({ targets }) => `crash of ${namesOf(targets)}`,
   }),
 
   /** The connections from these servers break once, although both ends are healthy. */
   reset: define({
     members: { targets },
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, (server) => {
-        scene.network.closeConnections(server);
+    begin: (context, { targets }) =>
+      onEach(context, targets, (server) => {
+        context.network.closeConnections(server);
         return () => undefined;
       }),
-    words: ({ targets }) => `the connections of ${namesOf(targets)} break once`,
+    describe: ({ targets }) => `the connections of ${namesOf(targets)} break once`,
   }),
 
   kill: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, (server) => {
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, (server) => {
         server.kill();
         return () => server.start();
       }),
-    words: ({ targets }) => `the process of ${namesOf(targets)} is killed`,
+    describe: ({ targets }) => `the process of ${namesOf(targets)} is killed`,
   }),
 
   pause: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, (server) => {
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, (server) => {
         const { process } = server;
         server.pause();
         return () => {
           if (server.process === process) server.resume();
         };
       }),
-    words: ({ targets }) => `the process of ${namesOf(targets)} is paused`,
+    describe: ({ targets }) => `the process of ${namesOf(targets)} is paused`,
   }),
 
   diskFailure: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, (server) => {
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, (server) => {
         server.disk.breakDown();
         return () => restartFailed(server);
       }),
-    words: ({ targets }) => `the disk of ${namesOf(targets)} fails`,
+    describe: ({ targets }) => `the disk of ${namesOf(targets)} fails`,
   }),
 
   slowDisk: define({
     members: { targets, extraMs: ms },
-    draw: (random, servers) => ({ ...drawTargets(random, servers), extraMs: random.between(10, 1000) }),
-    begin: (scene, { targets, extraMs }) =>
-      onEach(scene, targets, (server) => {
+    generate: (random, servers) => ({ ...randomTargets(random, servers), extraMs: random.between(10, 1000) }),
+    begin: (context, { targets, extraMs }) =>
+      onEach(context, targets, (server) => {
         server.disk.slownessMs += extraMs;
         return () => (server.disk.slownessMs -= extraMs);
       }),
-    words: ({ targets, extraMs }) => `the disk of ${namesOf(targets)} is slower by ${extraMs} ms`,
+    describe: ({ targets, extraMs }) => `the disk of ${namesOf(targets)} is slower by ${extraMs} ms`,
   }),
 
   /** No message passes between a server of `side` and one that is not in it. */
   partition: define({
     members: { side: serverIds },
-    draw: (random, servers) => ({ side: drawSide(random, servers) }),
-    begin: (scene, { side }) => cutLinks(scene, (from, to) => side.includes(from) !== side.includes(to)),
-    words: ({ side }) => `${namesOf(side)} and the others do not reach each other`,
+    generate: (random, servers) => ({ side: randomSide(random, servers) }),
+    begin: (context, { side }) => cutLinks(context, (from, to) => side.includes(from) !== side.includes(to)),
+    describe: ({ side }) => `${namesOf(side)} and the others do not reach each other`,
   }),
 
   /** Two sides that reach each other through one server only. */
   bridge: define({
     members: { side: serverIds, over: serverId },
-    draw: (random, servers) => ({ side: drawSide(random, servers), over: random.between(0, servers - 1) }),
-    begin: (scene, { side, over }) =>
+    generate: (random, servers) => ({
+      side: randomSide(random, servers),
+      over: random.between(0, servers - 1),
+    }),
+    begin: (context, { side, over }) =>
       cutLinks(
-        scene,
+        context,
         (from, to) => from !== over && to !== over && side.includes(from) !== side.includes(to),
       ),
-    words: ({ side, over }) => `${namesOf(side)} and the others reach each other only through server ${over}`,
+    describe: ({ side, over }) =>
+      `${namesOf(side)} and the others reach each other only through server ${over}`,
   }),
 
   isolate: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) =>
-      onEach(scene, targets, ({ id }) => cutLinks(scene, (from, to) => from === id || to === id)),
-    words: ({ targets }) => `${namesOf(targets)} is cut off`,
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, ({ id }) => cutLinks(context, (from, to) => from === id || to === id)),
+    describe: ({ targets }) => `${namesOf(targets)} is cut off`,
   }),
 
   deafen: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) => onEach(scene, targets, ({ id }) => cutLinks(scene, (_, to) => to === id)),
-    words: ({ targets }) => `nothing reaches ${namesOf(targets)}`,
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, ({ id }) => cutLinks(context, (_, to) => to === id)),
+    describe: ({ targets }) => `nothing reaches ${namesOf(targets)}`,
   }),
 
   mute: define({
     members: { targets },
-    draw: drawTargets,
-    begin: (scene, { targets }) => onEach(scene, targets, ({ id }) => cutLinks(scene, (from) => from === id)),
-    words: ({ targets }) => `nothing comes from ${namesOf(targets)}`,
+    generate: randomTargets,
+    begin: (context, { targets }) =>
+      onEach(context, targets, ({ id }) => cutLinks(context, (from) => from === id)),
+    describe: ({ targets }) => `nothing comes from ${namesOf(targets)}`,
   }),
 
   slowLinks: define({
     members: { targets, extraMs: ms },
-    draw: (random, servers) => ({ ...drawTargets(random, servers), extraMs: random.between(50, 3000) }),
-    begin: (scene, { targets, extraMs }) => onEach(scene, targets, ({ id }) => slowLinks(scene, id, extraMs)),
-    words: ({ targets, extraMs }) => `the links of ${namesOf(targets)} are slower by ${extraMs} ms`,
+    generate: (random, servers) => ({ ...randomTargets(random, servers), extraMs: random.between(50, 3000) }),
+    begin: (context, { targets, extraMs }) =>
+      onEach(context, targets, ({ id }) => slowLinks(context, id, extraMs)),
+    describe: ({ targets, extraMs }) => `the links of ${namesOf(targets)} are slower by ${extraMs} ms`,
   }),
 
   // The next five are the partial partitions of shapes.ts.
   chain: define({
     members: places,
-    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'chain' }),
-    words: ({ order }) => `servers reach only their neighbours, in a chain ${order.join('–')}`,
+    begin: (context, fault) => cutToShape(context, { ...fault, kind: 'chain' }),
+    describe: ({ order }) => `servers reach only their neighbours, in a chain ${order.join('–')}`,
   }),
 
   ring: define({
     members: places,
-    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'ring' }),
-    words: ({ order }) => `servers reach only their neighbours, in a ring ${order.join('–')}`,
+    begin: (context, fault) => cutToShape(context, { ...fault, kind: 'ring' }),
+    describe: ({ order }) => `servers reach only their neighbours, in a ring ${order.join('–')}`,
   }),
 
   star: define({
     members: places,
-    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'star' }),
-    words: () => 'all servers reach one of them, and nobody else',
+    begin: (context, fault) => cutToShape(context, { ...fault, kind: 'star' }),
+    describe: () => 'all servers reach one of them, and nobody else',
   }),
 
   bridges: define({
     members: { ...places, group: serverId, over: serverId },
-    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'bridges' }),
-    words: ({ over }) => `two groups reach each other only through ${counted(over, 'server')}`,
+    begin: (context, fault) => cutToShape(context, { ...fault, kind: 'bridges' }),
+    describe: ({ over }) => `two groups reach each other only through ${counted(over, 'server')}`,
   }),
 
   oneWay: define({
     members: { ...places, closed: directions },
-    begin: (scene, fault) => cutToShape(scene, { ...fault, kind: 'oneWay' }),
-    words: () => 'some links pass messages in one direction only',
+    begin: (context, fault) => cutToShape(context, { ...fault, kind: 'oneWay' }),
+    describe: () => 'some links pass messages in one direction only',
   }),
 
   /** The process is killed, and comes back on an empty disk. */
   wipe: define({
     members: { targets },
-    begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
-    words: ({ targets }) => `the disk of ${namesOf(targets)} is replaced by an empty one`,
+    begin: (context, fault) => onEach(context, fault.targets, (server) => loseDisk(context, fault, server)),
+    describe: ({ targets }) => `the disk of ${namesOf(targets)} is replaced by an empty one`,
   }),
 
   /** The process is killed, and runs without its data directory until the fault ends. */
   diskless: define({
     members: { targets },
-    begin: (scene, { targets }) => onEach(scene, targets, (server) => startDiskless(scene, server)),
-    words: ({ targets }) => `${namesOf(targets)} is restarted without its data directory`,
+    begin: (context, { targets }) => onEach(context, targets, (server) => startDiskless(context, server)),
+    describe: ({ targets }) => `${namesOf(targets)} is restarted without its data directory`,
   }),
 
   /** The process is killed, and comes back on its disk as it was `agoMs` earlier. */
   rollback: define({
     members: { targets, agoMs: ms },
-    prepare: (scene, fault) => scene.copyDisksAt(fault.atMs - fault.agoMs, fault),
-    begin: (scene, fault) => onEach(scene, fault.targets, (server) => loseDisk(scene, fault, server)),
-    words: ({ targets, agoMs }) => `the disk of ${namesOf(targets)} is rolled back by ${agoMs} ms`,
+    prepare: (context, fault) => context.copyDisksAt(fault.atMs - fault.agoMs, fault),
+    begin: (context, fault) => onEach(context, fault.targets, (server) => loseDisk(context, fault, server)),
+    describe: ({ targets, agoMs }) => `the disk of ${namesOf(targets)} is rolled back by ${agoMs} ms`,
   }),
 
   /**
@@ -234,50 +251,52 @@ const definitions = {
    * the end all are routed to the new one, or (`isOldKept`) the old process is restarted and the new one is killed.
    */
   twin: define({
-    members: { targets, awayMs: ms, misled: serverIds, isOldKept: isFlag },
-    begin: (scene, fault) => onEach(scene, fault.targets, (server) => startElsewhere(scene, fault, server)),
-    words: ({ targets }) => `${namesOf(targets)} is unreachable, and is started elsewhere on an empty disk`,
+    members: { targets, awayMs: ms, misled: serverIds, isOldKept: isBoolean },
+    begin: (context, fault) =>
+      onEach(context, fault.targets, (server) => startElsewhere(context, fault, server)),
+    describe: ({ targets }) =>
+      `${namesOf(targets)} is unreachable, and is started elsewhere on an empty disk`,
   }),
 
   /** Until they are restarted, the other servers keep the old peer list, and so use the old address. */
   move: define({
-    members: { targets, way: moveWay, joins: isFlag, order: serverIds, everyMs: ms },
-    begin: (scene, fault) => onEach(scene, fault.targets, (server) => moveServer(scene, fault, server)),
-    words: ({ targets }) => `${namesOf(targets)} moves to another address, and the others are restarted`,
+    members: { targets, way: moveWay, joins: isBoolean, order: serverIds, everyMs: ms },
+    begin: (context, fault) => onEach(context, fault.targets, (server) => moveServer(context, fault, server)),
+    describe: ({ targets }) => `${namesOf(targets)} moves to another address, and the others are restarted`,
   }),
 
   /** A leadership transfer to the server `to`, or to any server. The old leader may be killed a little later. */
   handOver: define({
     members: { to: serverIdOrNull, killAfterMs: msOrNull },
-    begin: (scene, { to, killAfterMs }) =>
-      onEach(scene, ['leader'], (server) => {
+    begin: (context, { to, killAfterMs }) =>
+      onEach(context, ['leader'], (server) => {
         const { process } = server;
         process?.host.perform(() => process.node.handOver(to ?? undefined));
         if (killAfterMs === null) return () => undefined;
-        scene.after(killAfterMs, () => server.kill());
+        context.after(killAfterMs, () => server.kill());
         return () => server.start();
       }),
-    words: ({ killAfterMs }) =>
+    describe: ({ killAfterMs }) =>
       `the leader transfers its leadership${killAfterMs === null ? '' : ', and is killed'}`,
   }),
 
   /** The process is killed, and restarts with the older or the newer version. */
   changeProgram: define({
-    members: { targets, isOlder: isFlag },
-    begin: (scene, { targets, isOlder }) =>
-      onEach(scene, targets, (server) => {
+    members: { targets, isOlder: isBoolean },
+    begin: (context, { targets, isOlder }) =>
+      onEach(context, targets, (server) => {
         server.kill();
         server.isOlder = isOlder;
         return () => server.start();
       }),
-    words: ({ targets, isOlder }) =>
+    describe: ({ targets, isOlder }) =>
       `${namesOf(targets)} starts with the ${isOlder ? 'older' : 'newer'} version`,
   }),
 };
 
 export type FaultKind = keyof typeof definitions;
 
-type MembersOf<Kind extends FaultKind> = Readonly<Parameters<(typeof definitions)[Kind]['words']>[0]>;
+type MembersOf<Kind extends FaultKind> = Readonly<Parameters<(typeof definitions)[Kind]['describe']>[0]>;
 
 export type Fault = {
   [Kind in FaultKind]: FaultTimes & { readonly kind: Kind } & MembersOf<Kind>;
@@ -286,24 +305,26 @@ export type Fault = {
 const faultKinds = Object.keys(definitions) as readonly FaultKind[];
 
 /** The kinds that any plan may have. */
-export const drawnKinds = faultKinds.filter((kind) => definitions[kind].draw !== undefined);
+export const basicFaultKinds = faultKinds.filter((kind) => definitions[kind].generate !== undefined);
 
-export function definitionOfFault({ kind }: Fault): Pick<Definition<Fault>, 'prepare' | 'begin' | 'words'> {
+export function definitionOfFault({
+  kind,
+}: Fault): Pick<Definition<Fault>, 'prepare' | 'begin' | 'describe'> {
   // The compiler cannot see that each definition is listed under the kind of its own faults.
   return definitions[kind] as unknown as Definition<Fault>;
 }
 
 /** A fault in a few words, for display. */
-export function faultWords(fault: Fault): string {
-  return definitionOfFault(fault).words(fault);
+export function describeFault(fault: Fault): string {
+  return definitionOfFault(fault).describe(fault);
 }
 
-/** @param kind one of {@link drawnKinds} */
-export function drawFault(random: Prng, servers: number, kind: FaultKind, times: FaultTimes): Fault {
-  const { draw } = definitions[kind];
-  if (draw === undefined)
+/** @param kind one of {@link basicFaultKinds} */
+export function generateFault(random: Prng, servers: number, kind: FaultKind, times: FaultTimes): Fault {
+  const { generate } = definitions[kind];
+  if (generate === undefined)
     throw new Error(`the fault ${kind} has no generator: only a condition generates it`);
-  return { ...times, kind, ...draw(random, servers) } as Fault;
+  return { ...times, kind, ...generate(random, servers) } as Fault;
 }
 
 export function isFault(value: unknown): value is Fault {
@@ -313,19 +334,19 @@ export function isFault(value: unknown): value is Fault {
 }
 
 /** Mostly one server, often the leader; sometimes several at once, or all. */
-function drawTargets(random: Prng, servers: number): { targets: Target[] } {
+function randomTargets(random: Prng, servers: number): { targets: Target[] } {
   if (random.chance(0.4)) return { targets: ['leader'] };
   const count = random.chance(0.75) ? 1 : random.between(1, servers);
   return { targets: shuffledIds(random, servers).slice(0, count) };
 }
 
-function drawSide(random: Prng, servers: number): NodeId[] {
+function randomSide(random: Prng, servers: number): NodeId[] {
   return shuffledIds(random, servers).slice(0, random.between(1, Math.max(1, servers - 1)));
 }
 
-function cutToShape(scene: FaultScene, shape: Shape): () => void {
-  const passes = passesIn(shape, scene.currentLeader()?.id);
-  return cutLinks(scene, (from, to) => !passes(from, to));
+function cutToShape(context: FaultContext, shape: Shape): () => void {
+  const passes = passesIn(shape, context.currentLeader()?.id);
+  return cutLinks(context, (from, to) => !passes(from, to));
 }
 
 function namesOf(targets: readonly Target[]): string {

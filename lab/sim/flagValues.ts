@@ -1,6 +1,6 @@
 import { type CommanderError, InvalidArgumentError, Option } from 'commander';
 import { bugs } from './bugs.js';
-import { allConditions, usualConditions, type Condition } from './conditions.js';
+import { allConditions, defaultConditions, type Condition } from './conditions.js';
 
 /** For `exitOverride`: the message is printed, and bad usage ends the program with 2, as everywhere in this project. */
 export function exitOnBadUsage({ exitCode }: CommanderError): never {
@@ -22,7 +22,7 @@ export function conditionsFlag(): Option {
     'optional faults and checks to enable, as a comma-separated list, or "all"',
   )
     .argParser(conditionsNamed)
-    .default(usualConditions, usualConditions.join());
+    .default(defaultConditions, defaultConditions.join());
 }
 
 /** @throws InvalidArgumentError */

@@ -64,7 +64,7 @@ export interface LivenessCounts {
 }
 
 /** The cluster that is checked. */
-interface LivenessScene {
+interface CheckedCluster {
   readonly servers: readonly SimServer[];
   /** These and the old processes of servers that were started elsewhere. */
   readonly places: readonly SimServer[];
@@ -92,7 +92,7 @@ export class Liveness {
   private committedMs = 0;
   private committed = 0;
   private probedMs = Number.NEGATIVE_INFINITY;
-  private isJudging = false;
+  private isChecking = false;
   private awaitsMembers = false;
   readonly counts: LivenessCounts = { connectedMs: 0, probes: 0 };
 
@@ -101,12 +101,12 @@ export class Liveness {
    * @param extraMs added to the commit deadline if values take long to transfer
    */
   constructor(
-    private readonly scene: LivenessScene,
+    private readonly cluster: CheckedCluster,
     private readonly time: VirtualTime,
     private readonly probe: ((server: SimServer) => void) | null,
     private readonly extraMs: number,
   ) {
-    const count = scene.servers.length;
+    const count = cluster.servers.length;
     this.since = grades.map(() => Array.from({ length: count * count }, () => NEVER));
     this.connectedSince = grades.map(() => NEVER);
     this.majorities = smallestMajorities(count).map((members) => pairsWithin(members, count));
@@ -115,19 +115,19 @@ export class Liveness {
   /** Starts checking. */
   start(): void {
     this.ledMs = this.committedMs = this.time.nowMs;
-    this.isJudging = true;
+    this.isChecking = true;
     this.changed();
-    this.lookAgain();
+    this.scheduleCheck();
   }
 
   stop(): void {
-    this.isJudging = false;
+    this.isChecking = false;
   }
 
   /** A link, a disk or a server has changed. */
   changed(): void {
-    if (!this.isJudging) return;
-    const { servers } = this.scene;
+    if (!this.isChecking) return;
+    const { servers } = this.cluster;
     this.awaitsMembers = servers.some(({ isLost, isNewcomer }) => isLost || isNewcomer);
     grades.forEach((grade, g) => {
       const since = this.since[g] ?? [];
@@ -149,15 +149,15 @@ export class Liveness {
     });
   }
 
-  private lookAgain(): void {
+  private scheduleCheck(): void {
     this.time.after(CHECK_EVERY_MS, () => {
-      if (!this.isJudging) return;
-      this.look();
-      this.lookAgain();
+      if (!this.isChecking) return;
+      this.check();
+      this.scheduleCheck();
     });
   }
 
-  private look(): void {
+  private check(): void {
     const { nowMs } = this.time;
     // No event reports that a server has caught up, so poll for it.
     if (this.awaitsMembers) this.changed();
@@ -181,7 +181,7 @@ export class Liveness {
 
   /** Whether a command was committed since this was last asked; the no-op of a new leader does not count. */
   private hasCommitted(): boolean {
-    const { committedEntries } = this.scene.safety;
+    const { committedEntries } = this.cluster.safety;
     const fresh = committedEntries.slice(this.committed);
     this.committed = committedEntries.length;
     return fresh.some(({ kind }) => kind === 'command');
@@ -189,7 +189,7 @@ export class Liveness {
 
   /** Among the leaders that are up and reach a majority in both directions, the one with the highest term. */
   private servingLeader(): SimServer | undefined {
-    const { servers, places, network } = this.scene;
+    const { servers, places, network } = this.cluster;
     const needed = majorityOf(servers.length);
     const areConnected = (a: NodeId, b: NodeId): boolean =>
       !network.isCut(a, b) && !network.isCutForAnswers(b, a) && network.oldPlaceOf(b, a) === undefined;
@@ -212,7 +212,7 @@ export class Liveness {
   }
 
   private isLink(from: NodeId, to: NodeId, { latencyMaxMs, lossMax }: Grade): boolean {
-    const { network } = this.scene;
+    const { network } = this.cluster;
     const { present } = network;
     return (
       !network.isCut(from, to) &&

@@ -9,8 +9,8 @@ import { shellWord, toolCommand } from '../../src/config/ownCommand.js';
 import { decodeText } from '../../src/config/savedText.js';
 import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
-import { judgeHistory } from './judge.js';
-import { drawPlan } from './drawPlan.js';
+import { checkClientHistory } from './historyCheck.js';
+import { generatePlan } from './generatePlan.js';
 import { bugNamed, conditionsFlag, exitOnBadUsage, wholeNumber } from './flagValues.js';
 import { runPlan, type RunOptions, type RunResult } from './run.js';
 import { isPlan, linkToRun } from './runLink.js';
@@ -62,7 +62,7 @@ const program = new Command('sim')
 const flags = expandHomePaths(program).parse().opts<Flags>();
 
 const { bug } = flags;
-const watched: RunOptions = { judge: judgeHistory, bug };
+const watched: RunOptions = { checkHistory: checkClientHistory, bug };
 const self = toolCommand('sim', import.meta.filename);
 
 process.exitCode = flags.plan === undefined ? await runSeeds() : await replay(flags.plan);
@@ -92,7 +92,7 @@ async function runSeeds(): Promise<number> {
 
 async function runSeed(seed: number): Promise<RunResult> {
   const limits = flags.servers === undefined ? {} : { servers: flags.servers };
-  const plan = drawPlan(seed, { ...limits, conditions: flags.with });
+  const plan = generatePlan(seed, { ...limits, conditions: flags.with });
   const result = await runPlan(plan, withTrace());
   if (result.violation !== null || seed % TWICE_EVERY !== 0) return result;
   const again = await runPlan(plan, watched);

@@ -6,7 +6,7 @@ import type { AppendEntries, Message } from '../../src/raft/types.js';
 const WINDOW_MS = 200;
 const REPEATED_MAX = 5;
 
-interface Spell {
+interface Streak {
   readonly content: string;
   readonly sinceMs: number;
   times: number;
@@ -17,22 +17,22 @@ interface Spell {
  * No data is lost and clients notice nothing, but both servers stay busy.
  */
 export class Repetition {
-  private readonly spells = new Map<number, Spell>();
+  private readonly streaks = new Map<number, Streak>();
 
   /** Notes a message that is sent; returns what is wrong with it, if anything. */
   note(message: Message, nowMs: number): string | undefined {
     if (message.type !== 'appendEntries') return undefined;
     const link = message.from * 1_000 + message.to;
     const content = contentOf(message);
-    const spell = this.spells.get(link);
-    if (spell?.content !== content || nowMs - spell.sinceMs > WINDOW_MS) {
-      this.spells.set(link, { content, sinceMs: nowMs, times: 1 });
+    const streak = this.streaks.get(link);
+    if (streak?.content !== content || nowMs - streak.sinceMs > WINDOW_MS) {
+      this.streaks.set(link, { content, sinceMs: nowMs, times: 1 });
       return undefined;
     }
-    spell.times += 1;
-    if (spell.times <= REPEATED_MAX) return undefined;
+    streak.times += 1;
+    if (streak.times <= REPEATED_MAX) return undefined;
     const { from, to, term, prevLogIndex } = message;
-    return `leader ${from} of term ${term} sends server ${to} the same append after entry ${prevLogIndex} ${spell.times} times within ${WINDOW_MS} ms`;
+    return `leader ${from} of term ${term} sends server ${to} the same append after entry ${prevLogIndex} ${streak.times} times within ${WINDOW_MS} ms`;
   }
 }
 

@@ -131,8 +131,8 @@ export class KeyNames {
   }
 
   /** A key to read, or one to write. */
-  draw(random: Prng, isWrite: boolean): string {
-    const [number, slot] = this.drawSlot(random);
+  pick(random: Prng, isWrite: boolean): string {
+    const [number, slot] = this.pickSlot(random);
     if (isWrite) slot.writes += 1;
     if (slot.writes > WRITES_PER_KEY) {
       slot.generation += 1;
@@ -142,15 +142,15 @@ export class KeyNames {
     return nameOf(number, slot);
   }
 
-  /** A key to remove, which no other client will remove; undefined when the drawn key does not qualify. */
-  drawToRemove(random: Prng): string | undefined {
-    const [number, slot] = this.drawSlot(random);
+  /** A key to remove, which no other client will remove; undefined when the randomly picked key does not qualify. */
+  pickToRemove(random: Prng): string | undefined {
+    const [number, slot] = this.pickSlot(random);
     if (slot.isRemoved || slot.writes === 0) return undefined;
     slot.isRemoved = true;
     return nameOf(number, slot);
   }
 
-  private drawSlot(random: Prng): [number, Slot] {
+  private pickSlot(random: Prng): [number, Slot] {
     const number = random.between(0, this.slots.length - 1);
     const slot = this.slots[number];
     if (slot === undefined) throw new Error('there are no keys');

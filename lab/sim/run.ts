@@ -4,10 +4,10 @@ import { bugOf } from './bugs.js';
 import { Prng } from './prng.js';
 import { SafetyViolation } from './safety.js';
 import type { ClientCounts } from './attempts.js';
-import { carryMs, catchUpMs } from './conditions.js';
+import { transferMs, catchUpMs } from './conditions.js';
 import { contentsOf } from './effects.js';
 import { Liveness, type LivenessCounts } from './liveness.js';
-import type { Judgement } from './judge.js';
+import type { HistoryResult } from './historyCheck.js';
 import {
   KeyNames,
   answerTo,
@@ -40,7 +40,7 @@ export interface RunResult {
   readonly livenessCounts: LivenessCounts;
   readonly operations: readonly SimOperation[];
   /** The result of the history check; null if the check did not run, or found a violation. */
-  readonly judgement: Judgement | null;
+  readonly historyResult: HistoryResult | null;
 }
 
 /** How a run is watched. */
@@ -48,7 +48,7 @@ export interface RunOptions {
   /** Called with every event as a line; slows the run down. */
   readonly onTraceLine?: (line: string) => void;
   /** Checks the clients' history, given the writes that took effect in log order. @throws SafetyViolation */
-  readonly judge: (operations: readonly SimOperation[], effects: readonly string[]) => Judgement;
+  readonly checkHistory: (operations: readonly SimOperation[], effects: readonly string[]) => HistoryResult;
   /** A bug that is planted in all servers, by its id. @default none */
   readonly bug?: string | undefined;
   /**
@@ -65,7 +65,7 @@ const QUIET_WITHIN_MS = 10_000;
 const PROBE_CLIENT = -1;
 /** Probes while faults last carry this client number and those below it. */
 const FIRST_PROBER = -10;
-const NOT_JUDGED: LivenessCounts = { connectedMs: 0, probes: 0 };
+const NOT_CHECKED: LivenessCounts = { connectedMs: 0, probes: 0 };
 /** The client that reads every key at the end. */
 const LAST_READER = -2;
 
@@ -78,7 +78,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
   const trace = new Trace(() => time.nowMs, LAST_EVENTS, options.onTraceLine);
   const run = new Run(plan, time, trace);
   let violation: RunResult['violation'] = null;
-  let judgement: RunResult['judgement'] = null;
+  let historyResult: RunResult['historyResult'] = null;
   try {
     const bug = options.bug === undefined ? undefined : bugOf(options.bug);
     run.cluster.onStarted = (process, id) => bug?.plant(process, id);
@@ -86,7 +86,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     run.afterEvent = options.record?.(run);
     await run.chaos();
     await run.healing();
-    judgement = options.judge(run.operations, run.cluster.effects.inOrder);
+    historyResult = options.checkHistory(run.operations, run.cluster.effects.inOrder);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;
@@ -102,12 +102,12 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     clientCounts: run.clientCounts,
     livenessCounts: run.livenessCounts,
     operations: run.operations,
-    judgement,
+    historyResult,
   };
 }
 
 /** A client that performs only the operations that it is given, without timeouts or broken connections. */
-const steadfast: ClientPlan = {
+const probeClientPlan: ClientPlan = {
   operations: 0,
   thinkMinMs: 0,
   thinkMaxMs: 0,
@@ -161,7 +161,7 @@ export class Run {
     };
     this.clients = plan.clients.map((_, id) => this.client(id));
     if (plan.isLivenessJudged === true)
-      this.liveness = new Liveness(this.cluster, time, (server) => this.probeAt(server), carryMs(plan));
+      this.liveness = new Liveness(this.cluster, time, (server) => this.probeAt(server), transferMs(plan));
     this.cluster.onChange = () => this.liveness?.changed();
   }
 
@@ -175,7 +175,7 @@ export class Run {
   }
 
   get livenessCounts(): LivenessCounts {
-    return this.liveness?.counts ?? NOT_JUDGED;
+    return this.liveness?.counts ?? NOT_CHECKED;
   }
 
   async chaos(): Promise<void> {
@@ -246,8 +246,8 @@ export class Run {
     if (latest.length > 0 && latest.every(isSuccess)) return true;
     const client = this.client(PROBE_CLIENT);
     const content = `probe${probes.length}`;
-    client.perform({ kind: 'update', file: content, version: 1, content }, 'straight');
-    client.perform({ kind: 'readMap' }, 'straight');
+    client.perform({ kind: 'update', file: content, version: 1, content }, 'direct');
+    client.perform({ kind: 'readMap' }, 'direct');
     client.perform({ kind: 'readMap' }, 'routed');
     return false;
   }
@@ -316,7 +316,7 @@ export class Run {
 
   private client(id: number): SimClient {
     const { plan, world } = this;
-    return new SimClient(id, plan.clients[id] ?? steadfast, world, new Prng(plan.seed).fork(1000 + id));
+    return new SimClient(id, plan.clients[id] ?? probeClientPlan, world, new Prng(plan.seed).fork(1000 + id));
   }
 
   private recorder(): ClientEvents {

@@ -2,7 +2,7 @@ import { bugs } from './bugs.js';
 import {
   between,
   either,
-  isFlag,
+  isBoolean,
   isNull,
   ITEMS_MAX,
   listOf,
@@ -10,9 +10,9 @@ import {
   objectWith,
   optional,
   SERVERS_MAX,
-  whole,
+  integer,
   type Check,
-} from './checks.js';
+} from './validators.js';
 import { isFault } from './faults.js';
 import type { Plan } from './plan.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
@@ -39,7 +39,7 @@ export async function readRunLink(hash: string): Promise<LinkedRun> {
   const parsed = await unpack(hash.slice(RUN_PREFIX.length));
   const [value, id, position] = Array.isArray(parsed) ? (parsed as unknown[]) : [];
   const bug = bugs.find((each) => each.id === id)?.id;
-  if (!isPlan(value) || (bug === undefined && id !== '') || !optional(whole(0, POSITION_MAX))(position))
+  if (!isPlan(value) || (bug === undefined && id !== '') || !optional(integer(0, POSITION_MAX))(position))
     throw new Error('this link does not contain a run of the simulator');
   return {
     plan: value,
@@ -50,9 +50,9 @@ export async function readRunLink(hash: string): Promise<LinkedRun> {
 
 const POSITION_MAX = 10_000_000;
 
-const seed = whole(0, 2 ** 32 - 1);
+const seed = integer(0, 2 ** 32 - 1);
 const share = between(0, 1);
-const positive = whole(0, Number.MAX_SAFE_INTEGER);
+const positive = integer(0, Number.MAX_SAFE_INTEGER);
 
 const network = objectWith({
   latencyMinMs: ms,
@@ -62,11 +62,11 @@ const network = objectWith({
   loss: share,
   duplication: share,
   bytesPerSecond: optional(between(1, Number.MAX_SAFE_INTEGER)),
-  hidesEnds: optional(isFlag),
+  hidesEnds: optional(isBoolean),
 } satisfies Record<keyof Plan['network'], Check>);
 
 const client = objectWith({
-  operations: whole(0, ITEMS_MAX),
+  operations: integer(0, ITEMS_MAX),
   thinkMinMs: ms,
   thinkMaxMs: ms,
   patienceMs: either(ms, isNull),
@@ -78,30 +78,30 @@ const client = objectWith({
   deletes: optional(share),
   routed: share,
   routedMs: ms,
-  isNumbered: isFlag,
-  opensByWrite: optional(isFlag),
+  isNumbered: isBoolean,
+  opensByWrite: optional(isBoolean),
   attemptMs: either(ms, isNull),
 } satisfies Record<keyof Plan['clients'][number], Check>);
 
 const hasPlanParts = objectWith({
   seed,
-  servers: whole(1, SERVERS_MAX),
+  servers: integer(1, SERVERS_MAX),
   chaosMs: ms,
   network,
   disk: objectWith({ writeMinMs: ms, writeMaxMs: ms }),
   syncMs: optional(listOf(ms)),
-  isLivenessJudged: optional(isFlag),
+  isLivenessJudged: optional(isBoolean),
   clockSkew: between(0, 0.5),
-  files: whole(1, ITEMS_MAX),
-  keys: whole(1, ITEMS_MAX),
+  files: integer(1, ITEMS_MAX),
+  keys: integer(1, ITEMS_MAX),
   itemChars: positive,
-  sessionsMax: whole(1, Number.MAX_SAFE_INTEGER),
+  sessionsMax: integer(1, Number.MAX_SAFE_INTEGER),
   waitingCallsMax: positive,
   voteDelayTicks: optional(positive),
-  levels: optional(objectWith({ older: listOf(whole(0, SERVERS_MAX - 1)), afterMs: ms })),
+  levels: optional(objectWith({ older: listOf(integer(0, SERVERS_MAX - 1)), afterMs: ms })),
   snapshots: objectWith({
-    entriesMax: whole(1, Number.MAX_SAFE_INTEGER),
-    chunkChars: whole(1, Number.MAX_SAFE_INTEGER),
+    entriesMax: integer(1, Number.MAX_SAFE_INTEGER),
+    chunkChars: integer(1, Number.MAX_SAFE_INTEGER),
     tailEntriesMax: positive,
   }),
   clients: listOf(client),

@@ -110,7 +110,7 @@ export class Safety {
   }
 
   /** A batch goes to a disk: Log Matching, and nothing committed is ever overwritten. */
-  handedOver(id: NodeId, { snapshot, truncateFrom, compactTo, appended }: StorageBatch): void {
+  batchSubmitted(id: NodeId, { snapshot, truncateFrom, compactTo, appended }: StorageBatch): void {
     const server = this.server(id);
     this.require(!server.isDown, 'a crashed server changes nothing', `server ${id} writes while it is down`);
     if (truncateFrom !== null) {

@@ -72,7 +72,7 @@ async function playSeeds(
     const result = await playScenario(scenario, seed, flags.trace === true ? onLine : undefined);
     simulatedMs += result.simulatedMs;
     operations += result.operations.length;
-    if (result.violation !== null) failures.push(told(scenario, seed, result.violation.message));
+    if (result.violation !== null) failures.push(failureText(scenario, seed, result.violation.message));
   }
   const columns = [
     scenario.name.padEnd(width),
@@ -86,7 +86,7 @@ async function playSeeds(
   return { simulatedMs, failures: failures.length };
 }
 
-function told({ name }: Scenario, seed: number, message: string): string {
+function failureText({ name }: Scenario, seed: number, message: string): string {
   const conditions = flags.with.length === 0 ? '' : ` --with ${flags.with.join(',')}`;
   const command = `npm run scenarios -- --only "${name}"${conditions} --seed ${seed} --seeds 1 --trace`;
   return `    seed ${seed}: ${message}\n    reproduce with: ${command}\n`;

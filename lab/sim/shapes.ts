@@ -57,7 +57,7 @@ export function shuffledIds(random: Prng, servers: number): NodeId[] {
 }
 
 /** A shape for at least three servers. */
-export function drawShape(random: Prng, servers: number): Shape {
+export function generateShape(random: Prng, servers: number): Shape {
   const order = shuffledIds(random, servers);
   const leaderAt = random.pick([0, 0, 0, 1, null]);
   const places = { order, leaderAt };
@@ -72,7 +72,7 @@ export function drawShape(random: Prng, servers: number): Shape {
       return { ...places, kind, group, over: random.between(1, Math.min(2, servers - group)) };
     }
     case 'oneWay':
-      return { ...places, kind, closed: drawClosed(random, servers) };
+      return { ...places, kind, closed: randomClosedDirections(random, servers) };
   }
 }
 
@@ -80,7 +80,7 @@ export function drawShape(random: Prng, servers: number): Shape {
  * Either the first server cannot send, cannot receive, or receives from one server only; or random directions are
  * closed.
  */
-function drawClosed(random: Prng, servers: number): [number, number][] {
+function randomClosedDirections(random: Prng, servers: number): [number, number][] {
   const others = Array.from({ length: servers - 1 }, (_, index) => index + 1);
   switch (random.pick(['unheard', 'deaf', 'hearsOne', 'any'] as const)) {
     case 'unheard':

@@ -70,8 +70,8 @@ export class SimClient {
   }
 
   /** One operation outside the plan; it is tried until it has an answer. */
-  perform(request: Request, way: ClientRoute): void {
-    this.begin(request, null, Number.POSITIVE_INFINITY, way);
+  perform(request: Request, route: ClientRoute): void {
+    this.begin(request, null, Number.POSITIVE_INFINITY, route);
   }
 
   private think(): void {
@@ -80,13 +80,15 @@ export class SimClient {
     const { thinkMinMs, thinkMaxMs, patienceMs } = this.plan;
     this.world.time.after(thinkMinMs + (thinkMaxMs - thinkMinMs) * this.random.next(), () => {
       if (this.isStopped) return;
-      const request = this.keysRandom.chance(this.plan.keyed) ? this.drawOnKey() : this.drawOnFile();
-      const way = this.keysRandom.chance(this.plan.routed) ? 'routed' : 'straight';
-      this.begin(request, patienceMs, ATTEMPTS_MAX, way);
+      const request = this.keysRandom.chance(this.plan.keyed)
+        ? this.randomKeyRequest()
+        : this.randomFileRequest();
+      const route = this.keysRandom.chance(this.plan.routed) ? 'routed' : 'direct';
+      this.begin(request, patienceMs, ATTEMPTS_MAX, route);
     });
   }
 
-  private drawOnFile(): Request {
+  private randomFileRequest(): Request {
     if (this.random.chance(this.plan.reads)) return { kind: 'readMap' };
     const file = this.random.pick(this.world.files);
     const next = (this.versions.get(file) ?? 0) + 1;
@@ -94,24 +96,24 @@ export class SimClient {
     return { kind: 'update', file, version, content: `c${this.id}.${this.remaining}` };
   }
 
-  private drawOnKey(): Request {
+  private randomKeyRequest(): Request {
     const { keysRandom: random, plan, world } = this;
     const isWrite = !random.chance(plan.reads);
-    const removed = isWrite && random.chance(plan.deletes ?? 0) ? world.keys.drawToRemove(random) : undefined;
+    const removed = isWrite && random.chance(plan.deletes ?? 0) ? world.keys.pickToRemove(random) : undefined;
     if (removed !== undefined) return { kind: 'kvDelete', key: removed };
-    const key = world.keys.draw(random, isWrite);
+    const key = world.keys.pick(random, isWrite);
     if (!isWrite) return { kind: 'kvGet', key };
     const item = `c${this.id}.${this.remaining}`.padEnd(world.itemChars, PADDING);
     if (!random.chance(plan.puts)) return { kind: 'kvAppend', key, value: item };
     return { kind: 'kvPut', key, value: random.pick([[item], [item], item]) };
   }
 
-  private begin(request: Request, timeoutMs: number | null, attemptsMax: number, way: ClientRoute): void {
+  private begin(request: Request, timeoutMs: number | null, attemptsMax: number, route: ClientRoute): void {
     const { world, plan } = this;
     const { breaks, routedMs, attemptMs, opensByWrite = false } = plan;
     const operation = world.events.invoked(this.id, request);
     const behaviour: ClientBehaviour = {
-      ...{ timeoutMs, attemptsMax, breaks, way, routedMs, attemptMs },
+      ...{ timeoutMs, attemptsMax, breaks, route, routedMs, attemptMs },
       opensByWrite,
     };
     const events = {
@@ -119,7 +121,7 @@ export class SimClient {
       hint: (leader: number | null) => (this.presumedLeader = leader ?? this.anyServer()),
       answered: (server: number, arrivedMs: number) => world.events.answered(server, arrivedMs),
       done: (server: SimServer, outcome: RequestOutcome) => {
-        this.learn(way === 'straight' ? server : undefined, request, outcome);
+        this.learn(route === 'direct' ? server : undefined, request, outcome);
         world.events.returned(operation, outcome);
         this.think();
       },
@@ -135,9 +137,9 @@ export class SimClient {
     ).run();
   }
 
-  private chooseServer(way: ClientRoute): SimServer {
+  private chooseServer(route: ClientRoute): SimServer {
     const { servers } = this.world;
-    if (way === 'routed') return this.keysRandom.pick(servers);
+    if (route === 'routed') return this.keysRandom.pick(servers);
     return servers[this.presumedLeader] ?? this.random.pick(servers);
   }
 

@@ -6,10 +6,10 @@ import { counted } from '../../src/util/format.js';
 import { describeMessage, hashOf, type Trace } from './trace.js';
 import { checkSnapshot, Effects } from './effects.js';
 import { definitionOfFault, type Fault } from './faults.js';
-import { healAll, type FaultScene, type FaultTimes } from './faultScene.js';
+import { healAll, type FaultContext, type FaultTimes } from './faultContext.js';
 import type { Plan } from './plan.js';
 import { Prng } from './prng.js';
-import { LevelReports } from './programs.js';
+import { LevelReports } from './versions.js';
 import { Repetition } from './repetition.js';
 import { Safety, SafetyViolation } from './safety.js';
 import { SimDisk, type DiskCopy } from './simDisk.js';
@@ -34,7 +34,7 @@ export interface ClusterCounts {
 }
 
 /** A listener for the events of a cluster that the Raft page displays. */
-interface ClusterWatch {
+interface ClusterObserver {
   /** A message has been sent, and will arrive at that moment. */
   travels(message: Message, arrivesMs: number): void;
   lost(message: Message): void;
@@ -50,7 +50,7 @@ interface ClusterWatch {
 }
 
 /** The servers, the network between them, and the safety checker. */
-export class SimCluster implements FaultScene {
+export class SimCluster implements FaultContext {
   readonly servers: SimServer[];
   /** By place: the servers, and after them the old processes of those that were started elsewhere. */
   readonly places: SimServer[];
@@ -68,7 +68,7 @@ export class SimCluster implements FaultScene {
   /** Called with each process of a server before it runs. */
   onStarted: (process: SimProcess, id: NodeId) => void = () => undefined;
   /** @default none */
-  watch: ClusterWatch | undefined;
+  observer: ClusterObserver | undefined;
   /** Called when a link, a disk or a server has changed. */
   onChange: () => void = () => undefined;
   readonly counts: ClusterCounts = {
@@ -93,7 +93,7 @@ export class SimCluster implements FaultScene {
     private readonly plan: Plan,
     private readonly time: VirtualTime,
     private readonly trace: Trace,
-    /** In place of what the plan and the program have. */
+    /** Overrides the settings that follow from the plan and from production defaults. */
     own: Partial<SimServerSettings> = {},
   ) {
     this.random = new Prng(plan.seed);
@@ -110,10 +110,10 @@ export class SimCluster implements FaultScene {
         this.onDelivered(request);
         this.noteMessage('receive', request.to, request);
       },
-      travels: (message, arrivesMs) => this.watch?.travels(message, arrivesMs),
+      travels: (message, arrivesMs) => this.observer?.travels(message, arrivesMs),
       lost: (message) => {
         this.noteMessage('lost', null, message);
-        this.watch?.lost(message);
+        this.observer?.lost(message);
       },
       linksChanged: () => this.onChange(),
     });
@@ -121,31 +121,31 @@ export class SimCluster implements FaultScene {
     this.servers = Array.from({ length: plan.servers }, (_, id) => this.newServer(id));
     this.places = [...this.servers];
     this.safety = new Safety(this.places);
-    this.safety.onCommitted = (id, entry) => this.watch?.committed(id, entry);
+    this.safety.onCommitted = (id, entry) => this.observer?.committed(id, entry);
     this.effects = new Effects(plan.sessionsMax);
   }
 
   /** @param stream the number of the server's own random stream */
-  private newServer(id: NodeId, draws: number = id): SimServer {
+  private newServer(id: NodeId, stream: number = id): SimServer {
     const { plan, random, time, network, settings } = this;
-    const disk = new SimDisk(random.fork(100 + draws), plan.disk, plan.syncMs?.[id]);
-    const clockRate = 1 + plan.clockSkew * (2 * random.fork(200 + draws).next() - 1);
+    const disk = new SimDisk(random.fork(100 + stream), plan.disk, plan.syncMs?.[id]);
+    const clockRate = 1 + plan.clockSkew * (2 * random.fork(200 + stream).next() - 1);
     const server = new SimServer(
       id,
       disk,
       time,
       network,
-      random.fork(300 + draws),
+      random.fork(300 + stream),
       clockRate,
       settings,
       this.events(),
     );
     server.isOlder = plan.levels?.older.includes(id) === true;
-    disk.onHandedOver = (batch) => {
+    disk.onSubmitted = (batch) => {
       if (server.process?.node.isLeader === true)
         this.violation ??= this.levelReports.appended(id, batch.appended);
       this.trace.include(server.place, batch);
-      this.safety.handedOver(server.place, batch);
+      this.safety.batchSubmitted(server.place, batch);
     };
     disk.committed = () => this.safety.committedEntries;
     return server;
@@ -170,13 +170,13 @@ export class SimCluster implements FaultScene {
     old.start();
   }
 
-  endTwins(mayLoseDisk: (server: SimServer) => boolean): void {
+  resolveDuplicates(mayLoseDisk: (server: SimServer) => boolean): void {
     for (const old of this.places.slice(this.plan.servers)) {
       const fresh = this.servers[old.id];
       if (fresh === undefined || old.process === undefined) continue;
-      if (fresh.disk.durableStanding === 'voter') {
+      if (fresh.disk.durableMemberStatus === 'voter') {
         // The new process may have been replaced in turn, and restarted before the operator saw it report that.
-        if (lastAdmitted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
+        if (lastPromoted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
       } else if (mayLoseDisk(fresh)) old.kill();
       else this.takeBack(old, fresh);
     }
@@ -184,7 +184,7 @@ export class SimCluster implements FaultScene {
 
   isDisplaced({ id, directory }: SimServer): boolean {
     const logs = [this.safety.committedEntries, ...this.places.map(({ log }) => log)];
-    return (lastAdmitted(id, logs) ?? directory) !== directory;
+    return (lastPromoted(id, logs) ?? directory) !== directory;
   }
 
   /**
@@ -248,13 +248,13 @@ export class SimCluster implements FaultScene {
     this.after(fault.atMs - this.time.nowMs, () => {
       this.counts.faults.set(fault.kind, (this.counts.faults.get(fault.kind) ?? 0) + 1);
       this.trace.note('fault', null, [], () => JSON.stringify(fault));
-      this.watch?.faultBegins(fault);
-      const makeGood = begin(this, fault);
+      this.observer?.faultBegins(fault);
+      const undo = begin(this, fault);
       const end = (): void => {
         if (!this.ends.delete(end)) return;
         this.trace.note('repair', null, [], () => fault.kind);
-        this.watch?.faultEnds(fault);
-        makeGood();
+        this.observer?.faultEnds(fault);
+        undo();
         this.noteWhoIsUp();
       };
       this.ends.add(end);
@@ -266,7 +266,7 @@ export class SimCluster implements FaultScene {
   /** Ends all faults, whatever their plan; the network is perfect from now on. */
   heal(): void {
     this.trace.note('heal', null, [], () => 'all faults end');
-    this.watch?.healed();
+    this.observer?.healed();
     this.ends.clear();
     for (const cancel of this.awaited) cancel();
     this.network.setBehaviour({
@@ -314,8 +314,8 @@ export class SimCluster implements FaultScene {
   }
 
   /** The old processes of replaced servers are not displayed. */
-  private watchOf(place: number): ClusterWatch | undefined {
-    return place < this.plan.servers ? this.watch : undefined;
+  private observerOf(place: number): ClusterObserver | undefined {
+    return place < this.plan.servers ? this.observer : undefined;
   }
 
   private events(): SimServerEvents {
@@ -328,7 +328,7 @@ export class SimCluster implements FaultScene {
       },
       traced: (id, records) => {
         this.trace.include(id, records);
-        this.watchOf(id)?.traced(id, records);
+        this.observerOf(id)?.traced(id, records);
       },
       applying: (id, entry, term) => {
         this.trace.note(
@@ -350,7 +350,7 @@ export class SimCluster implements FaultScene {
         this.trace.note('snapshot', id, [index], () => `up to ${index}`);
         this.counts.snapshots += 1;
         this.onSnapshot(id, 'taken', index);
-        this.watchOf(id)?.snapshotTaken(id, index);
+        this.observerOf(id)?.snapshotTaken(id, index);
       },
       snapshotReceived: (id, index) => this.onSnapshot(id, 'installed', index),
       started: (id) => {
@@ -363,7 +363,7 @@ export class SimCluster implements FaultScene {
         const server = this.places[id];
         if (state === 'replaced' && server !== undefined)
           this.time.after(REACTION_MS, () => this.stopReplaced(server));
-        this.watchOf(id)?.lifecycle(id, state);
+        this.observerOf(id)?.lifecycle(id, state);
         this.noteWhoIsUp();
       },
       changed: () => this.noteWhoIsUp(),
@@ -399,10 +399,10 @@ function settingsOf(plan: Plan): SimServerSettings {
 const REACTION_MS = 1_000;
 
 /** The directory that the newest promotion of this server in any of these logs names. */
-function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
-  const admissions = logs
+function lastPromoted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
+  const promotions = logs
     .flat()
     .filter(({ kind, command }) => kind === 'admit' && readPromotion(command)[0] === id);
-  const last = admissions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
+  const last = promotions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
   return last && readPromotion(last.command)[1];
 }

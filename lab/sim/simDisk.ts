@@ -118,7 +118,7 @@ export class SimDisk {
   /** Added to every write while positive. */
   slownessMs = 0;
   /** Called with every batch when it is submitted, and with the log as it will be after the batch. */
-  onHandedOver: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
+  onSubmitted: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
   /** The entries committed in the cluster so far, for which a snapshot from another server stands. */
   committed: () => readonly Entry[] = () => [];
 
@@ -128,7 +128,7 @@ export class SimDisk {
   private readonly staged = new StagedSnapshots();
   private readonly durable = new DiskLog();
   /** The contents once all writes in flight are durable. */
-  private readonly handedOver = new DiskLog();
+  private readonly submitted = new DiskLog();
   private writes: Write[] = [];
   private loads: ((error: Error | null) => void)[] = [];
   private failing = false;
@@ -154,12 +154,12 @@ export class SimDisk {
 
   /** The log with everything that was submitted, including compacted entries. */
   get log(): readonly Entry[] {
-    return this.handedOver.entries;
+    return this.submitted.entries;
   }
 
   /** Changes whenever {@link log} changes. */
   get logVersion(): number {
-    return this.handedOver.version;
+    return this.submitted.version;
   }
 
   /** The last entry that the stored snapshot covers; 0 without one. */
@@ -177,7 +177,7 @@ export class SimDisk {
   }
 
   /** The member status of this disk's directory; null before the first write. */
-  get durableStanding(): MemberStatus | null {
+  get durableMemberStatus(): MemberStatus | null {
     return this.identity?.standing ?? null;
   }
 
@@ -212,7 +212,7 @@ export class SimDisk {
     this.complete(this.writes.length);
   }
 
-  get writesUnderWay(): number {
+  get writesInFlight(): number {
     return this.writes.length;
   }
 
@@ -252,7 +252,7 @@ export class SimDisk {
     this.identity = nothingStored.identity;
     this.snapshot = null;
     this.durable.clear();
-    this.handedOver.clear();
+    this.submitted.clear();
   }
 
   /** The contents that would be read after a sudden end, for {@link putBack}. */
@@ -268,7 +268,7 @@ export class SimDisk {
     this.identity = identity;
     this.snapshot = snapshot;
     this.durable.copyFrom(log);
-    this.handedOver.copyFrom(log);
+    this.submitted.copyFrom(log);
   }
 
   private stored(): StoredState {
@@ -278,8 +278,8 @@ export class SimDisk {
 
   private persist(host: SimHost, batch: StorageBatch, done: (error: Error | null) => void): void {
     Object.freeze(batch.appended);
-    this.handedOver.apply(batch, this.committed());
-    this.onHandedOver(batch, this.handedOver.entries);
+    this.submitted.apply(batch, this.committed());
+    this.onSubmitted(batch, this.submitted.entries);
     this.begin({ host, batch, done });
   }
 
@@ -328,7 +328,7 @@ export class SimDisk {
   private forgetWrites(): void {
     this.writes = [];
     this.isWriting = false;
-    this.handedOver.copyFrom(this.durable);
+    this.submitted.copyFrom(this.durable);
   }
 
   private whenIdle(action: (error: Error | null) => void): void {

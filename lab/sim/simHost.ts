@@ -55,7 +55,7 @@ export class SimHost {
   private backlog: (() => void)[] = [];
   private paused = false;
   private killed = false;
-  private readonly mourners = new Set<() => void>();
+  private readonly killListeners = new Set<() => void>();
 
   /** @param rate its milliseconds per millisecond of true time */
   constructor(
@@ -112,13 +112,13 @@ export class SimHost {
   kill(): void {
     this.killed = true;
     this.backlog = [];
-    for (const mourn of this.mourners) mourn();
-    this.mourners.clear();
+    for (const listener of this.killListeners) listener();
+    this.killListeners.clear();
   }
 
   /** Calls back when the process is killed; the returned function cancels it. */
-  onKill(mourn: () => void): () => void {
-    this.mourners.add(mourn);
-    return () => this.mourners.delete(mourn);
+  onKill(listener: () => void): () => void {
+    this.killListeners.add(listener);
+    return () => this.killListeners.delete(listener);
   }
 }

@@ -1,4 +1,4 @@
-import type { AtPlace, ServedCalls, SimNetwork, Way } from './simNetwork.js';
+import type { AtPlace, ServedCalls, SimNetwork, Route } from './simNetwork.js';
 import { ServiceError } from '../../src/protocol/errors.js';
 import type { LeaderCalls } from '../../src/node/leaderRouter.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
@@ -46,7 +46,7 @@ export class SimLeaderCalls implements LeaderCalls<CommandResult> {
     const isDoubled = this.network.doubles(this.random);
     const call = new Call<T>(
       leader,
-      this.network.wayTo(leader, this.server),
+      this.network.routeTo(leader, this.server),
       bytes,
       this.host,
       this.network,
@@ -74,7 +74,7 @@ class Call<T> {
 
   constructor(
     private readonly leader: NodeId,
-    private readonly way: Way,
+    private readonly route: Route,
     private readonly bytes: number,
     private readonly host: SimHost,
     private readonly network: SimNetwork,
@@ -89,9 +89,9 @@ class Call<T> {
   /** Sends one copy. */
   send(serve: (calls: ServedCalls) => PendingCall<T>, answer: (answer: Answer<T>) => void): void {
     const give = (value: Answer<T>): void => {
-      this.pass({ from: this.way.to, to: this.way.from }, 0, () => answer(value), answer);
+      this.pass({ from: this.route.to, to: this.route.from }, 0, () => answer(value), answer);
     };
-    this.pass(this.way, this.bytes, () => this.arrive(serve, give), answer);
+    this.pass(this.route, this.bytes, () => this.arrive(serve, give), answer);
   }
 
   end(answer: Answer<T>): void {
@@ -107,22 +107,22 @@ class Call<T> {
   cancel(): void {
     if (this.isOver) return;
     this.isOver = true;
-    this.network.pass(this.way.from, this.way.to, this.random, 0, () => {
+    this.network.pass(this.route.from, this.route.to, this.random, 0, () => {
       for (const { cancel } of this.served) cancel();
     });
   }
 
   private arrive(serve: (calls: ServedCalls) => PendingCall<T>, give: (answer: Answer<T>) => void): void {
-    const endpoint = this.network.endpoint(this.way.to);
+    const endpoint = this.network.endpoint(this.route.to);
     if (endpoint === undefined) {
       give({
         error: new ServiceError('noLeader', `server ${this.leader} does not answer: connection refused`),
       });
       return;
     }
-    const forget = endpoint.host.onKill(() => give(lostAnswer(this.leader)));
+    const unsubscribe = endpoint.host.onKill(() => give(lostAnswer(this.leader)));
     const end = (answer: Answer<T>): void => {
-      forget();
+      unsubscribe();
       give(answer);
     };
     const fail = (error: unknown): void => {
@@ -141,7 +141,7 @@ class Call<T> {
   }
 
   private pass(
-    { from, to }: Way,
+    { from, to }: Route,
     bytes: number,
     arrive: () => void,
     answer: (answer: Answer<T>) => void,

@@ -112,7 +112,7 @@ const LATE_MS = 10_000;
 export class Exchange {
   private state: 'open' | 'late' | 'ended' = 'open';
   private cancelTimeout: () => void = () => undefined;
-  private breakOff: () => void = () => undefined;
+  private abort: () => void = () => undefined;
 
   constructor(
     private readonly host: SimHost,
@@ -123,11 +123,11 @@ export class Exchange {
 
   start(carry: (answer: (outcome: SendOutcome) => void) => () => void): () => void {
     this.cancelTimeout = this.host.after(this.limits.timeoutMs, () => this.giveUpWaiting());
-    this.breakOff = carry((outcome) => this.host.perform(() => this.end(outcome)));
+    this.abort = carry((outcome) => this.host.perform(() => this.end(outcome)));
     return () => {
       this.state = 'ended';
       this.cancelTimeout();
-      this.breakOff();
+      this.abort();
     };
   }
 
@@ -137,7 +137,7 @@ export class Exchange {
       this.cancelTimeout = this.host.after(LATE_MS, () => (this.state = 'ended'));
     } else {
       this.state = 'ended';
-      this.breakOff();
+      this.abort();
     }
     this.done({ failure: 'no answer in time' });
   }

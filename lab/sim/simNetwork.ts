@@ -54,7 +54,7 @@ export interface AtPlace {
 }
 
 /** From place to place. */
-export type Way = Readonly<Record<'from' | 'to', number>>;
+export type Route = Readonly<Record<'from' | 'to', number>>;
 
 /** One end of the network: a process, and what answers in it. */
 interface Endpoint {
@@ -81,7 +81,7 @@ interface NetworkObserver {
 }
 
 /** The detection of closed connections has its own random stream. */
-const EVIDENCE_FORK = 1;
+const PROBES_FORK = 1;
 
 /** More places than any cluster has. */
 const PLACES_MAX = 64;
@@ -98,10 +98,10 @@ export class SimNetwork {
   private readonly endpoints = new Map<number, Endpoint>();
   private readonly links = new Map<number, SimLink>();
   /** The pairs of servers that are misrouted, and the place that the sender reaches instead. */
-  private readonly misled = new Map<number, number>();
+  private readonly misrouted = new Map<number, number>();
   /** The servers that got another address, in order, each with the place to which its old address leads. */
   private readonly moves: { readonly id: NodeId; readonly left: number }[] = [];
-  private readonly evidence: Prng;
+  private readonly probeRandom: Prng;
   private readonly holds = new Set<SimLink>();
   private kept: HeldMessage[] = [];
 
@@ -111,7 +111,7 @@ export class SimNetwork {
     private behaviour: NetworkBehaviour,
     private readonly observer: NetworkObserver,
   ) {
-    this.evidence = random.fork(EVIDENCE_FORK);
+    this.probeRandom = random.fork(PROBES_FORK);
   }
 
   /** The current behaviour of the network. */
@@ -126,9 +126,9 @@ export class SimNetwork {
   }
 
   /** Routes messages from `from` to server `to` to this place, as a stale address would. */
-  mislead(from: NodeId, to: NodeId, place: number): void {
-    if (place === to) this.misled.delete(keyOf(from, to));
-    else this.misled.set(keyOf(from, to), place);
+  misroute(from: NodeId, to: NodeId, place: number): void {
+    if (place === to) this.misrouted.delete(keyOf(from, to));
+    else this.misrouted.set(keyOf(from, to), place);
     this.observer.linksChanged();
   }
 
@@ -152,8 +152,8 @@ export class SimNetwork {
   }
 
   /** The route from a process to the process that it reaches under this server id. */
-  wayTo(to: NodeId, { place: from }: AtPlace): Way {
-    return { from, to: this.misled.get(keyOf(from, to)) ?? this.oldPlaceOf(to, from) ?? to };
+  routeTo(to: NodeId, { place: from }: AtPlace): Route {
+    return { from, to: this.misrouted.get(keyOf(from, to)) ?? this.oldPlaceOf(to, from) ?? to };
   }
 
   setBehaviour(behaviour: NetworkBehaviour): void {
@@ -184,7 +184,7 @@ export class SimNetwork {
 
   /** Undoes the cuts and slowness of all links. */
   heal(): void {
-    this.misled.clear();
+    this.misrouted.clear();
     for (const link of this.links.values()) link.heal();
     this.observer.linksChanged();
   }
@@ -211,7 +211,7 @@ export class SimNetwork {
   }
 
   isCut(from: NodeId, to: NodeId): boolean {
-    return this.misled.has(keyOf(from, to)) || this.link(from, to).isCut;
+    return this.misrouted.has(keyOf(from, to)) || this.link(from, to).isCut;
   }
 
   /** An answer goes back to the process that asked, even if its sender would look for that server elsewhere. */
@@ -254,7 +254,7 @@ export class SimNetwork {
     const latencyMs = latencyMinMs + (mostMs - latencyMinMs) * random.next() + link.extraMs;
     const sender = this.endpoints.get(from)?.host;
     let isUploaded = false;
-    const breakOff = link.upload(bytes, () => {
+    const abort = link.upload(bytes, () => {
       isUploaded = true;
       // An upload that takes no time cannot be interrupted.
       if (link.isCut || sender?.isAlive === false) lost();
@@ -265,7 +265,7 @@ export class SimNetwork {
     });
     return () => {
       if (isUploaded) return;
-      breakOff();
+      abort();
       lost();
     };
   }
@@ -288,7 +288,7 @@ export class SimNetwork {
         };
         const limits = { timeoutMs, mayBeLate: mayBeLate(request, bytes) };
         return new Exchange(host, measured, late, limits).start((deliver) =>
-          this.carry(request, bytes, this.wayTo(request.to, server), deliver),
+          this.carry(request, bytes, this.routeTo(request.to, server), deliver),
         );
       },
       disconnect: () => this.closeConnections(server),
@@ -305,15 +305,15 @@ export class SimNetwork {
     if (this.behaviour.hidesEnds === true || place !== id) return;
     for (const other of this.endpoints.keys()) {
       if (other === id) continue;
-      const ask = (): unknown => this.pass(other, id, this.evidence, 0, () => this.answerEvidence(id, other));
-      this.pass(id, other, this.evidence, 0, () => this.endpoints.get(other)?.host.perform(ask));
+      const ask = (): unknown => this.pass(other, id, this.probeRandom, 0, () => this.answerProbe(id, other));
+      this.pass(id, other, this.probeRandom, 0, () => this.endpoints.get(other)?.host.perform(ask));
     }
   }
 
-  private answerEvidence(id: NodeId, asker: NodeId): void {
+  private answerProbe(id: NodeId, asker: NodeId): void {
     const asked = this.endpoints.get(id);
     if (asked?.node.isCrashed === false) return;
-    this.pass(id, asker, this.evidence, 0, () => {
+    this.pass(id, asker, this.probeRandom, 0, () => {
       const endpoint = this.endpoints.get(asker);
       endpoint?.host.perform(() => endpoint.node.leaderLost(id));
     });
@@ -333,20 +333,20 @@ export class SimNetwork {
   private carry(
     request: RequestMessage,
     bytes: number,
-    way: Way,
+    route: Route,
     answer: (outcome: SendOutcome) => void,
   ): () => void {
     freezeMessage(request);
-    this.observer.sent(request, way.from);
-    const breakOff = this.transfer(request, null, bytes, () => this.arrive(request, way, answer), way);
+    this.observer.sent(request, route.from);
+    const abort = this.transfer(request, null, bytes, () => this.arrive(request, route, answer), route);
     if (this.doubles(this.random)) {
-      this.transfer(request, null, bytes, () => this.arrive(request, way, () => undefined), way);
+      this.transfer(request, null, bytes, () => this.arrive(request, route, () => undefined), route);
     }
-    return breakOff;
+    return abort;
   }
 
-  private arrive(request: RequestMessage, way: Way, answer: (outcome: SendOutcome) => void): void {
-    const endpoint = this.endpoints.get(way.to);
+  private arrive(request: RequestMessage, route: Route, answer: (outcome: SendOutcome) => void): void {
+    const endpoint = this.endpoints.get(route.to);
     if (endpoint === undefined) {
       answer({ failure: 'connection refused' });
       return;
@@ -356,11 +356,11 @@ export class SimNetwork {
       try {
         // A response returns to the process that sent the request, even if another process has its address by now.
         endpoint.handler.receive(request, (response) =>
-          this.reply(request, response, { from: endpoint.server.place, to: way.from }, answer),
+          this.reply(request, response, { from: endpoint.server.place, to: route.from }, answer),
         );
       } catch (error) {
         if (!(error instanceof ServiceError)) throw error;
-        this.fail({ from: way.to, to: way.from }, error.message, answer);
+        this.fail({ from: route.to, to: route.from }, error.message, answer);
       }
     });
   }
@@ -368,19 +368,19 @@ export class SimNetwork {
   private reply(
     request: RequestMessage,
     response: ResponseMessage | null,
-    way: Way,
+    route: Route,
     answer: (outcome: SendOutcome) => void,
   ): void {
     if (response === null) {
-      this.fail(way, 'no answer', answer);
+      this.fail(route, 'no answer', answer);
       return;
     }
     freezeMessage(response);
-    this.observer.sent(response, way.from);
-    this.transfer(request, response, messageBytes(response), () => answer({ response }), way);
+    this.observer.sent(response, route.from);
+    this.transfer(request, response, messageBytes(response), () => answer({ response }), route);
   }
 
-  private fail({ from, to }: Way, failure: string, answer: (outcome: SendOutcome) => void): void {
+  private fail({ from, to }: Route, failure: string, answer: (outcome: SendOutcome) => void): void {
     this.pass(from, to, this.random, 0, () => answer({ failure }));
   }
 
@@ -394,15 +394,15 @@ export class SimNetwork {
     response: ResponseMessage | null,
     bytes: number,
     arrive: () => void,
-    { from, to }: Way,
+    { from, to }: Route,
   ): () => void {
     const message = response ?? request;
     const lost = (): void => this.observer.lost(message);
     const travels = (arrivesMs: number): void => this.observer.travels?.(message, arrivesMs);
     const send = (): (() => void) => {
-      const breakOff = this.pass(from, to, this.random, bytes, arrive, lost, travels);
-      if (breakOff === undefined) lost();
-      return breakOff ?? (() => undefined);
+      const abort = this.pass(from, to, this.random, bytes, arrive, lost, travels);
+      if (abort === undefined) lost();
+      return abort ?? (() => undefined);
     };
     if (!this.holds.has(this.link(from, to))) return send();
     this.kept.push({ request, response, send });

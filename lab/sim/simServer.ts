@@ -13,7 +13,13 @@ import type { CommandResult } from '../../src/protocol/command.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
-import { needsNewerProgram, newerProgram, olderProgram, plainProgram, type Program } from './programs.js';
+import {
+  needsCurrentVersion,
+  currentVersion,
+  previousVersion,
+  versionWithoutLevels,
+  type ServerVersion,
+} from './versions.js';
 import type { WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
@@ -155,7 +161,7 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   /** Whether it has a process, and the cluster file has changed since that started. */
-  get hasOldList(): boolean {
+  get hasOldPeerList(): boolean {
     return (this.network.endpoint(this.place)?.knownMoves ?? Infinity) < this.network.moveCount;
   }
 
@@ -171,7 +177,7 @@ export class SimServer implements WatchedServer, AtPlace {
   get isLost(): boolean {
     if (this.lost === undefined || this.withDirectory !== undefined) return false;
     const { index, term } = this.lost;
-    if (index > 0 && this.hasDirectory && this.disk.durableStanding !== 'voter') return true;
+    if (index > 0 && this.hasDirectory && this.disk.durableMemberStatus !== 'voter') return true;
     if (index > 0 && this.durableLog[index - 1]?.term !== term) return true;
     this.lost = undefined;
     return false;
@@ -179,13 +185,13 @@ export class SimServer implements WatchedServer, AtPlace {
 
   /** Whether its disk belonged to no cluster when its process started, and has not become that of a voter yet. */
   get isNewcomer(): boolean {
-    return this.startedNew && this.hasDirectory && this.disk.durableStanding !== 'voter';
+    return this.startedNew && this.hasDirectory && this.disk.durableMemberStatus !== 'voter';
   }
 
   /** Whether a majority may need it: it takes part, and has forgotten nothing. */
   get isMember(): boolean {
     if (this.withDirectory !== undefined) return false;
-    return this.isAlive && !this.isLost && !(this.isNewcomer && this.disk.durableStanding === 'learner');
+    return this.isAlive && !this.isLost && !(this.isNewcomer && this.disk.durableMemberStatus === 'learner');
   }
 
   /**
@@ -207,7 +213,7 @@ export class SimServer implements WatchedServer, AtPlace {
     this.lost = committed;
   }
 
-  /** Its process lives on, but is found elsewhere from now on. */
+  /** The process keeps running, but at another place from now on. */
   moveTo(place: number): void {
     const endpoint = this.network.endpoint(this.place);
     this.network.connect(this.place, undefined);
@@ -233,12 +239,12 @@ export class SimServer implements WatchedServer, AtPlace {
     const pieces = random.fork(PIECE_FORK);
     const ids = random.fork(IDS_FORK + this.starts);
     this.starts += 1;
-    const program = this.programOn(host);
-    const { state } = program;
+    const version = this.versionOn(host);
+    const { state } = version;
     const knownMoves = this.network.moveCount;
     // The router comes after the node whose changes it follows.
     let follow = (): void => undefined;
-    const node = program.node({
+    const node = version.node({
       raft: {
         ...settings.raft,
         // As in production: a server that starts on an empty disk may have forgotten a vote.
@@ -282,7 +288,7 @@ export class SimServer implements WatchedServer, AtPlace {
     });
     this.events.started(this.place);
     this.isBlank = false;
-    this.startedNew = this.disk.durableStanding !== 'voter';
+    this.startedNew = this.disk.durableMemberStatus !== 'voter';
     node.start();
   }
 
@@ -298,11 +304,11 @@ export class SimServer implements WatchedServer, AtPlace {
     this.events.changed();
   }
 
-  private programOn(host: SimHost): Program {
+  private versionOn(host: SimHost): ServerVersion {
     const { sessionsMax, levelAfterMs } = this.settings;
-    if (levelAfterMs === undefined) return plainProgram(sessionsMax);
-    this.isOlder &&= !needsNewerProgram(this.durableLog);
-    return this.isOlder ? olderProgram(sessionsMax) : newerProgram(sessionsMax, host, levelAfterMs);
+    if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
+    this.isOlder &&= !needsCurrentVersion(this.durableLog);
+    return this.isOlder ? previousVersion(sessionsMax) : currentVersion(sessionsMax, host, levelAfterMs);
   }
 
   private get hasDirectory(): boolean {

@@ -30,7 +30,7 @@ export class Summary {
     livenessCounts,
     operations,
     traceEvents,
-    judgement,
+    historyResult,
   }: RunResult): void {
     this.runs += 1;
     this.simulatedMs += simulatedMs;
@@ -40,7 +40,7 @@ export class Summary {
     this.installed += counts.installed;
     this.events += traceEvents;
     this.operations += operations.length;
-    if (judgement === 'searched') this.searched += 1;
+    if (historyResult === 'searched') this.searched += 1;
     this.clients.repeats += clientCounts.repeats;
     this.clients.repeatedAndDone += clientCounts.repeatedAndDone;
     this.clients.routed += clientCounts.routed;

@@ -72,7 +72,7 @@ export function formatLines(): string[] {
     constantIn('src/protocol/pageLinks.ts', 'PREFIX'),
     constantIn('lab/playground/permalink.ts', 'MOMENT_PREFIX'),
     constantIn('lab/sim/runLink.ts', 'RUN_PREFIX'),
-    constantIn('lab/explore/storyLink.ts', 'STORY_PREFIX'),
+    constantIn('lab/explore/traceLink.ts', 'TRACE_PREFIX'),
   ];
   return [
     `history.jsonl of chaos begins with ${encodeHistory([]).trim()}`,

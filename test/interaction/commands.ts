@@ -134,7 +134,7 @@ const table: Readonly<Record<string, Command | undefined>> = {
   /** complete I [N]: N writes of I, else all, become durable. */
   complete: (world, [id, count]) => {
     const { disk } = world.server(id);
-    disk.complete(count === undefined ? disk.writesUnderWay : Number(count));
+    disk.complete(count === undefined ? disk.writesInFlight : Number(count));
   },
   /** busy I: pieces of long work of I (taking, loading a snapshot) wait; work I N: N of them are done; free I: all go on. */
   busy: (world, [id]) => world.server(id).stall(),

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { exploreCommand, readFlags } from '../../lab/explore/flags.js';
-import { playStory, storyScript } from '../../lab/explore/story.js';
+import { replayTrace, traceScript } from '../../lab/explore/trace.js';
 import { parseScript } from './script.js';
 
 // Ways that the explorer has found, written by `npm run explore -- ... --script TITLE`. Their commands are its moves,
@@ -19,10 +19,10 @@ describe('scripts of the explorer', () => {
     it(`${name}: ${title}`, () => {
       const [first = '', ...moves] = parseScript(text).flatMap(({ commands }) => commands);
       const { model } = readFlags(exploreCommand().exitOverride(), first.split(' ').slice(1));
-      const played = playStory(model, moves.slice(0, -1), true);
+      const played = replayTrace(model, moves.slice(0, -1), true);
       if (played.broken !== undefined) throw played.broken;
-      if (process.env['UPDATE_SCRIPTS'] === '1') writeFileSync(path, storyScript(title, played));
-      else expect(storyScript(title, played)).to.equal(text);
+      if (process.env['UPDATE_SCRIPTS'] === '1') writeFileSync(path, traceScript(title, played));
+      else expect(traceScript(title, played)).to.equal(text);
     });
   }
 

@@ -194,7 +194,7 @@ describe('node', () => {
       bench.storage.disk.hold();
       bench.receive(append(2));
       bench.receive(append(2));
-      expect(bench.storage.disk.writesUnderWay).to.equal(1);
+      expect(bench.storage.disk.writesInFlight).to.equal(1);
       expect(bench.replies).to.deep.equal([]);
       bench.storage.disk.complete();
       expect(bench.replies).to.have.length(2);
@@ -371,7 +371,7 @@ describe('node: crash and restore', () => {
     bench.storage.load = (done) => done(null, { ...nothingStored, hardState: { term: 1, votedFor: 1 } });
     bench.node.restore();
     bench.receive({ type: 'requestVote', from: 2 });
-    expect(bench.storage.disk.writesUnderWay).to.equal(1);
+    expect(bench.storage.disk.writesInFlight).to.equal(1);
     expect(bench.replies[1]).to.include({ granted: false, term: 1 });
   });
 

@@ -51,7 +51,7 @@ describe('a restored server', () => {
     // The disk is read once what is being written has ended.
     let isAnswered = false;
     node.restore(() => (isAnswered = true));
-    expect([node.status.lifecycle, disk.writesUnderWay, isAnswered]).to.deep.equal(['restoring', 1, false]);
+    expect([node.status.lifecycle, disk.writesInFlight, isAnswered]).to.deep.equal(['restoring', 1, false]);
     node.crash();
     expect(isAnswered, 'whoever asked for the restore waits no longer').to.equal(true);
     disk.free();

@@ -117,7 +117,7 @@ describe('a node’s own snapshots', () => {
     process.append(1, 4);
     process.storage.disk.hold();
     process.turns.workAll();
-    expect([process.named, process.storage.disk.writesUnderWay]).to.deep.equal([[], 1]);
+    expect([process.named, process.storage.disk.writesInFlight]).to.deep.equal([[], 1]);
     process.storage.disk.complete(Infinity);
     expect(process.named).to.deep.equal([4]);
   });

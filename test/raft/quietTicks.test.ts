@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { RaftCore } from '../../src/raft/core.js';
 import { NOTHING } from '../../src/raft/output.js';
-import { usualConditions, withConditions } from '../../lab/sim/conditions.js';
-import { drawPlan } from '../../lab/sim/drawPlan.js';
-import { judgeHistory } from '../../lab/sim/judge.js';
+import { defaultConditions, withConditions } from '../../lab/sim/conditions.js';
+import { generatePlan } from '../../lab/sim/generatePlan.js';
+import { checkClientHistory } from '../../lab/sim/historyCheck.js';
 import { Prng } from '../../lab/sim/prng.js';
 import { runPlan } from '../../lab/sim/run.js';
 
@@ -29,8 +29,8 @@ describe('the ticks that a core calls quiet', () => {
       return output;
     };
     for (const seed of SEEDS) {
-      const plan = withConditions(drawPlan(seed), usualConditions, new Prng(seed));
-      const { violation } = await runPlan(plan, { judge: judgeHistory });
+      const plan = withConditions(generatePlan(seed), defaultConditions, new Prng(seed));
+      const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
       expect(violation?.message ?? '').to.equal('');
     }
     expect(quiet).to.be.greaterThan(10_000);

@@ -58,7 +58,7 @@ export class LooseCores {
     this.sites = Array.from({ length: size }, (_, id) => new Site(id, this.coreOf(id, size, nothingStored)));
     this.safety = new Safety(this.sites);
     for (const { id, storage } of this.sites)
-      storage.disk.onHandedOver = (batch) => this.safety.handedOver(id, batch);
+      storage.disk.onSubmitted = (batch) => this.safety.batchSubmitted(id, batch);
   }
 
   /** One thing happens somewhere. */
@@ -158,7 +158,7 @@ export class LooseCores {
 
   /** A driver keeps such messages for the newest write; here they are simply lost while one is in progress. */
   private sendWhenWritten(site: Site, messages: readonly Message[]): void {
-    if (site.storage.disk.writesUnderWay === 0) this.send(messages);
+    if (site.storage.disk.writesInFlight === 0) this.send(messages);
   }
 
   private send(messages: readonly Message[]): void {

@@ -2,7 +2,7 @@ import type { ReplyAfter } from '../../src/raft/output.js';
 import type { SnapshotPolicy } from '../../src/node/snapshots.js';
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import { isRequest, type Entry, type NodeId, type RequestMessage } from '../../src/raft/types.js';
-import { noSnapshots, SESSIONS_PLENTY } from '../../lab/sim/drawPlan.js';
+import { noSnapshots, SESSIONS_PLENTY } from '../../lab/sim/generatePlan.js';
 import type { Plan } from '../../lab/sim/plan.js';
 import { SimCluster } from '../../lab/sim/simCluster.js';
 import type { SimNetwork } from '../../lab/sim/simNetwork.js';

@@ -109,7 +109,7 @@ export class Soak {
 
   private completeWrites(chance: number): void {
     for (const { disk } of this.cluster.servers)
-      while (disk.writesUnderWay > 0 && this.prng.chance(chance)) disk.complete();
+      while (disk.writesInFlight > 0 && this.prng.chance(chance)) disk.complete();
   }
 
   /** A read returns nothing older than what was acknowledged before it began. */

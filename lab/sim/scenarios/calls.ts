@@ -61,15 +61,15 @@ export class Calls {
   }
 
   /** Reads from one server, or through it. */
-  read(server: SimServer, request: Read, way: ClientRoute): ScenarioCall {
+  read(server: SimServer, request: Read, route: ClientRoute): ScenarioCall {
     return this.call(server, request, '', ({ node, router, state }, succeed, fail) => {
-      const promise = way === 'routed' ? router.read(ROUTED_MS).promise : node.read().promise;
+      const promise = route === 'routed' ? router.read(ROUTED_MS).promise : node.read().promise;
       promise.then(() => succeed(answerTo(request, state)), fail);
     });
   }
 
   /** Opens a session at one server, or through it. It changes no file and no key, and is not part of the history. */
-  openSession({ process }: SimServer, way: ClientRoute): OpenSessionCall {
+  openSession({ process }: SimServer, route: ClientRoute): OpenSessionCall {
     const opening: OpenSessionCall = { sessionId: null };
     const fail = (error: unknown): void => {
       if (!(error instanceof ServiceError)) throw error;
@@ -78,7 +78,7 @@ export class Calls {
       const { node, router } = process;
       try {
         const result =
-          way === 'routed'
+          route === 'routed'
             ? router.propose(encodeOpenSession(), ROUTED_MS).promise.then((routed) => routed.result)
             : node.propose(encodeOpenSession()).promise;
         result.then((opened) => (opening.sessionId = sessionIn(opened) ?? null), fail);
@@ -194,7 +194,7 @@ export class SentWrite {
   }
 
   /** Sends the write. The first conclusive result that reaches the client ends the operation. */
-  send(server: SimServer, way: ClientRoute, isHeard: boolean): WriteAttempt {
+  send(server: SimServer, route: ClientRoute, isHeard: boolean): WriteAttempt {
     const sent: WriteAttempt = { server: server.id, answer: null, repeated: false, hangUp: () => undefined };
     const end = (answer: Answer): void => {
       if (sent.answer !== null) return;
@@ -214,7 +214,7 @@ export class SentWrite {
         end(error);
       };
       try {
-        const { promise, cancel } = this.begin(process, way);
+        const { promise, cancel } = this.begin(process, route);
         sent.hangUp = cancel;
         promise.then(({ result, repeated }) => {
           this.record.answered(server.id, arrivedMs);
@@ -235,9 +235,9 @@ export class SentWrite {
 
   private begin(
     { node, router }: SimProcess,
-    way: ClientRoute,
+    route: ClientRoute,
   ): PendingCall<{ readonly result: CommandResult; readonly repeated: boolean }> {
-    if (way === 'routed') return router.propose(this.command, ROUTED_MS);
+    if (route === 'routed') return router.propose(this.command, ROUTED_MS);
     const { promise, cancel } = node.propose(this.command);
     return { promise: promise.then((result) => ({ result, repeated: false })), cancel };
   }

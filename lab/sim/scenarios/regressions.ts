@@ -2,7 +2,7 @@ import type { NodeId, RequestMessage } from '../../../src/raft/types.js';
 import type { Prng } from '../prng.js';
 import type { Scenario } from './scenario.js';
 import { succeeded, type ScenarioCall } from './calls.js';
-import type { ScenarioWorld } from './stage.js';
+import type { ScenarioWorld } from './world.js';
 
 /** Whether a read shows the update of a call. */
 function shows({ outcome }: ScenarioCall, { command }: ScenarioCall): boolean {
@@ -32,15 +32,15 @@ function forged(random: Prng, term: number, from: NodeId, to: NodeId): RequestMe
 }
 
 /** Forged terms hit the servers between commands; the cluster must keep working. */
-async function forgeTerms(stage: ScenarioWorld, terms: readonly number[]): Promise<void> {
-  await stage.commit(stage.ids.length);
+async function forgeTerms(world: ScenarioWorld, terms: readonly number[]): Promise<void> {
+  await world.commit(world.ids.length);
   for (const term of terms) {
-    for (let count = stage.random.between(1, 10); count > 0; count -= 1) {
-      const [from = 0, to = 0] = stage.some(2);
-      stage.forge(forged(stage.random, term, from, to));
-      await stage.advanceBetween(0, 300);
+    for (let count = world.random.between(1, 10); count > 0; count -= 1) {
+      const [from = 0, to = 0] = world.some(2);
+      world.forge(forged(world.random, term, from, to));
+      await world.advanceBetween(0, 300);
     }
-    await stage.commit(stage.ids.length);
+    await world.commit(world.ids.length);
   }
 }
 
@@ -50,18 +50,18 @@ export const regressions: readonly Scenario[] = [
     name: 'regression: a deposed leader reads locally',
     shows: 'a leader that was replaced without knowing answers no read from its own state (etcd #741)',
     setup: { servers: [3, 5] },
-    async play(stage) {
-      await stage.commit(stage.ids.length);
-      const old = await stage.leader();
-      stage.cut(old);
-      const early = stage.read(old);
-      const fresh = await stage.commit();
-      const late = stage.read(old);
-      await stage.advanceBetween(100, 3_000);
-      stage.expect(early.outcome === null && late.outcome === null, 'a deposed leader answers no read');
-      stage.rejoin(old);
-      await stage.answers([early, late]);
-      stage.expect(!succeeded(late) || shows(late, fresh), 'no read is stale');
+    async play(world) {
+      await world.commit(world.ids.length);
+      const old = await world.leader();
+      world.cut(old);
+      const early = world.read(old);
+      const fresh = await world.commit();
+      const late = world.read(old);
+      await world.advanceBetween(100, 3_000);
+      world.expect(early.outcome === null && late.outcome === null, 'a deposed leader answers no read');
+      world.rejoin(old);
+      await world.answers([early, late]);
+      world.expect(!succeeded(late) || shows(late, fresh), 'no read is stale');
     },
   },
   {
@@ -69,22 +69,22 @@ export const regressions: readonly Scenario[] = [
     shows:
       'a new leader, which does not know yet what is committed, lets reads wait until it does (etcd #7331)',
     setup: { servers: [3, 5] },
-    async play(stage) {
+    async play(world) {
       for (let round = 0; round < 5; round += 1) {
-        const old = await stage.leader();
-        const written = stage.propose(old);
-        await stage.waitFor(() => written.outcome !== null, 10_000, 1);
-        stage.kill(...stage.random.pick([stage.ids, [old]]));
-        stage.start(...stage.othersThan(old));
-        await stage.waitFor(() => stage.presentLeader() !== undefined, 10_000, 1);
-        const leader = await stage.leader();
-        if (stage.random.chance(0.5)) stage.cut(leader);
-        const read = stage.read(leader);
-        await stage.advanceBetween(0, 100);
-        stage.rejoin(leader);
-        stage.start(old);
-        await stage.answers([read]);
-        stage.expect(
+        const old = await world.leader();
+        const written = world.propose(old);
+        await world.waitFor(() => written.outcome !== null, 10_000, 1);
+        world.kill(...world.random.pick([world.ids, [old]]));
+        world.start(...world.othersThan(old));
+        await world.waitFor(() => world.presentLeader() !== undefined, 10_000, 1);
+        const leader = await world.leader();
+        if (world.random.chance(0.5)) world.cut(leader);
+        const read = world.read(leader);
+        await world.advanceBetween(0, 100);
+        world.rejoin(leader);
+        world.start(old);
+        await world.answers([read]);
+        world.expect(
           !succeeded(read) || !succeeded(written) || shows(read, written),
           'a read shows what was acknowledged before',
         );
@@ -96,21 +96,21 @@ export const regressions: readonly Scenario[] = [
     shows:
       'a leader that was replaced while it was paused answers no read from its stale state (etcd #20418)',
     setup: { servers: [3, 5] },
-    async play(stage) {
+    async play(world) {
       for (let round = 0; round < 5; round += 1) {
-        await stage.commit(stage.ids.length);
-        const old = await stage.leader();
-        const reads = [stage.read(old)];
-        await stage.advanceBetween(0, 30);
-        stage.pause(old);
-        reads.push(stage.read(old));
-        const fresh = await stage.commit(stage.ids.length - 1);
-        const afterwards = stage.read(old);
-        stage.resume(old);
-        const last = stage.read(old);
-        await stage.answers([...reads, afterwards, last]);
+        await world.commit(world.ids.length);
+        const old = await world.leader();
+        const reads = [world.read(old)];
+        await world.advanceBetween(0, 30);
+        world.pause(old);
+        reads.push(world.read(old));
+        const fresh = await world.commit(world.ids.length - 1);
+        const afterwards = world.read(old);
+        world.resume(old);
+        const last = world.read(old);
+        await world.answers([...reads, afterwards, last]);
         for (const read of [afterwards, last]) {
-          stage.expect(!succeeded(read) || shows(read, fresh), 'no read is stale');
+          world.expect(!succeeded(read) || shows(read, fresh), 'no read is stale');
         }
       }
     },
@@ -119,25 +119,25 @@ export const regressions: readonly Scenario[] = [
     name: 'regression: servers that take turns',
     shows: 'a leader and a follower that never run at the same time are a majority: messages wait for them',
     setup: { servers: [3] },
-    async play(stage) {
-      await stage.commit(stage.ids.length);
-      const leader = await stage.leader();
-      const [first = 0, second = 0] = stage.othersThan(leader);
-      stage.pause(first);
-      stage.pause(second);
-      await stage.advance(1);
-      const read = stage.read(leader);
+    async play(world) {
+      await world.commit(world.ids.length);
+      const leader = await world.leader();
+      const [first = 0, second = 0] = world.othersThan(leader);
+      world.pause(first);
+      world.pause(second);
+      await world.advance(1);
+      const read = world.read(leader);
       for (let turn = 0; turn < 10 && !succeeded(read); turn += 1) {
-        await stage.advance(30);
-        stage.pause(leader);
-        stage.resume(first);
-        await stage.advance(30);
-        stage.pause(first);
-        stage.resume(leader);
+        await world.advance(30);
+        world.pause(leader);
+        world.resume(first);
+        await world.advance(30);
+        world.pause(first);
+        world.resume(leader);
       }
-      stage.expect(succeeded(read), 'the read is answered');
-      stage.resume(first);
-      stage.resume(second);
+      world.expect(succeeded(read), 'the read is answered');
+      world.resume(first);
+      world.resume(second);
     },
   },
   {
@@ -145,18 +145,18 @@ export const regressions: readonly Scenario[] = [
     shows:
       'acknowledged writes survive if all servers are killed right afterwards, on slow disks (etcd #14370)',
     setup: { servers: [1, 3, 5], disk: { writeMinMs: 0, writeMaxMs: 150 } },
-    async play(stage) {
+    async play(world) {
       const acknowledged: ScenarioCall[] = [];
       for (let round = 0; round < 5; round += 1) {
-        const leader = await stage.leader();
-        const calls = Array.from({ length: stage.random.between(1, 20) }, () => stage.propose(leader));
-        await stage.waitFor(() => calls.some(succeeded), 10_000, 1);
-        await stage.advanceBetween(0, 20);
+        const leader = await world.leader();
+        const calls = Array.from({ length: world.random.between(1, 20) }, () => world.propose(leader));
+        await world.waitFor(() => calls.some(succeeded), 10_000, 1);
+        await world.advanceBetween(0, 20);
         acknowledged.push(...calls.filter(succeeded));
-        stage.kill(...stage.ids);
-        stage.start(...stage.ids);
-        const read = await stage.readFromLeader();
-        for (const call of acknowledged) stage.expect(shows(read, call), 'what was acknowledged is there');
+        world.kill(...world.ids);
+        world.start(...world.ids);
+        const read = await world.readFromLeader();
+        for (const call of acknowledged) world.expect(shows(read, call), 'what was acknowledged is there');
       }
     },
   },
@@ -164,20 +164,20 @@ export const regressions: readonly Scenario[] = [
     name: 'regression: forged terms near 2^31',
     shows: 'messages with terms around 2^31 and 2^32 neither stop the cluster nor lose anything',
     setup: { servers: [3, 5] },
-    play: (stage) =>
-      forgeTerms(stage, [2 ** 31 - 1, 2 ** 31, 2 ** 31 + 1, 2 ** 32 - 1, 2 ** 32, 2 ** 32 + 1]),
+    play: (world) =>
+      forgeTerms(world, [2 ** 31 - 1, 2 ** 31, 2 ** 31 + 1, 2 ** 32 - 1, 2 ** 32, 2 ** 32 + 1]),
   },
   {
     name: 'regression: forged terms near 2^53',
     shows: 'messages with a term so high that no later election is possible are ignored',
     setup: { servers: [3, 5] },
-    async play(stage) {
-      await forgeTerms(stage, [2 ** 52, 2 ** 53 - 2, 2 ** 53 - 1, 2 ** 53, Number.MAX_VALUE]);
-      for (const id of stage.ids) {
-        stage.expect(
-          stage.termOf(id) < 2 ** 31,
+    async play(world) {
+      await forgeTerms(world, [2 ** 52, 2 ** 53 - 2, 2 ** 53 - 1, 2 ** 53, Number.MAX_VALUE]);
+      for (const id of world.ids) {
+        world.expect(
+          world.termOf(id) < 2 ** 31,
           'no server adopts an absurdly high term',
-          `${stage.termOf(id)}`,
+          `${world.termOf(id)}`,
         );
       }
     },
@@ -186,26 +186,26 @@ export const regressions: readonly Scenario[] = [
     name: 'regression: a wiped server rejoins',
     shows: 'a server that lost its disk is caught up by the leader, which remains leader',
     setup: { servers: [3, 5], voteDelayTicks: 120 },
-    async play(stage) {
-      for (let count = stage.random.between(1, 50); count > 0; count -= 1) await stage.commit();
-      const last = await stage.commit(stage.ids.length);
-      await stage.advance(1_000);
-      const leader = await stage.leader();
-      const term = stage.termOf(leader);
-      const wiped = stage.random.pick(stage.othersThan(leader));
-      stage.kill(wiped);
-      stage.wipe(wiped);
-      await stage.advanceBetween(0, 5_000);
-      stage.start(wiped);
-      await stage.until(
+    async play(world) {
+      for (let count = world.random.between(1, 50); count > 0; count -= 1) await world.commit();
+      const last = await world.commit(world.ids.length);
+      await world.advance(1_000);
+      const leader = await world.leader();
+      const term = world.termOf(leader);
+      const wiped = world.random.pick(world.othersThan(leader));
+      world.kill(wiped);
+      world.wipe(wiped);
+      await world.advanceBetween(0, 5_000);
+      world.start(wiped);
+      await world.until(
         'the wiped server catches up',
-        () => stage.hasApplied(wiped, stage.indexOf(last)),
+        () => world.hasApplied(wiped, world.indexOf(last)),
         5_000,
       );
-      await stage.commit(stage.ids.length);
-      await stage.advanceBetween(0, 3_000);
-      stage.expect((await stage.leader()) === leader, 'the leader stays');
-      stage.expect(stage.termOf(leader) === term, 'the term stays');
+      await world.commit(world.ids.length);
+      await world.advanceBetween(0, 3_000);
+      world.expect((await world.leader()) === leader, 'the leader stays');
+      world.expect(world.termOf(leader) === term, 'the term stays');
     },
   },
 ];

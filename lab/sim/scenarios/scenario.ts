@@ -1,12 +1,12 @@
 import type { SimOperation } from '../requests.js';
 import type { Condition } from '../conditions.js';
-import { judgeHistory } from '../judge.js';
+import { checkClientHistory } from '../historyCheck.js';
 import { Run } from '../run.js';
 import { SafetyViolation } from '../safety.js';
 import { Trace } from '../trace.js';
 import { VirtualTime } from '../simHost.js';
-import { drawSetup, type Setup } from './setup.js';
-import { ScenarioWorld } from './stage.js';
+import { generateSetup, type Setup } from './setup.js';
+import { ScenarioWorld } from './world.js';
 
 /** A scripted sequence of faults that a cluster must survive, whatever parameters the seed generates. */
 export interface Scenario {
@@ -17,7 +17,7 @@ export interface Scenario {
   readonly setup: Setup;
   /** Under which condition it is played. @default always */
   readonly condition?: Condition;
-  readonly play: (stage: ScenarioWorld) => Promise<void>;
+  readonly play: (world: ScenarioWorld) => Promise<void>;
 }
 
 /** The result of a scenario under one seed. */
@@ -48,14 +48,14 @@ export async function playScenario(
 ): Promise<ScenarioResult> {
   const time = new VirtualTime();
   const trace = new Trace(() => time.nowMs, LAST_EVENTS, onTraceLine);
-  const plan = drawSetup(scenario.setup, seed);
+  const plan = generateSetup(scenario.setup, seed);
   const run = new Run(plan, time, trace);
   let violation: ScenarioResult['violation'] = null;
   try {
-    const stage = new ScenarioWorld(run, time, plan);
-    await scenario.play(stage);
-    await stage.heal();
-    judgeHistory(run.operations, run.cluster.effects.inOrder);
+    const world = new ScenarioWorld(run, time, plan);
+    await scenario.play(world);
+    await world.heal();
+    checkClientHistory(run.operations, run.cluster.effects.inOrder);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;

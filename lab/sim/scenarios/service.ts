@@ -2,57 +2,60 @@ import { restart } from './restarts.js';
 import type { Scenario } from './scenario.js';
 import type { Setup } from './setup.js';
 import { succeeded } from './calls.js';
-import type { ScenarioWorld } from './stage.js';
+import type { ScenarioWorld } from './world.js';
 
 const ROUNDS = 10;
 
 /** The faults of the servers while the clients work. */
-export interface Trouble {
+export interface ServiceFaults {
   readonly partitions: boolean;
   readonly restarts: boolean;
 }
 
 /** Partitions the servers into two or three random groups every second, and stops and restarts all servers. */
-export async function workThrough(stage: ScenarioWorld, { partitions, restarts }: Trouble): Promise<void> {
-  await stage.leader();
-  stage.startClients();
+export async function workThrough(
+  world: ScenarioWorld,
+  { partitions, restarts }: ServiceFaults,
+): Promise<void> {
+  await world.leader();
+  world.startClients();
   for (let round = 0; round < ROUNDS; round += 1) {
     if (partitions) {
-      const shuffled = stage.some(stage.ids.length);
-      const at = stage.random.between(1, stage.ids.length - 1);
-      stage.split(shuffled.slice(0, at), shuffled.slice(at));
+      const shuffled = world.some(world.ids.length);
+      const at = world.random.between(1, world.ids.length - 1);
+      world.split(shuffled.slice(0, at), shuffled.slice(at));
     }
-    await stage.advanceBetween(200, 2_000);
+    await world.advanceBetween(200, 2_000);
     if (restarts) {
-      const down = stage.some(stage.random.between(1, stage.ids.length));
-      if (stage.random.chance(0.5)) restart(stage, ...down);
+      const down = world.some(world.random.between(1, world.ids.length));
+      if (world.random.chance(0.5)) restart(world, ...down);
       else {
-        stage.kill(...down);
-        await stage.advanceBetween(0, 1_000);
-        stage.start(...down);
+        world.kill(...down);
+        await world.advanceBetween(0, 1_000);
+        world.start(...down);
       }
     }
-    if (partitions && stage.random.chance(0.3)) stage.split();
+    if (partitions && world.random.chance(0.3)) world.split();
   }
-  stage.split();
-  const before = stage.clientSuccesses;
-  await stage.until('the clients make progress', () => stage.clientSuccesses > before);
+  world.split();
+  const before = world.clientSuccesses;
+  await world.until('the clients make progress', () => world.clientSuccesses > before);
 }
 
 /** A service scenario: clients whose whole history is checked. */
-function service(title: string, shows: string, setup: Setup, trouble: Trouble): Scenario {
+function service(title: string, shows: string, setup: Setup, faults: ServiceFaults): Scenario {
   return {
     name: `service: ${title}`,
     shows,
     setup,
-    play: (stage) => workThrough(stage, trouble),
+    play: (world) => workThrough(world, faults),
   };
 }
 
-const calm: Trouble = { partitions: false, restarts: false };
-const splitting: Trouble = { partitions: true, restarts: false };
-const restarting: Trouble = { partitions: false, restarts: true };
-const everything: Trouble = { partitions: true, restarts: true };
+const calm: ServiceFaults = { partitions: false, restarts: false };
+const splitting: ServiceFaults = { partitions: true, restarts: false };
+const restarting: ServiceFaults = { partitions: false, restarts: true };
+const everything: ServiceFaults = { partitions: true, restarts: true };
 const many: readonly number[] = [5, 8];
 
 /** The file service: the history of each run is linearizable. */
@@ -74,26 +77,26 @@ export const services: readonly Scenario[] = [
     name: 'service: partition',
     shows: 'calls to the minority wait, and those to the majority do not; after healing all are answered',
     setup: { servers: [5], clients: [3] },
-    async play(stage) {
-      stage.startClients();
-      await stage.commit(5);
-      await stage.advanceBetween(500, 2_000);
-      const leader = await stage.leader();
-      const [companion = leader] = stage.some(1, stage.othersThan(leader));
-      stage.split([leader, companion], stage.othersThan(leader, companion));
-      await stage.advance(50);
-      const blocked = [stage.propose(leader), stage.read(leader)];
-      const call = await stage.commit();
-      stage.expect(succeeded(call), 'the majority makes progress');
-      await stage.advanceBetween(500, 5_000);
-      stage.expect(
+    async play(world) {
+      world.startClients();
+      await world.commit(5);
+      await world.advanceBetween(500, 2_000);
+      const leader = await world.leader();
+      const [companion = leader] = world.some(1, world.othersThan(leader));
+      world.split([leader, companion], world.othersThan(leader, companion));
+      await world.advance(50);
+      const blocked = [world.propose(leader), world.read(leader)];
+      const call = await world.commit();
+      world.expect(succeeded(call), 'the majority makes progress');
+      await world.advanceBetween(500, 5_000);
+      world.expect(
         blocked.every(({ outcome }) => outcome === null),
         'nobody is answered without a majority',
       );
-      stage.split();
-      await stage.answers(blocked);
-      const before = stage.clientSuccesses;
-      await stage.until('the clients make progress', () => stage.clientSuccesses > before);
+      world.split();
+      await world.answers(blocked);
+      const before = world.clientSuccesses;
+      await world.until('the clients make progress', () => world.clientSuccesses > before);
     },
   },
   service(
@@ -152,23 +155,23 @@ export const stateMachine: readonly Scenario[] = [
     name: 'state machine: basic',
     shows: 'submissions, one after another, are answered in order, and all states are equal',
     setup: { servers: [1, 3, 5] },
-    async play(stage) {
+    async play(world) {
       const submitted: string[] = [];
-      for (let count = 0; count < 10; count += 1) submitted.push((await stage.commit()).command);
-      stage.expect(stage.committed.join() === submitted.join(), 'the order is that of the answers');
+      for (let count = 0; count < 10; count += 1) submitted.push((await world.commit()).command);
+      world.expect(world.committed.join() === submitted.join(), 'the order is that of the answers');
     },
   },
   {
     name: 'state machine: fifty concurrent submissions',
     shows: 'all fifty are answered, each with its own result, and each takes effect once',
     setup: { servers: [3, 4, 5] },
-    async play(stage) {
-      const leader = await stage.leader();
-      const calls = Array.from({ length: 50 }, () => stage.propose(leader));
-      await stage.answers(calls);
-      stage.expect(calls.every(succeeded), 'all succeed');
+    async play(world) {
+      const leader = await world.leader();
+      const calls = Array.from({ length: 50 }, () => world.propose(leader));
+      await world.answers(calls);
+      world.expect(calls.every(succeeded), 'all succeed');
       const asked = calls.map(({ command }) => command).sort();
-      stage.expect([...stage.committed].sort().join() === asked.join(), 'each takes effect once');
+      world.expect([...world.committed].sort().join() === asked.join(), 'each takes effect once');
     },
   },
   {
@@ -176,14 +179,14 @@ export const stateMachine: readonly Scenario[] = [
     shows:
       'after the loss of a leader submissions succeed at its successor, and everything before is still there',
     setup: { servers: [3, 5] },
-    async play(stage) {
-      const before = await stage.commit();
-      const leader = await stage.leader();
-      if (stage.random.chance(0.5)) stage.cut(leader);
-      else stage.crash(leader);
-      const after = await stage.commit(stage.ids.length - 1);
-      await stage.readFromLeader();
-      stage.expect(stage.indexOf(before) < stage.indexOf(after), 'earlier commands are kept');
+    async play(world) {
+      const before = await world.commit();
+      const leader = await world.leader();
+      if (world.random.chance(0.5)) world.cut(leader);
+      else world.crash(leader);
+      const after = await world.commit(world.ids.length - 1);
+      await world.readFromLeader();
+      world.expect(world.indexOf(before) < world.indexOf(after), 'earlier commands are kept');
     },
   },
   {
@@ -191,24 +194,24 @@ export const stateMachine: readonly Scenario[] = [
     shows:
       'a hundred submissions to a leader without a majority never succeed, and after healing all are answered',
     setup: { servers: [3, 5, 7] },
-    async play(stage) {
-      await stage.commit(stage.ids.length);
-      const leader = await stage.leader();
-      const few = stage.some(stage.ids.length - stage.majority - 1, stage.othersThan(leader));
-      stage.split([leader, ...few], stage.othersThan(leader, ...few));
-      const calls = Array.from({ length: 100 }, () => stage.propose(leader));
-      await stage.commit();
-      await stage.advanceBetween(1_000, 10_000);
-      stage.expect(
+    async play(world) {
+      await world.commit(world.ids.length);
+      const leader = await world.leader();
+      const few = world.some(world.ids.length - world.majority - 1, world.othersThan(leader));
+      world.split([leader, ...few], world.othersThan(leader, ...few));
+      const calls = Array.from({ length: 100 }, () => world.propose(leader));
+      await world.commit();
+      await world.advanceBetween(1_000, 10_000);
+      world.expect(
         calls.every(({ outcome }) => outcome === null),
         'nobody is answered without a majority',
       );
-      stage.split();
-      await stage.answers(calls);
-      await stage.commit(stage.ids.length);
-      stage.expect(!calls.some(succeeded), 'none succeeds');
-      stage.expect(
-        calls.every((call) => stage.indexOf(call) === 0),
+      world.split();
+      await world.answers(calls);
+      await world.commit(world.ids.length);
+      world.expect(!calls.some(succeeded), 'none succeeds');
+      world.expect(
+        calls.every((call) => world.indexOf(call) === 0),
         'none takes effect',
       );
     },
@@ -217,56 +220,56 @@ export const stateMachine: readonly Scenario[] = [
     name: 'state machine: restart and replay',
     shows: 'an empty state machine is brought back to the same state from the log',
     setup: { servers: [1, 3, 5] },
-    async play(stage) {
-      for (let count = stage.random.between(1, 20); count > 0; count -= 1) await stage.commit();
-      const last = await stage.commit(stage.ids.length);
-      restart(stage, ...stage.ids);
-      await stage.until('all are replayed', () => stage.appliedBy(last) === stage.ids.length);
-      const read = await stage.readFromLeader();
+    async play(world) {
+      for (let count = world.random.between(1, 20); count > 0; count -= 1) await world.commit();
+      const last = await world.commit(world.ids.length);
+      restart(world, ...world.ids);
+      await world.until('all are replayed', () => world.appliedBy(last) === world.ids.length);
+      const read = await world.readFromLeader();
       const files = read.outcome?.kind === 'read' ? read.outcome.files.size : 0;
-      stage.expect(files === stage.committed.length, 'a read shows everything', `${files} files`);
+      world.expect(files === world.committed.length, 'a read shows everything', `${files} files`);
     },
   },
   {
     name: 'state machine: shutdown ends pending submissions',
     shows: 'calls that wait for a server that shuts down, or crashes, end at once with an unknown outcome',
     setup: { servers: [3, 5] },
-    async play(stage) {
-      await stage.commit(stage.ids.length);
-      const leader = await stage.leader();
-      stage.cut(leader);
-      const calls = Array.from({ length: stage.random.between(1, 20) }, () => stage.propose(leader));
-      calls.push(stage.read(leader));
-      await stage.advanceBetween(0, 2_000);
-      if (stage.random.chance(0.5)) stage.stop(leader);
-      else stage.crash(leader);
-      await stage.advance(0);
-      stage.expect(
+    async play(world) {
+      await world.commit(world.ids.length);
+      const leader = await world.leader();
+      world.cut(leader);
+      const calls = Array.from({ length: world.random.between(1, 20) }, () => world.propose(leader));
+      calls.push(world.read(leader));
+      await world.advanceBetween(0, 2_000);
+      if (world.random.chance(0.5)) world.stop(leader);
+      else world.crash(leader);
+      await world.advance(0);
+      world.expect(
         calls.every(({ outcome }) => outcome?.kind === 'unknown'),
         'each is told that the outcome is unknown',
       );
-      const late = stage.propose(leader);
-      stage.expect(late.outcome?.kind === 'failed', 'later calls are refused');
-      restart(stage, leader);
-      stage.rejoin(leader);
-      await stage.commit(stage.ids.length);
+      const late = world.propose(leader);
+      world.expect(late.outcome?.kind === 'failed', 'later calls are refused');
+      restart(world, leader);
+      world.rejoin(leader);
+      await world.commit(world.ids.length);
     },
   },
   {
     name: 'state machine: submissions right after a restart',
     shows: 'submissions to servers that have only just started are refused or carried out, never forgotten',
     setup: { servers: [1, 3, 5] },
-    async play(stage) {
-      await stage.commit(stage.ids.length);
-      restart(stage, ...stage.ids);
-      const calls = stage.ids.map((id) => stage.propose(id));
+    async play(world) {
+      await world.commit(world.ids.length);
+      restart(world, ...world.ids);
+      const calls = world.ids.map((id) => world.propose(id));
       for (let count = 0; count < 10; count += 1) {
-        await stage.advanceBetween(0, 200);
-        calls.push(...stage.ids.map((id) => stage.propose(id)));
+        await world.advanceBetween(0, 200);
+        calls.push(...world.ids.map((id) => world.propose(id)));
       }
-      await stage.answers(calls);
-      await stage.commit(stage.ids.length);
-      for (const call of calls.filter(succeeded)) stage.expect(stage.indexOf(call) > 0, 'a success is kept');
+      await world.answers(calls);
+      await world.commit(world.ids.length);
+      for (const call of calls.filter(succeeded)) world.expect(world.indexOf(call) > 0, 'a success is kept');
     },
   },
 ];

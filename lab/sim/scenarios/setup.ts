@@ -1,4 +1,4 @@
-import { drawDisk, noSnapshots, SESSIONS_PLENTY } from '../drawPlan.js';
+import { generateDisk, noSnapshots, SESSIONS_PLENTY } from '../generatePlan.js';
 import type { ClientPlan, Plan, SnapshotPlan } from '../plan.js';
 import { Prng } from '../prng.js';
 import type { DiskBehaviour } from '../simDisk.js';
@@ -41,7 +41,7 @@ const KEYS = 2;
 const SETUP_FORK = 7;
 
 /** The plan of a scenario under one seed. */
-export function drawSetup(setup: Setup, seed: number): Plan {
+export function generateSetup(setup: Setup, seed: number): Plan {
   const random = new Prng(seed).fork(SETUP_FORK);
   const servers = random.pick(setup.servers);
   const clients = random.pick(setup.clients ?? [0]);
@@ -50,11 +50,11 @@ export function drawSetup(setup: Setup, seed: number): Plan {
     servers,
     chaosMs: 0,
     network: {
-      ...drawNetworkOf(random, setup.network ?? 'reliable'),
+      ...generateNetworkOf(random, setup.network ?? 'reliable'),
       ...(setup.bytesPerSecond === undefined ? {} : { bytesPerSecond: setup.bytesPerSecond }),
     },
     ...(setup.syncMs === undefined ? {} : { syncMs: syncsOf(setup.syncMs, servers) }),
-    disk: setup.disk ?? drawQuickDisk(random),
+    disk: setup.disk ?? generateQuickDisk(random),
     clockSkew: random.pick([0, 0, 0.01]),
     files: random.pick(setup.files ?? [1, 2, 3, 5]),
     waitingCallsMax: 10_000,
@@ -64,7 +64,7 @@ export function drawSetup(setup: Setup, seed: number): Plan {
     itemChars: setup.itemChars ?? 0,
     sessionsMax: setup.sessionsMax ?? SESSIONS_PLENTY,
     clients: Array.from({ length: clients }, () => ({
-      ...drawWorkload(random),
+      ...generateWorkload(random),
       ...keyClient(setup.keyed ?? 0),
     })),
     faults: [],
@@ -76,7 +76,7 @@ function syncsOf(syncMs: number | readonly number[], servers: number): readonly 
 }
 
 /** Generates the parameters of a network of this kind. */
-export function drawNetworkOf(random: Prng, kind: NetworkKind): NetworkBehaviour {
+export function generateNetworkOf(random: Prng, kind: NetworkKind): NetworkBehaviour {
   switch (kind) {
     case 'reliable': {
       const latencyMaxMs = random.pick([0.5, 2, 10, 20]);
@@ -104,13 +104,13 @@ export function drawNetworkOf(random: Prng, kind: NetworkKind): NetworkBehaviour
   }
 }
 
-function drawQuickDisk(random: Prng): DiskBehaviour {
-  const drawn = drawDisk(random);
+function generateQuickDisk(random: Prng): DiskBehaviour {
+  const drawn = generateDisk(random);
   return drawn.writeMaxMs <= 30 ? drawn : { writeMinMs: 0.2, writeMaxMs: 2 };
 }
 
 /** Half of the calls of clients that work on keys go to any server. */
-function keyClient(keyed: number): Omit<ClientPlan, keyof ReturnType<typeof drawWorkload>> {
+function keyClient(keyed: number): Omit<ClientPlan, keyof ReturnType<typeof generateWorkload>> {
   const isNumbered = keyed > 0;
   return {
     keyed,
@@ -123,7 +123,7 @@ function keyClient(keyed: number): Omit<ClientPlan, keyof ReturnType<typeof draw
   };
 }
 
-function drawWorkload(
+function generateWorkload(
   random: Prng,
 ): Pick<
   ClientPlan,

@@ -11,7 +11,7 @@ export interface LastStep {
   readonly count: number;
 }
 
-interface LifeOptions {
+interface ProcessOptions {
   readonly name: string;
   readonly stepMaxMs: number;
   readonly lastStep: LastStep | undefined;
@@ -40,7 +40,7 @@ export class ClientProcess {
   constructor(
     time: VirtualTime,
     private readonly random: Prng,
-    private readonly options: LifeOptions,
+    private readonly options: ProcessOptions,
   ) {
     this.host = new SimHost(time, 1);
   }

@@ -16,7 +16,7 @@ interface CollectorOptions {
 /** The time limit for a sweep, which in reality may take any time. */
 const SWEEP_MS = 20_000;
 const STEP_MS = 5_000;
-const LIFE_MAX_MS = 1_000;
+const KILL_AFTER_MAX_MS = 1_000;
 
 /** Runs `surfstore blocks gc` repeatedly without a grace period, so that only the epoch protects clients. */
 export class Collector {
@@ -53,7 +53,7 @@ export class Collector {
     this.current = host;
     const dead = new Promise<boolean>((resolve) => {
       if (!isKilled) return;
-      this.time.after(LIFE_MAX_MS * this.random.next(), () => {
+      this.time.after(KILL_AFTER_MAX_MS * this.random.next(), () => {
         if (this.current !== host) return;
         host.kill();
         this.counts.killed += 1;

@@ -29,7 +29,7 @@ export function randomSyncFaults(random: Prng): SyncFault[] {
 }
 
 /** The disk of one folder. The first folder takes every name, and the second has every trait of the run. */
-export function drawDrive(
+export function generateDrive(
   random: Prng,
   id: number,
   faultKinds: readonly SyncFault[],

@@ -1,7 +1,7 @@
 import { Command, Option } from 'commander';
 import { exitOnBadUsage, wholeNumber } from '../flagValues.js';
 import { syncFaultKinds, type SyncFault } from './faults.js';
-import { drawSyncPlan } from './syncPlan.js';
+import { generateSyncPlan } from './syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from './syncRun.js';
 
 // Folders, clients, cluster and blocks on the simulator, from seed to seed. See docs/verification.md.
@@ -77,7 +77,7 @@ async function runSeeds(): Promise<number> {
 }
 
 async function runSeed(seed: number): Promise<SyncRunResult> {
-  const plan = drawSyncPlan(
+  const plan = generateSyncPlan(
     seed,
     flags.with?.filter((hardship) => hardship !== 'none'),
   );

@@ -388,13 +388,13 @@ export class MemoryFileSystem implements FileSystem {
     }
     const { capacityBytes } = this.drive;
     // The disk may have free space again, but nothing is appended to a torn write.
-    const room = this.torn.has(file)
+    const freeBytes = this.torn.has(file)
       ? -1
       : capacityBytes === Infinity
         ? Infinity
         : capacityBytes - this.usedBytes;
-    if (bytes.length > room) {
-      file.bytes = Buffer.concat([file.bytes, bytes.subarray(0, Math.max(0, room))]);
+    if (bytes.length > freeBytes) {
+      file.bytes = Buffer.concat([file.bytes, bytes.subarray(0, Math.max(0, freeBytes))]);
       this.torn.add(file);
       throw systemError('ENOSPC', `no space left for ${path}`);
     }

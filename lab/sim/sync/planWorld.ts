@@ -11,7 +11,7 @@ import {
 } from '../../../src/sync/plan.js';
 
 /** One file of a random triple: its original content, and how it changed on either side. */
-export interface DrawnFile {
+export interface RandomFile {
   readonly before: { readonly version: number; readonly content: Content | null };
   /** Undefined: unchanged. */
   readonly local: Content | null | undefined;
@@ -22,17 +22,17 @@ export interface DrawnFile {
 
 /** A triple of trees, and what happens while its plans are carried out. */
 export interface Triple {
-  readonly files: readonly DrawnFile[];
+  readonly files: readonly RandomFile[];
   /** The seed for the order of operations, the interruptions, and the changes of another client. */
   readonly seed: number;
   readonly interruptions: number;
-  readonly strangers: number;
+  readonly remoteWriteRounds: number;
 }
 
 const contents: readonly Content[] = [[], ['a'], ['b'], ['a', 'b'], ['c']];
 const content = fc.constantFrom(...contents, null);
 
-const drawnFile: fc.Arbitrary<DrawnFile> = fc.record({
+const randomFile: fc.Arbitrary<RandomFile> = fc.record({
   before: fc.record({ version: fc.integer({ min: 1, max: 3 }), content }),
   local: fc.option(content, { nil: undefined }),
   remote: fc.option(fc.record({ content, versions: fc.integer({ min: 1, max: 2 }) }), { nil: undefined }),
@@ -40,10 +40,10 @@ const drawnFile: fc.Arbitrary<DrawnFile> = fc.record({
 });
 
 export const triples: fc.Arbitrary<Triple> = fc.record({
-  files: fc.array(drawnFile, { minLength: 1, maxLength: 5 }),
+  files: fc.array(randomFile, { minLength: 1, maxLength: 5 }),
   seed: fc.integer({ min: 0, max: 2 ** 31 }),
   interruptions: fc.constantFrom(0, 0, 1, 3),
-  strangers: fc.constantFrom(0, 0, 1, 2),
+  remoteWriteRounds: fc.constantFrom(0, 0, 1, 2),
 });
 
 const options = { host: 'here' };
@@ -59,8 +59,8 @@ const QUIET_ROUNDS_MAX = 3;
  */
 export function checkTriple(triple: Triple): void {
   const world = new World(triple);
-  for (let round = 0; round < triple.interruptions + triple.strangers; round += 1)
-    world.disturbedRound(round < triple.strangers);
+  for (let round = 0; round < triple.interruptions + triple.remoteWriteRounds; round += 1)
+    world.disturbedRound(round < triple.remoteWriteRounds);
   let rounds = 0;
   while (world.quietRound()) {
     rounds += 1;
@@ -101,12 +101,12 @@ class World {
   }
 
   /** A round that another client writes into, or that ends in the middle of an operation. */
-  disturbedRound(isStrange: boolean): void {
+  disturbedRound(hasRemoteWrites: boolean): void {
     const operations = this.random.shuffle(this.plan());
     const stopAt = this.random.between(0, operations.length);
     for (const [index, operation] of operations.entries()) {
-      if (isStrange && this.random.chance(0.4)) this.strangerWrites();
-      if (!isStrange && index === stopAt) {
+      if (hasRemoteWrites && this.random.chance(0.4)) this.otherClientWrites();
+      if (!hasRemoteWrites && index === stopAt) {
         this.carryOut(operation, true);
         return;
       }
@@ -137,7 +137,7 @@ class World {
       // What one side still has is kept, unless the other has deleted or replaced it and it was not touched here.
       if (local !== null && isLocalChange) this.mustHave(name, local, 'the change in the folder');
       if (remote !== null && isRemoteChange) this.mustHave(name, remote, 'the change in the store');
-      if (this.triple.strangers > 0) return;
+      if (this.triple.remoteWriteRounds > 0) return;
       const final = this.local.get(name)?.content ?? null;
       if (isLocalChange && !isRemoteChange && !isSame(final, local))
         throw new Error(`a change in the folder alone was undone: ${name}`);
@@ -171,7 +171,7 @@ class World {
   }
 
   /** Another client replaces or deletes what the store has now. */
-  private strangerWrites(): void {
+  private otherClientWrites(): void {
     const name = this.random.pick([...this.remote.keys()]);
     const stored = this.remote.get(name);
     if (stored === undefined) return;

@@ -30,7 +30,7 @@ export interface BlocksBehaviour {
   /** The longest time that a disk operation takes. */
   readonly diskMaxMs: number;
   /** The share of blocks that are corrupted in transit. */
-  readonly damage: number;
+  readonly corruption: number;
   /** Whether all servers share one store. */
   readonly isShared: boolean;
 }
@@ -54,7 +54,7 @@ export class SimBlocks {
   /** Called for a block that is stored under the name of another one. */
   onMisnamed: (hash: string, server: number) => void = () => undefined;
   readonly counts = { copied: 0, repaired: 0, removed: 0, lostCopies: 0 };
-  private readonly canDamage: boolean;
+  private readonly canCorrupt: boolean;
   private readonly shared: SharedMemory | undefined;
   private marking = 0;
   /** How far the clock of collections is ahead. */
@@ -70,7 +70,7 @@ export class SimBlocks {
     private behaviour: BlocksBehaviour,
   ) {
     const age = (): number => Math.floor(time.nowMs / AGE_MS) * AGE_MS;
-    this.canDamage = behaviour.damage > 0;
+    this.canCorrupt = behaviour.corruption > 0;
     this.shared = behaviour.isShared ? new SharedMemory(() => time.nowMs) : undefined;
     this.disks = cluster.servers.map(() => this.shared ?? new MemoryBlockStore({}, age));
   }
@@ -95,7 +95,7 @@ export class SimBlocks {
   /** Whether an honest cluster must have found the block since then: some disk has had it all the time. */
   mustBeFound(hash: string, sinceMs: number): boolean {
     // A corrupt block counts as missing.
-    if (this.canDamage) return false;
+    if (this.canCorrupt) return false;
     return [...(this.holders.get(hash)?.values() ?? [])].some((storedAt) => storedAt < sinceMs);
   }
 
@@ -112,7 +112,7 @@ export class SimBlocks {
 
   /** From now on no block is corrupted in transit. */
   heal(): void {
-    this.behaviour = { ...this.behaviour, damage: 0 };
+    this.behaviour = { ...this.behaviour, corruption: 0 };
   }
 
   /** From now on collections that were interrupted before count as long past. */
@@ -129,7 +129,7 @@ export class SimBlocks {
 
   /** Corrupts bytes in transit now and then. */
   carried(body: Buffer): Buffer {
-    if (body.length === 0 || !this.random.chance(this.behaviour.damage)) return body;
+    if (body.length === 0 || !this.random.chance(this.behaviour.corruption)) return body;
     const spoilt = Buffer.from(body);
     const at = this.random.between(0, body.length - 1);
     spoilt[at] = (spoilt[at] ?? 0) ^ 1;

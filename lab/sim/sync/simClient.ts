@@ -53,13 +53,13 @@ interface ClientWorld extends StoreWorld {
 export class SimClient {
   readonly folder: SimFolder;
   readonly user: SimUser;
-  readonly mishaps: MachineFaults;
+  readonly machineFaults: MachineFaults;
   private readonly hasOwnIndex: boolean;
   private readonly rules: SimRules;
   /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
   private readonly lost = new Set<string>();
-  private life: ClientProcess | undefined;
-  private lives = 0;
+  private clientProcess: ClientProcess | undefined;
+  private starts = 0;
   private isChaos = true;
   /** When the last sync began. */
   private beganMs = 0;
@@ -98,7 +98,7 @@ export class SimClient {
       },
     );
     this.user = new SimUser(id, this.folder, world.names, ledger, attributes, random.fork(1));
-    this.mishaps = new MachineFaults(world.time, this.folder, random.fork(2), (what) =>
+    this.machineFaults = new MachineFaults(world.time, this.folder, random.fork(2), (what) =>
       this.note('mishap', what),
     );
     this.rules = new SimRules(world.names, random.fork(3));
@@ -110,7 +110,7 @@ export class SimClient {
     // Each has one of its own, with permissions of its own.
     this.world.attributes.missed(KEPT_FILE);
     if (this.hasOwnIndex) this.folder.write(INDEX_FILE, OWN_INDEX);
-    this.mishaps.start(this.world.names.faultKinds);
+    this.machineFaults.start(this.world.names.faultKinds);
     this.thenAct();
     this.thenSync();
   }
@@ -118,7 +118,7 @@ export class SimClient {
   /** The user stops editing, and the client is no longer killed. */
   stop(): void {
     this.isChaos = false;
-    this.mishaps.end();
+    this.machineFaults.end();
   }
 
   /** Those of the files that a sync has left alone which could have been synced. */
@@ -129,7 +129,7 @@ export class SimClient {
   }
 
   get isSyncing(): boolean {
-    return this.life !== undefined;
+    return this.clientProcess !== undefined;
   }
 
   /** One undisturbed sync. */
@@ -176,7 +176,7 @@ export class SimClient {
     const { folder, world } = this;
     for (const name of this.committedNames()) {
       if (!this.rules.isLocalOnly(name) || this.random.chance(0.2)) continue;
-      folder.damage(name, undefined);
+      folder.loseInCopy(name, undefined);
       this.lost.add(name);
       world.attributes.missed(name);
       world.counts.ignoredDeletions += 1;
@@ -191,7 +191,7 @@ export class SimClient {
     for (const name of folder.userNames) {
       const text = folder.textOf(name);
       if (name === KEPT_FILE || !world.ledger.wasCommitted(name, text) || random.chance(0.5)) continue;
-      folder.damage(name, random.chance(0.3) ? random.between(0, text.length - 1) : undefined);
+      folder.loseInCopy(name, random.chance(0.3) ? random.between(0, text.length - 1) : undefined);
       if (!folder.has(name)) this.lost.add(name);
     }
     world.counts.brokenCopies += 1;
@@ -209,26 +209,26 @@ export class SimClient {
       isInterrupted && random.chance(0.5)
         ? { kind: 'write .surfstore/tmp/', count: random.between(2, 6) }
         : undefined;
-    this.lives += 1;
-    const name = `${this.id}.${this.lives}`;
-    const life = new ClientProcess(world.time, random.fork(10 + this.lives), {
+    this.starts += 1;
+    const name = `${this.id}.${this.starts}`;
+    const clientProcess = new ClientProcess(world.time, random.fork(10 + this.starts), {
       name,
       stepMaxMs: plan.stepMaxMs,
-      lastStep: isKilled ? drawLastStep(random, plan.lastStepMax) : killedInDownload,
+      lastStep: isKilled ? randomLastStep(random, plan.lastStepMax) : killedInDownload,
       isDryRun,
       onStep: (step) => this.note('step', step),
       onForbidden: (step) => world.ledger.fail('a dry run changes nothing', step),
       onLastStep: () =>
         world.time.after(plan.stepMaxMs * random.next(), () => {
-          if (this.life === life) this.kill(life);
+          if (this.clientProcess === clientProcess) this.kill(clientProcess);
         }),
     });
-    this.life = life;
+    this.clientProcess = clientProcess;
     this.beganMs = Math.floor(world.time.nowMs / plan.tickMs) * plan.tickMs;
     let hasPlan = false;
     this.note('begin', isDryRun ? 'dry run' : name);
-    folder.onStep = (step) => life.step(step);
-    const store = new SimStore(life, world, random.fork(1_000_000 + this.lives));
+    folder.onStep = (step) => clientProcess.step(step);
+    const store = new SimStore(clientProcess, world, random.fork(1_000_000 + this.starts));
     if (isInterrupted && killedInDownload === undefined) giveUpAfter(store, random.between(1, 6));
     syncFolder({
       files: folder,
@@ -243,16 +243,16 @@ export class SimClient {
       servers: [],
       registry: undefined,
       nowMs: () => this.now(1),
-      sleep: (ms) => new Promise((resolve) => void life.host.after(ms, resolve)),
-      newId: () => life.newId(),
+      sleep: (ms) => new Promise((resolve) => void clientProcess.host.after(ms, resolve)),
+      newId: () => clientProcess.newId(),
       emit: (event) => {
         hasPlan ||= event.kind === 'planned';
         if (event.kind === 'done' && 'version' in event.operation) this.checkDone(event.operation);
       },
       isStopping: () => false,
     }).then(
-      (result) => this.ended(life, isDryRun, result),
-      (error: unknown) => this.failed(life, error, hasPlan),
+      (result) => this.ended(clientProcess, isDryRun, result),
+      (error: unknown) => this.failed(clientProcess, error, hasPlan),
     );
   }
 
@@ -280,11 +280,11 @@ export class SimClient {
       ledger.checkConflict(this.id, name, operation.content);
   }
 
-  private ended(life: ClientProcess, isDryRun: boolean, result: SyncResult): void {
-    if (this.life !== life) return;
+  private ended(clientProcess: ClientProcess, isDryRun: boolean, result: SyncResult): void {
+    if (this.clientProcess !== clientProcess) return;
     const { counts, ledger } = this.world;
-    this.life = undefined;
-    counts.steps += life.steps;
+    this.clientProcess = undefined;
+    counts.steps += clientProcess.steps;
     if (isDryRun) counts.dryRuns += 1;
     else {
       counts.syncs += 1;
@@ -314,15 +314,15 @@ export class SimClient {
       ledger.fail('no temporary file outlasts a sync', `folder ${this.id}: ${stayed.join()}`);
   }
 
-  private failed(life: ClientProcess, error: unknown, hasPlan: boolean): void {
-    if (this.life !== life) return;
+  private failed(clientProcess: ClientProcess, error: unknown, hasPlan: boolean): void {
+    if (this.clientProcess !== clientProcess) return;
     if (error instanceof DeadlinePassed) {
       this.world.counts.deadlines += 1;
-      this.kill(life);
+      this.kill(clientProcess);
       return;
     }
     if (systemCodeOf(error) === 'ENOSPC' && !hasPlan) {
-      this.life = undefined;
+      this.clientProcess = undefined;
       this.world.counts.unbegun += 1;
       this.note('end', 'no space left for the base');
       this.onEnd({ operations: [], left: [], failedChecks: [], isStopped: true });
@@ -335,15 +335,15 @@ export class SimClient {
     );
   }
 
-  private kill(life: ClientProcess): void {
+  private kill(clientProcess: ClientProcess): void {
     const { random, plan, world, folder } = this;
-    life.kill();
-    this.life = undefined;
+    clientProcess.kill();
+    this.clientProcess = undefined;
     world.counts.kills += 1;
-    world.counts.steps += life.steps;
-    this.note('kill', `after ${life.steps} steps`);
+    world.counts.steps += clientProcess.steps;
+    this.note('kill', `after ${clientProcess.steps} steps`);
     // A change that the client does not know yet is followed by another one.
-    const { lastUpdated = KEPT_FILE } = life;
+    const { lastUpdated = KEPT_FILE } = clientProcess;
     const isFile =
       lastUpdated !== KEPT_FILE && !isAttributesEntry(lastUpdated) && familyOf(lastUpdated) === undefined;
     if (isFile && random.chance(0.5))
@@ -386,7 +386,7 @@ export class SimClient {
   }
 
   private now(tickMs: number): number {
-    const nowMs = BEGINNING_MS + this.plan.clockAheadMs + this.mishaps.skewMs + this.world.time.nowMs;
+    const nowMs = BEGINNING_MS + this.plan.clockAheadMs + this.machineFaults.skewMs + this.world.time.nowMs;
     return Math.floor(nowMs / tickMs) * tickMs;
   }
 
@@ -403,7 +403,7 @@ function giveUpAfter(store: SimStore, blocks: number): void {
 }
 
 /** Any of the steps, or one of a kind after which much depends on what was recorded. */
-function drawLastStep(random: Prng, lastStepMax: number): LastStep {
+function randomLastStep(random: Prng, lastStepMax: number): LastStep {
   const kind = random.pick(['', '', 'update ', 'update ', 'rename ', 'link ', 'append ']);
   return { kind, count: random.between(1, kind === '' ? lastStepMax : 4) };
 }

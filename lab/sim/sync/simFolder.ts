@@ -48,7 +48,7 @@ export class SimFolder extends MemoryFileSystem {
   private readonly owed = new Set<string>();
 
   /** The texts that a broken copy has lost or cut, until a sync has brought them back. */
-  private readonly damaged = new Map<string, string>();
+  private readonly lostInCopy = new Map<string, string>();
 
   protected override readonly noteRenamed = (from: string, to: string): void => {
     if (this.unseenModes.has(to)) this.watch.missedMode(to);
@@ -139,9 +139,9 @@ export class SimFolder extends MemoryFileSystem {
   }
 
   /** A copy of the folder has lost this file, or all but its first bytes. */
-  damage(name: string, keptChars: number | undefined): void {
+  loseInCopy(name: string, keptChars: number | undefined): void {
     const text = this.textOf(name);
-    if (!this.damaged.has(name)) this.damaged.set(name, text);
+    if (!this.lostInCopy.has(name)) this.lostInCopy.set(name, text);
     if (keptChars === undefined) {
       this.delete(name);
       return;
@@ -154,7 +154,7 @@ export class SimFolder extends MemoryFileSystem {
 
   /** A sync has left nothing undone but the ignored files. */
   repaired(isIgnored: (name: string) => boolean): void {
-    for (const name of this.damaged.keys()) if (!isIgnored(name)) this.damaged.delete(name);
+    for (const name of this.lostInCopy.keys()) if (!isIgnored(name)) this.lostInCopy.delete(name);
   }
 
   /** A program writes a new file and gives it this name. */
@@ -330,7 +330,7 @@ export class SimFolder extends MemoryFileSystem {
     this.unseen.add(name);
     this.watch.authored(name, text, this.at(name).mtimeMs);
     // To the client this is an edit of the file that the copy has lost.
-    const lost = this.damaged.get(name);
+    const lost = this.lostInCopy.get(name);
     if (lost !== undefined) this.watch.released(name, lost);
   }
 

@@ -42,7 +42,7 @@ export class SimStore implements Store {
   private blockServer: number;
 
   constructor(
-    private readonly life: ClientProcess,
+    private readonly clientProcess: ClientProcess,
     private readonly world: StoreWorld,
     private readonly random: Prng,
   ) {
@@ -95,16 +95,16 @@ export class SimStore implements Store {
     };
     const known = await read();
     if (known !== undefined || !mayName) return known;
-    const name = this.life.newId();
+    const name = this.clientProcess.newId();
     const command = encodeAppend(CLUSTER_KEY, [name], { clientId: name, sequence: SINGLE });
     await this.onLeader('append cluster', ({ node }) => node.propose(command));
     return read();
   }
 
   private async onLeader<T>(what: string, serve: (process: SimProcess) => PendingCall<T>): Promise<T> {
-    await this.life.step(what);
+    await this.clientProcess.step(what);
     for (let attempt = 0; ; attempt += 1) {
-      const answer = await this.world.wire.ask(this.life.host, this.leader, serve);
+      const answer = await this.world.wire.ask(this.clientProcess.host, this.leader, serve);
       if (answer !== undefined && 'value' in answer) return answer.value;
       this.leader = answer?.error.leader ?? (this.leader + 1) % this.world.servers;
       await this.pause(attempt);
@@ -116,11 +116,11 @@ export class SimStore implements Store {
     request: SimRequest,
     onNotFound: (askedAt: number) => void = () => undefined,
   ): Promise<SimAnswer> {
-    await this.life.step(`${request.method} ${request.url}`);
+    await this.clientProcess.step(`${request.method} ${request.url}`);
     for (let attempt = 0; ; attempt += 1) {
       const { blockServer } = this;
       const askedAt = this.world.time.nowMs;
-      const answer = await this.world.wire.ask(this.life.host, blockServer, (process) =>
+      const answer = await this.world.wire.ask(this.clientProcess.host, blockServer, (process) =>
         this.world.blocks.serve(blockServer, process, request),
       );
       if (answer !== undefined && 'value' in answer) {
@@ -136,7 +136,7 @@ export class SimStore implements Store {
 
   private pause(attempt: number): Promise<void> {
     const ms = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** Math.min(attempt, 10));
-    return new Promise((resolve) => this.life.host.after(ms * this.random.next(), resolve));
+    return new Promise((resolve) => this.clientProcess.host.after(ms * this.random.next(), resolve));
   }
 }
 

@@ -78,8 +78,8 @@ export class SimUser {
       privateFiles: () => this.chmod(),
       hiddenEdits: () => this.editKeepingTime(),
     };
-    for (const hardship of names.faultKinds) {
-      const action = actions[hardship];
+    for (const fault of names.faultKinds) {
+      const action = actions[fault];
       if (action !== undefined && random.chance(0.15)) return action();
     }
     return undefined;

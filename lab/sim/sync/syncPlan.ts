@@ -1,9 +1,9 @@
-import { drawPlan, SESSIONS_PLENTY } from '../drawPlan.js';
+import { generatePlan, SESSIONS_PLENTY } from '../generatePlan.js';
 import type { Plan } from '../plan.js';
 import { Prng } from '../prng.js';
 import type { Profile } from '../../../src/sync/names.js';
 import type { DriveTraits } from './drive.js';
-import { drawDrive, randomSyncFaults, type SyncFault } from './faults.js';
+import { generateDrive, randomSyncFaults, type SyncFault } from './faults.js';
 import type { BlocksBehaviour } from './simBlocks.js';
 import type { WireBehaviour } from './wire.js';
 
@@ -57,7 +57,7 @@ const FAULTS_FORK = 44;
 const DRIVES_FORK = 45;
 
 /** Generates a cluster as the simulator does, with folders in place of its clients. */
-export function drawSyncPlan(
+export function generateSyncPlan(
   seed: number,
   faultKinds: readonly SyncFault[] = randomSyncFaults(new Prng(seed).fork(FAULTS_FORK)),
 ): SyncPlan {
@@ -67,7 +67,7 @@ export function drawSyncPlan(
   const isShared = new Prng(seed).fork(SHARED_FORK).chance(0.4);
   const servers = random.pick([1, 2, 3, 3, 3, 5]);
   const chaosMs = random.between(6, 16) * 1_000;
-  const cluster = drawPlan(seed, { servers, chaosMs, conditions: [] });
+  const cluster = generatePlan(seed, { servers, chaosMs, conditions: [] });
   const isBadWire = random.chance(0.6);
   const isPowerLost = random.chance(0.4);
   const kills = random.pick([0, 0.2, 0.5, 0.8]);
@@ -76,7 +76,7 @@ export function drawSyncPlan(
     ['a', 'b', 'c'],
   ] as const);
   const stepMaxMs = random.pick([0.2, 2, 20, 60]);
-  const draw = (host: string, id: number): FolderPlan => ({
+  const generateFolder = (host: string, id: number): FolderPlan => ({
     blockSize: random.pick([8, 8, 16]),
     host,
     userMaxMs: random.pick([100, 400, 2_000]),
@@ -88,7 +88,7 @@ export function drawSyncPlan(
     lastStepMax: random.pick([40, 150, 400]),
     powerLosses: isPowerLost ? 0.5 : 0,
     dryRuns: 0.05,
-    drive: drawDrive(drives, id, faultKinds, profile),
+    drive: generateDrive(drives, id, faultKinds, profile),
   });
   return {
     cluster: { ...cluster, sessionsMax: SESSIONS_PLENTY, clients: [] },
@@ -100,9 +100,9 @@ export function drawSyncPlan(
       late: isBadWire ? 0.05 : 0,
       lateMs: 6_000,
     },
-    blocks: { diskMaxMs: random.pick([0.5, 5, 50]), damage: random.pick([0, 0, 0.2]), isShared },
+    blocks: { diskMaxMs: random.pick([0.5, 5, 50]), corruption: random.pick([0, 0, 0.2]), isShared },
     names: random.between(2, 6),
-    folders: hosts.slice(0, random.pick([2, 2, 3])).map(draw),
+    folders: hosts.slice(0, random.pick([2, 2, 3])).map(generateFolder),
     collectors: random.pick([0, 1, 1, 2]),
     collectMaxMs: random.pick([500, 2_000, 4_000]),
     collectorKills: random.pick([0, 0.2]),

@@ -53,7 +53,7 @@ export async function runSyncPlan(
   try {
     await run.chaos();
     await run.healing();
-    await run.judgement();
+    await run.finalChecks();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;
@@ -197,7 +197,8 @@ class SyncRun {
       const left: LeftFile[] = [];
       const open: unknown[] = [];
       for (const client of this.clients) {
-        if (this.plan.faultKinds.includes('clockJumps')) client.mishaps.passTime(laterMs + pass * PASS_MS);
+        if (this.plan.faultKinds.includes('clockJumps'))
+          client.machineFaults.passTime(laterMs + pass * PASS_MS);
         const result = await this.completed(client.sync());
         left.push(...client.syncable(result.left));
         open.push(...result.operations, ...client.syncable(result.left));
@@ -225,9 +226,9 @@ class SyncRun {
     );
     const families = new Set(advised.flatMap(({ name }) => familyOf(name) ?? []));
     // A folder that has lost its records brings back what the others have renamed or deleted.
-    const isForgetful = this.clients.some(({ hasLostRecords }) => hasLostRecords);
+    const areRecordsLost = this.clients.some(({ hasLostRecords }) => hasLostRecords);
     const contested = [...families].filter(
-      (family) => isForgetful || !/\d/.test(family) || this.hasTwoForms(family),
+      (family) => areRecordsLost || !/\d/.test(family) || this.hasTwoForms(family),
     );
     for (const family of contested) for (const { user } of this.clients) user.giveUp(family);
     this.renamings += contested.length;
@@ -248,7 +249,7 @@ class SyncRun {
   }
 
   /** Nothing is lost, all are equal, and every block can be read from every server, also after a collection. */
-  async judgement(): Promise<void> {
+  async finalChecks(): Promise<void> {
     for (const { id, folder } of this.clients)
       this.ledger.checkFolder(id, folder.visible(), (name) => folder.drive.takes(name));
     this.checkEqual('folders become equal', (folder) => folder.visible());

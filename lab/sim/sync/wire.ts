@@ -80,9 +80,9 @@ export class Wire {
     answer: (attempt: Attempt<T>) => void,
   ): () => void {
     let cancel = (): void => undefined;
-    const forget = process.host.onKill(() => answer(undefined));
+    const unsubscribe = process.host.onKill(() => answer(undefined));
     const end = (attempt: Attempt<T>): void => {
-      forget();
+      unsubscribe();
       answer(attempt);
     };
     const fail = (error: unknown): void => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { ClusterState } from '../../../lab/explore/cluster.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
-import { playStory } from '../../../lab/explore/story.js';
+import { replayTrace } from '../../../lab/explore/trace.js';
 import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
 import { Progress } from '../../../src/raft/progress.js';
 import { planted, search, statesAlong } from './support.js';
@@ -15,7 +15,7 @@ function processesIn(cluster: ClusterState | undefined): string {
 }
 
 function ruleBrokenBy(model: Partial<ClusterModel>, moves: string): string | undefined {
-  return playStory(modelWith({ disks: 'instant', ...model }), moves.split(' '), true).broken?.rule;
+  return replayTrace(modelWith({ disks: 'instant', ...model }), moves.split(' '), true).broken?.rule;
 }
 
 describe('explorer: lost disks, old messages and handovers', function () {

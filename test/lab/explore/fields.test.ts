@@ -30,7 +30,7 @@ function walk(changes: Partial<ClusterModel>): {
   const space = new StateSpace(modelWith({ ...everything, ...changes }));
   const start = startOf(space);
   const random = new Prng(1);
-  const fields = new Set(fieldsIn(start.past.safety));
+  const fields = new Set(fieldsIn(start.history.safety));
   for (let run = 0; run < 3; run += 1) {
     const cluster = start.copy();
     let budget = budgetOf(space.model);
@@ -70,11 +70,9 @@ describe('explorer: the fields of a state', () => {
 
   it('shares no object between a core and its copy that a step changes', () => {
     const { space, states } = walked;
-    const steps = states.flatMap((state) =>
-      [...state.steps.values()].map(({ stimulus }) => ({ state, stimulus })),
-    );
+    const steps = states.flatMap((state) => [...state.steps.values()].map(({ input }) => ({ state, input })));
     expect(steps).to.have.length.above(100);
-    for (const { state, stimulus } of steps) {
+    for (const { state, input } of steps) {
       const original = space.hostIn(state);
       const copy = copyOf(original);
       const own = objectsIn(original.core);
@@ -83,7 +81,7 @@ describe('explorer: the fields of a state', () => {
       expect(shared.filter(([object]) => object instanceof Map || object instanceof Set)).to.deep.equal([]);
       // A change of a frozen object throws.
       for (const [object] of shared) Object.freeze(object);
-      copy.perform(stimulus);
+      copy.perform(input);
     }
   });
 });

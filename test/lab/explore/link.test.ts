@@ -1,19 +1,19 @@
 import { expect } from 'chai';
 import { modelWith } from '../../../lab/explore/model.js';
-import { picturesOf } from '../../../lab/explore/pictures.js';
-import { playStory } from '../../../lab/explore/story.js';
-import { linkToStory, readStoryLink, STORY_PREFIX } from '../../../lab/explore/storyLink.js';
+import { linkedTraceOf } from '../../../lab/explore/linkedTrace.js';
+import { replayTrace } from '../../../lab/explore/trace.js';
+import { linkToTrace, readTraceLink, TRACE_PREFIX } from '../../../lab/explore/traceLink.js';
 import { pack } from '../../../src/protocol/pageLinks.js';
 
 const moves = ['propose:0', 'write:0', 'deliver:0-2b:appendEntries', 'write:2b'];
 
-function story(): ReturnType<typeof picturesOf> {
-  return picturesOf(playStory(modelWith({ start: 'replaced' }), moves, false));
+function story(): ReturnType<typeof linkedTraceOf> {
+  return linkedTraceOf(replayTrace(modelWith({ start: 'replaced' }), moves, false));
 }
 
 describe('explorer: the link of a story', () => {
   it('holds the start and a picture for each move, with a second process as a further server', async () => {
-    const { pictures } = await readStoryLink(await linkToStory(story()));
+    const { pictures } = await readTraceLink(await linkToTrace(story()));
     expect(pictures).to.have.length(moves.length + 1);
     expect(pictures[0]?.text).to.contain('server 3 stands for 2b');
     expect(pictures.at(-2)?.servers.map(({ log, durable }) => [log.length, durable])).to.deep.equal([
@@ -32,8 +32,8 @@ describe('explorer: the link of a story', () => {
       [{ ...picture, servers: [{ term: 1 }] }],
       [{ ...picture, flights: [{ type: 'heartbeat' }] }],
     ]) {
-      const error: unknown = await readStoryLink(
-        STORY_PREFIX + (await pack({ pictures, broken: null })),
+      const error: unknown = await readTraceLink(
+        TRACE_PREFIX + (await pack({ pictures, broken: null })),
       ).catch((reason: unknown) => reason);
       expect(error).to.have.property('message').that.contains('something else than a story');
     }

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { picturesOf } from '../../../lab/explore/pictures.js';
-import { playStory, shorten } from '../../../lab/explore/story.js';
-import { linkToStory } from '../../../lab/explore/storyLink.js';
+import { linkedTraceOf } from '../../../lab/explore/linkedTrace.js';
+import { replayTrace, shorten } from '../../../lab/explore/trace.js';
+import { linkToTrace } from '../../../lab/explore/traceLink.js';
 import { RaftLog } from '../../../src/raft/log.js';
 import { RaftPage } from '../playground/raftPage.js';
 import { planted, search } from './support.js';
@@ -16,14 +16,14 @@ describe('explorer: a counterexample on the Raft page', function () {
     if (!(await raft.begin())) this.skip();
     const { finding } = await search({ start: 'lagging', terms: 1, disks: 'instant' });
     if (finding === undefined) throw new Error('nothing is found');
-    const link = await linkToStory(
-      picturesOf(playStory(finding.model, shorten(finding.model, finding), false)),
+    const link = await linkToTrace(
+      linkedTraceOf(replayTrace(finding.model, shorten(finding.model, finding), false)),
     );
     const page = await raft.open({}, raft.address + link);
-    const voice = page.getByRole('region', { name: 'What happens' });
-    await voice.getByText('lacks committed entry 2').waitFor();
+    const narration = page.getByRole('region', { name: 'What happens' });
+    await narration.getByText('lacks committed entry 2').waitFor();
     await page.keyboard.press('ArrowLeft');
-    await voice.getByText('requestVote of term 2').waitFor();
+    await narration.getByText('requestVote of term 2').waitFor();
     expect(page.url()).to.equal(raft.address + link);
     expect(raft.errors).to.deep.equal([]);
   });

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { cornerOf } from '../../../lab/explore/corners.js';
+import { randomModel } from '../../../lab/explore/randomModel.js';
 import { exploreCommand, readFlags } from '../../../lab/explore/flags.js';
-import { counted, flagsOf, type ClusterModel } from '../../../lab/explore/model.js';
-import { playStory, shorten } from '../../../lab/explore/story.js';
+import { countedKinds, flagsOf, type ClusterModel } from '../../../lab/explore/model.js';
+import { replayTrace, shorten } from '../../../lab/explore/trace.js';
 import { RaftLog } from '../../../src/raft/log.js';
 import { Progress } from '../../../src/raft/progress.js';
 import {
@@ -22,7 +22,7 @@ async function verdictOf(model: Partial<ClusterModel>): Promise<{ rule: string |
     if (finding === undefined) throw new Error('nothing is found');
     const { rule, depth } = finding;
     const words = shorten(finding.model, finding);
-    expect(playStory(finding.model, words, true).broken?.rule, 'the story shows it again').to.equal(rule);
+    expect(replayTrace(finding.model, words, true).broken?.rule, 'the story shows it again').to.equal(rule);
     verdicts.push({ rule, depth });
   }
   expect(verdicts[0]).to.deep.equal(verdicts[1]);
@@ -112,7 +112,7 @@ describe('explorer: the search', function () {
 describe('explorer: models', () => {
   it('prints flags that give the same model again', () => {
     for (let seed = 1; seed <= 50; seed += 1)
-      expect(readFlags(exploreCommand(), flagsOf(cornerOf(seed))).model).to.deep.equal(cornerOf(seed));
+      expect(readFlags(exploreCommand(), flagsOf(randomModel(seed))).model).to.deep.equal(randomModel(seed));
   });
 
   it('refuses bounds that it cannot keep, and says what to write', () => {
@@ -127,7 +127,7 @@ describe('explorer: models', () => {
     expect(read('--servers 2 --start lagging')).to.throw('--servers 3 or more');
     expect(read('--servers 2 --wipes 1')).to.throw('--servers 3 or more');
     expect(read('--start replaced --stranger')).to.throw('leave out --stranger');
-    expect(read(counted.map((name) => `--${name} 1`).join(' '))).to.throw('set one of the bounds to 0');
+    expect(read(countedKinds.map((name) => `--${name} 1`).join(' '))).to.throw('set one of the bounds to 0');
     expect(read('--corner')).to.throw('add --seconds');
     expect(read('--corner 1 --seconds 1 --terms 2')).to.throw('cannot be used with');
   });

@@ -1,7 +1,7 @@
 import { explore, type Exploration } from '../../../lab/explore/explore.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
 import type { SearchPlan } from '../../../lab/explore/search.js';
-import { playStory } from '../../../lab/explore/story.js';
+import { replayTrace } from '../../../lab/explore/trace.js';
 import type { ClusterState } from '../../../lab/explore/cluster.js';
 
 /** A search without a limit of time, so that its result is the same on every machine. */
@@ -12,7 +12,7 @@ export function search(model: Partial<ClusterModel>, plan: Partial<SearchPlan> =
 
 /** The start of the model, and the state after each move. */
 export function statesAlong(model: Partial<ClusterModel>, moves: string): ClusterState[] {
-  const { start, lines, broken } = playStory(modelWith(model), moves.split(' ').filter(Boolean), false);
+  const { start, lines, broken } = replayTrace(modelWith(model), moves.split(' ').filter(Boolean), false);
   if (broken !== undefined) throw broken;
   return [start, ...lines.map(({ after }) => after)];
 }

@@ -9,8 +9,8 @@ import {
 } from '../../../lab/linearizability/index.js';
 import { isLinearizable } from './support/bruteForce.js';
 import {
-  drawnHistory,
-  drawnKeyHistory,
+  randomHistory,
+  randomKeyHistory,
   fileStep,
   mutate,
   mutation,
@@ -31,10 +31,10 @@ const mutatedHistory = fc
   )
   .map(([steps, mutations]) => mutate(simulateFiles(steps), mutations));
 
-const drawn = fc.noBias(fc.integer()).map(drawnHistory);
+const generated = fc.noBias(fc.integer()).map(randomHistory);
 
 /** The same, or one of those that are often wrong by their times alone. */
-const smallHistory = fc.oneof(mutatedHistory, drawn, drawn);
+const smallHistory = fc.oneof(mutatedHistory, generated, generated);
 
 /** The rest of an operation that is hidden: an update may have happened at any time; a read leaves nothing. */
 function unshown(operation: FileOperation): FileOperation[] {
@@ -91,7 +91,7 @@ describe('the checkers against each other', function () {
     // One key or two, few values: a write that changes nothing where it comes often matters elsewhere.
     const tiny = fc
       .record({ seed: fc.noBias(fc.integer()), keys: fc.constantFrom(1, 1, 2) })
-      .map(({ seed, keys }) => drawnKeyHistory(seed, keys));
+      .map(({ seed, keys }) => randomKeyHistory(seed, keys));
     const verdicts = { good: 0, bad: 0 };
     fc.assert(
       fc.property(tiny, (history) => {

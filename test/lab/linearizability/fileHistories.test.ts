@@ -294,11 +294,11 @@ describe('histories of files that are not linearizable', () => {
     const ruledOut = update([0, null], 'a', 1, 'unknown', 'x');
     const writer = update([50, null], 'a', 1, 'unknown', 'y');
     const early = readVersion([10, 11], 'a', 1);
-    const witness = read([60, 61], 'a', 1, 'y');
+    const evidence = read([60, 61], 'a', 1, 'y');
     rejected(
-      [ruledOut, writer, early, witness],
+      [ruledOut, writer, early, evidence],
       /but later client c sent the first update that can have written/,
-      [writer, early, witness],
+      [writer, early, evidence],
     );
   });
 

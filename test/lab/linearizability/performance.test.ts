@@ -25,9 +25,9 @@ function fileLoad({ operations, files, clients }: Load): FileOperation[] {
     const timed = { id: index, client: 'c', invokedAt: index - before, returnedAt: index + after };
     const file = `file${random.between(1, files)}.txt`;
     const state = stored[file];
-    const draw = random.next();
-    if (draw < 0.1) return { ...timed, kind: 'readMap', outcome: { status: 'ok', files: { ...stored } } };
-    if (draw < 0.4) {
+    const roll = random.next();
+    if (roll < 0.1) return { ...timed, kind: 'readMap', outcome: { status: 'ok', files: { ...stored } } };
+    if (roll < 0.4) {
       const seen = { version: state?.version ?? 0, content: state?.content ?? null };
       return { ...timed, kind: 'readFile', file, outcome: { status: 'ok', ...seen } };
     }

@@ -2,29 +2,29 @@ import { expect } from 'chai';
 import { bugs } from '../../../lab/sim/bugs.js';
 import { History } from '../../../lab/playground/history.js';
 import { filmOf } from '../../../lab/playground/film.js';
-import { bugDemoFor, recipes } from '../../../lab/playground/bugDemos.js';
+import { bugDemoFor, bugDemos } from '../../../lab/playground/bugDemos.js';
 import { Script } from '../../../lab/playground/script.js';
 
 describe('bugs that are planted in the servers', () => {
   it('all have a recipe, and an id of their own', () => {
     const ids = bugs.map(({ id }) => id);
     expect(new Set(ids).size).to.equal(ids.length);
-    expect(Object.keys(recipes).sort()).to.deep.equal([...ids].sort());
+    expect(Object.keys(bugDemos).sort()).to.deep.equal([...ids].sort());
   });
 
-  for (const { id, light } of bugs) {
-    it(`${id}: its recipe turns "${light}" red, and does nothing to servers without it`, function () {
+  for (const { id, property } of bugs) {
+    it(`${id}: its recipe turns "${property}" red, and does nothing to servers without it`, function () {
       this.timeout(20_000);
       const { history: broken, film } = filmOf(id, true);
       expect(film.captions, 'its film stops at the turn, and at the end').to.have.length(2);
-      expect(broken.world.violation?.property, broken.world.violation?.text).to.equal(light);
+      expect(broken.world.violation?.property, broken.world.violation?.text).to.equal(property);
       const again = new History(broken.setup, broken.actions);
       again.seek(broken.world.position);
       expect(again.world.hash, 'the same by its actions alone').to.equal(broken.world.hash);
       expect(filmOf(id, false).history.world.violation, 'the same actions').to.equal(undefined);
       const correct = new History(bugDemoFor(id).setup);
       bugDemoFor(id).play(new Script(correct));
-      expect(correct.world.violation, 'the whole recipe').to.equal(undefined);
+      expect(correct.world.violation, 'the whole demo').to.equal(undefined);
     });
   }
 });

@@ -5,28 +5,28 @@ import { chromium, type Page } from 'playwright-core';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 import { hashesOf, type PlayedRun } from './playedRuns.js';
 
-/** Runs that are handed to the browser at a time. */
+/** Runs that are sent to the browser at a time. */
 const BATCH = 10;
 
 const playedRuns = fc
   .tuple(setups, rawActions, fc.array(fc.nat(EVENTS_MAX), { minLength: 1, maxLength: 3 }))
   .map(([setup, raw, stops]): PlayedRun => ({ setup, actions: placed(raw, setup.servers), stops }));
 
-/** Draws runs from the seed, and returns those that did not have the same state everywhere. */
+/** Generates runs from the seed, and returns those that did not have the same state everywhere. */
 export async function differingRuns(
   executablePath: string,
   seed: number,
   runs: number,
   progress: (done: number) => void = () => undefined,
 ): Promise<PlayedRun[]> {
-  const drawn = fc.sample(playedRuns, { seed, numRuns: runs });
+  const generated = fc.sample(playedRuns, { seed, numRuns: runs });
   const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
   try {
     const page = await browser.newPage();
     await page.addScriptTag({ content: await bundledPlayer() });
     const differing: PlayedRun[] = [];
-    for (let first = 0; first < drawn.length; first += BATCH) {
-      const batch = drawn.slice(first, first + BATCH);
+    for (let first = 0; first < generated.length; first += BATCH) {
+      const batch = generated.slice(first, first + BATCH);
       const there = await hashesIn(page, batch);
       batch.forEach((run, place) => {
         const here = hashesOf(run);

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
 import { pinnedPlan } from '../sim/pinnedPlan.js';
 
@@ -11,7 +11,7 @@ const SEEDS = 40;
 export async function failingRun(bug: string): Promise<RunResult> {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const plan = pinnedPlan(seed, { servers: 5, chaosMs: 8_000 });
-    const result = await runPlan(plan, { judge: judgeHistory, bug });
+    const result = await runPlan(plan, { checkHistory: checkClientHistory, bug });
     if (result.violation !== null) return result;
   }
   throw new Error(`no seed of ${SEEDS} shows ${bug}`);

@@ -107,7 +107,7 @@ describe('a running cluster that is taken into the page', () => {
       world.views().every(({ log, commitIndex }) => log.length === 4 && commitIndex === 4);
     expect(history.until(areEqual)).to.equal(true);
     expect(history.world.calls.all[0]?.outcome).to.equal('done');
-    expect(history.world.happenings.some(({ kind }) => kind === 'elected')).to.equal(false);
+    expect(history.world.events.some(({ kind }) => kind === 'elected')).to.equal(false);
     expect(history.world.violation).to.equal(undefined);
   });
 

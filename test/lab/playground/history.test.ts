@@ -33,7 +33,7 @@ describe('the history of a world', () => {
 
   it('goes back by one visible moment, and forward to the same again', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
-    history.until(({ happenings }) => happenings.some(({ kind }) => kind === 'elected'));
+    history.until(({ events }) => events.some(({ kind }) => kind === 'elected'));
     const { hash, position } = history.world;
     history.stepBack();
     expect(history.world.position).to.be.below(position);
@@ -72,7 +72,7 @@ describe('the history of a world', () => {
     history.seek(5000);
     const { hash } = history.world;
     let rounds = 0;
-    while (history.tend(500)) rounds += 1;
+    while (history.buildCheckpoints(500)) rounds += 1;
     expect(rounds).to.be.above(1);
     expect(history.checkpointPositions).to.include.members([4800, 4600, 4400, 4200]);
     history.stepBack();
@@ -84,11 +84,11 @@ describe('the history of a world', () => {
   it('makes checkpoints of the future that is shown', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
     history.seek(900);
-    while (history.tend(500));
+    while (history.buildCheckpoints(500));
     history.seek(300);
     history.act({ kind: 'crash', server: 0 });
     history.seek(900);
-    while (history.tend(500));
+    while (history.buildCheckpoints(500));
     history.seek(850);
     expect(history.world.views()[0]?.condition).to.equal('crashed');
     history.goTo(0);

@@ -7,7 +7,7 @@ const LESSON_MS = 120_000;
 /** The time that a teacher needs to find a button and to press it. */
 const CLICK_MS = 3000;
 
-/** Each is found behind a door, and ends with words in the voice. */
+/** Each is opened from a dialog, and ends with a sentence in the narration. */
 const lessons = [
   ['Stories', 'A split vote', '3 of 4, a majority. It leads term'],
   ['Stories', 'A partition', 'replaces its log from entry 2 on'],
@@ -18,7 +18,9 @@ const lessons = [
 
 /** The panels that reach beyond the screen or beyond their column. */
 function cutOffPanels(page: Page): Promise<string[]> {
-  return page.evaluate<string[]>(`[...document.querySelectorAll('.ring, .voice, .guide, .logs, .told-list')]
+  return page.evaluate<
+    string[]
+  >(`[...document.querySelectorAll('.ring, .narration, .guide, .logs, .told-list')]
     .filter((panel) => panel.getBoundingClientRect().bottom > document.querySelector('footer').offsetTop)
     .map((panel) => panel.getAttribute('class'))
     .concat(document.documentElement.scrollHeight > innerHeight ? ['the page'] : [])`);
@@ -33,14 +35,14 @@ describe('a lecture with a projector', function () {
   });
   after(() => raft.end());
 
-  for (const [door, title, words] of lessons) {
+  for (const [dialogName, title, words] of lessons) {
     it(`shows “${title}” in two minutes by clicks alone, with everything on the screen`, async () => {
       const page = await raft.freePlay({ viewport: PROJECTOR });
       await button(page, 'Present').click();
-      await behind(page, door, title);
-      if (door === 'Stories') await page.locator('.check button').first().click();
+      await behind(page, dialogName, title);
+      if (dialogName === 'Stories') await page.locator('.check button').first().click();
       let clicks = 5;
-      const end = page.locator('.judgement, .comparison');
+      const end = page.locator('.prediction-result, .comparison');
       const onward = page.getByRole('button', { name: /^(?:Show me|Show me this step|Go on|Skip it)$/ });
       for (;;) {
         await onward.or(end).first().waitFor();
@@ -49,7 +51,7 @@ describe('a lecture with a projector', function () {
         await onward.click();
         clicks += 1;
       }
-      expect(await page.locator('.voice').innerText()).to.contain(words);
+      expect(await page.locator('.narration').innerText()).to.contain(words);
       const filmMs = await page.evaluate<number>('filmMs');
       console.log(`      ${clicks} clicks, and ${filmMs / 1000} s of film`);
       expect(filmMs, 'there was something to watch').to.be.above(3000);

@@ -97,7 +97,7 @@ describe('the Raft page', function () {
       const page = await raft.freePlay();
       await behind(page, 'Break it', 'A stale read');
       await button(page, 'Show me').click();
-      await page.locator('.voice.turn', { hasText: 'still believes that it leads' }).waitFor();
+      await page.locator('.narration.turn', { hasText: 'still believes that it leads' }).waitFor();
       expect(await page.locator('.light.holds').count()).to.equal(6);
       await page.keyboard.press('Space');
       await page.locator('.comparison .broken', { hasText: 'Linearizable' }).waitFor();
@@ -107,7 +107,7 @@ describe('the Raft page', function () {
       ]);
       expect(await axeProblems(page)).to.deep.equal([]);
       await button(page, 'The same without the bug').click();
-      await page.locator('.voice.turn', { hasText: 'client B waits' }).waitFor();
+      await page.locator('.narration.turn', { hasText: 'client B waits' }).waitFor();
       expect(await page.locator('.guide').textContent())
         .to.contain('on correct servers')
         .and.contain('A leader reads without asking');
@@ -184,7 +184,7 @@ describe('the Raft page', function () {
       const page = await raft.open();
       await behind(page, 'Stories', '1 · The first leader');
       await button(page, '▶ Play').click();
-      await page.locator('.judgement', { hasText: /^What happened: “One is first/ }).waitFor();
+      await page.locator('.prediction-result', { hasText: /^What happened: “One times out first/ }).waitFor();
       await page.close();
     });
 
@@ -242,9 +242,9 @@ describe('the Raft page', function () {
       await page.keyboard.press('Escape');
       await behind(page, 'Stories', '3 · Two of five');
       expect(await axeProblems(page)).to.deep.equal([]);
-      for (const door of ['Stories', 'More']) {
-        await button(page, door).click();
-        expect(await axeProblems(page), door).to.deep.equal([]);
+      for (const dialogName of ['Stories', 'More']) {
+        await button(page, dialogName).click();
+        expect(await axeProblems(page), dialogName).to.deep.equal([]);
         await button(page, 'Close').click();
       }
       await page.close();

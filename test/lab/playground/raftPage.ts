@@ -33,8 +33,12 @@ export function button(page: Page, name: string): Locator {
 }
 
 /** Presses a button behind one of the doors in the header. */
-export async function behind(page: Page, door: 'Stories' | 'Break it' | 'More', name: string): Promise<void> {
-  await button(page, door).click();
+export async function behind(
+  page: Page,
+  dialogName: 'Stories' | 'Break it' | 'More',
+  name: string,
+): Promise<void> {
+  await button(page, dialogName).click();
   await page.getByRole('dialog').getByRole('button', { name }).first().click();
   await page.getByRole('dialog', { includeHidden: true }).waitFor({ state: 'detached' });
 }

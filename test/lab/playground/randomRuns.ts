@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { actionKinds, CLIENTS, subjectOf, type Action } from '../../../lab/playground/actions.js';
 import type { PlacedAction } from '../../../lab/playground/history.js';
 
-/** Actions of a drawn run come within this many events. */
+/** Actions of a random run come within this many events. */
 export const EVENTS_MAX = 1200;
 
 export const setups = fc.record({

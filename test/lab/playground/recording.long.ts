@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { linkToRun, readRunLink } from '../../../lab/sim/runLink.js';
 import { recordRun } from '../../../lab/playground/recorder.js';
 import type { Recording } from '../../../lab/playground/recording.js';
@@ -20,7 +20,7 @@ function goesOn(): boolean {
 
 /** A sound run with all kinds of things in it. */
 async function soundRun(): Promise<Recording> {
-  return recordRun({ plan: drawPlan(7, { servers: 3, chaosMs: 3_000 }) }, goesOn);
+  return recordRun({ plan: generatePlan(7, { servers: 3, chaosMs: 3_000 }) }, goesOn);
 }
 
 describe('a run of the simulator that is recorded', function () {
@@ -34,7 +34,7 @@ describe('a run of the simulator that is recorded', function () {
       expect(recording.world.violation?.text).to.equal(played.violation?.message);
       expect(recording.world.violation?.property).to.equal(light);
       expect(recording.world.hash, 'the very run that the simulator had').to.equal(played.traceHash);
-      expect(recording.world.happenings.at(-1)).to.include({ kind: 'broken', position: recording.end });
+      expect(recording.world.events.at(-1)).to.include({ kind: 'broken', position: recording.end });
       recording.stepBack();
       expect(recording.world.violation, 'until then everything held').to.equal(undefined);
       const { world } = await recordRun({ plan }, goesOn);
@@ -82,7 +82,7 @@ describe('a run of the simulator that is recorded', function () {
   });
 
   it('draws what faults do: links that are cut, servers that are down, and a line for each', async () => {
-    const base = drawPlan(7, { servers: 3, chaosMs: 3_000, kinds: [] });
+    const base = generatePlan(7, { servers: 3, chaosMs: 3_000, kinds: [] });
     const plan = {
       ...base,
       faults: [
@@ -110,14 +110,14 @@ describe('a run of the simulator that is recorded', function () {
         .map(({ condition }) => condition),
     ).to.deep.equal(['running', 'crashed', 'stopped']);
     recording.seek(recording.end);
-    const lines = recording.world.happenings.filter(({ kind }) => kind === 'fault').map(({ text }) => text);
+    const lines = recording.world.events.filter(({ kind }) => kind === 'fault').map(({ text }) => text);
     expect(lines).to.include('the process of server 2 is killed').and.to.include('is restored');
     expect(lines).to.include('over: server 0 and the others do not reach each other');
   });
 
   it('names a broken rule that is none of the properties by itself', async () => {
     const plan = {
-      ...drawPlan(7, { servers: 3, chaosMs: 1_000, kinds: [] }),
+      ...generatePlan(7, { servers: 3, chaosMs: 1_000, kinds: [] }),
       waitingCallsMax: 0,
       isLivenessJudged: false,
     };
@@ -130,7 +130,7 @@ describe('a run of the simulator that is recorded', function () {
 
   it('lets others have the processor, and stands still once nobody wants it', async () => {
     const told: number[] = [];
-    const recorded = recordRun({ plan: drawPlan(7) }, (nowMs) => {
+    const recorded = recordRun({ plan: generatePlan(7) }, (nowMs) => {
       told.push(nowMs);
       return told.length < 3;
     });

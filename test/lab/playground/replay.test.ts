@@ -3,7 +3,7 @@ import { replayOf, replayPage } from '../../../chaos/report/replay.js';
 import type { RunRecord } from '../../../lab/runRecord.js';
 import type { Recording } from '../../../lab/playground/recording.js';
 import { recordingOf } from '../../../lab/playground/replayed.js';
-import { verdictOn } from '../../../lab/playground/verdict.js';
+import { healthOf } from '../../../lab/playground/health.js';
 import { emptyRecord, failingRecord, longRecord, passingRecord } from '../../chaos/support/sampleRecords.js';
 
 describe('a run of the chaos monkey on the Raft page', function () {
@@ -51,7 +51,7 @@ describe('a run of the chaos monkey on the Raft page', function () {
     const recording = recordingOf(replayOf(record));
     const words = (ms: number): string => {
       const world = at(recording, ms);
-      return verdictOn(world.views(), (from, to) => world.isCut(from, to)).word;
+      return healthOf(world.views(), (from, to) => world.isCut(from, to)).word;
     };
     // Server 2 led term 2, and heard no peer from 18 s on.
     expect([words(17_000), words(18_500)]).to.deep.equal(['healthy', 'no leader']);
@@ -83,8 +83,8 @@ describe('a run of the chaos monkey on the Raft page', function () {
     const { world } = recording;
     const { name, summary } = record.checks.find(({ verdict }) => verdict === 'fail') ?? {};
     expect(world.violation).to.deep.equal({ property: null, rule: name, text: summary });
-    expect(world.happenings.filter(({ kind }) => kind === 'broken')).to.have.length(2);
-    expect(world.happenings.filter(({ kind }) => kind === 'elected')).to.have.length(record.elections.length);
+    expect(world.events.filter(({ kind }) => kind === 'broken')).to.have.length(2);
+    expect(world.events.filter(({ kind }) => kind === 'elected')).to.have.length(record.elections.length);
   });
 
   it('takes a run of hours, and one in which nothing was', () => {

@@ -58,15 +58,15 @@ describe('a cluster in the browser', () => {
       const { history, leader } = led('paper');
       const { nowMs } = history.world;
       history.until((world) => world.nowMs > nowMs + 300 + laterMs);
-      const entriesUnderWay = (): number =>
+      const entriesInFlight = (): number =>
         history.world.flights.filter(
           ({ message }) => message.type === 'appendEntries' && message.from === leader,
         ).length;
-      const before = entriesUnderWay();
+      const before = entriesInFlight();
       history.act({ kind: 'request', server: leader });
-      sent += entriesUnderWay() - before;
+      sent += entriesInFlight() - before;
       history.act({ kind: 'stop', server: leader });
-      expect(entriesUnderWay()).to.equal(before);
+      expect(entriesInFlight()).to.equal(before);
     }
     expect(sent).to.be.above(0);
   });
@@ -75,8 +75,8 @@ describe('a cluster in the browser', () => {
     const { history, leader } = led('shipped');
     const follower = (leader + 1) % 5;
     history.act({ kind: 'cut', from: leader, to: follower });
-    history.until(({ happenings }) => happenings.some(({ kind }) => kind === 'lost'));
-    const lost = history.world.happenings.find(({ kind }) => kind === 'lost');
+    history.until(({ events }) => events.some(({ kind }) => kind === 'lost'));
+    const lost = history.world.events.find(({ kind }) => kind === 'lost');
     expect(lost?.server).to.equal(leader);
     expect(history.world.isCut(follower, leader)).to.equal(false);
   });
@@ -112,7 +112,7 @@ describe('a cluster in the browser', () => {
     expect([history.world.isSlow(leader, to), history.world.isLossy(to, leader)]).to.deep.equal([true, true]);
     const isLost = ({ kind, server }: { kind: string; server: number | null }): boolean =>
       kind === 'lost' && server === to;
-    expect(history.until(({ happenings }) => happenings.some(isLost))).to.equal(true);
+    expect(history.until(({ events }) => events.some(isLost))).to.equal(true);
     const slow = ({ flights }: World): boolean =>
       flights.some(({ message, leftMs, arrivesMs }) => message.to === to && arrivesMs - leftMs > 280);
     expect(history.until(slow)).to.equal(true);
@@ -153,7 +153,7 @@ describe('a cluster in the browser', () => {
 
   it('says what an event has changed in its server', () => {
     const { history, leader } = led('paper');
-    const elected = history.world.happenings.find(({ kind }) => kind === 'elected');
+    const elected = history.world.events.find(({ kind }) => kind === 'elected');
     expect(elected?.server).to.equal(leader);
     expect(elected?.change?.before.role).to.equal('candidate');
     expect(elected?.change?.after.role).to.equal('leader');
@@ -171,8 +171,8 @@ describe('a cluster in the browser', () => {
     }
     expect(history.until((world) => (world.views()[leader]?.firstIndex ?? 0) > 4)).to.equal(true);
     history.act({ kind: 'start', server: away });
-    const installed = ({ happenings }: World): boolean =>
-      happenings.some(({ kind, server }) => kind === 'snapshotInstalled' && server === away);
+    const installed = ({ events }: World): boolean =>
+      events.some(({ kind, server }) => kind === 'snapshotInstalled' && server === away);
     expect(history.until(installed)).to.equal(true);
     expect(history.world.violation).to.equal(undefined);
   });

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { planted } from '../explore/support.js';
 import { pinnedPlan } from './pinnedPlan.js';
@@ -9,7 +9,7 @@ async function violationsOf(...seeds: readonly number[]): Promise<string[]> {
   const violations = [];
   for (const seed of seeds) {
     const plan = pinnedPlan(seed, { conditions: ['diskless', 'liveness'] });
-    const { violation } = await runPlan(plan, { judge: judgeHistory });
+    const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
     if (violation !== null) violations.push(violation.message);
   }
   return violations;

@@ -1,20 +1,20 @@
 import { expect } from 'chai';
 import { allConditions } from '../../../lab/sim/conditions.js';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
-import { drawFault, drawnKinds, faultWords, isFault } from '../../../lab/sim/faults.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
+import { generateFault, basicFaultKinds, describeFault, isFault } from '../../../lab/sim/faults.js';
 import { Prng } from '../../../lab/sim/prng.js';
 
 describe('the table of faults', () => {
   const times = { atMs: 1, forMs: 2 };
-  const drawn = Array.from(
+  const generated = Array.from(
     { length: 200 },
-    (_, seed) => drawPlan(seed, { conditions: allConditions }).faults,
+    (_, seed) => generatePlan(seed, { conditions: allConditions }).faults,
   ).flat();
-  const oneOfEach = [...new Map(drawn.map((fault) => [fault.kind, fault])).values()];
+  const oneOfEach = [...new Map(generated.map((fault) => [fault.kind, fault])).values()];
 
   it('accepts in a link every fault that is drawn', () => {
-    expect(oneOfEach.map(({ kind }) => kind)).to.include.members([...drawnKinds, 'rollback', 'oneWay']);
-    expect(drawn.filter((fault): boolean => !isFault(fault))).to.deep.equal([]);
+    expect(oneOfEach.map(({ kind }) => kind)).to.include.members([...basicFaultKinds, 'rollback', 'oneWay']);
+    expect(generated.filter((fault): boolean => !isFault(fault))).to.deep.equal([]);
   });
 
   it('refuses a fault that lacks any one of its members, or has an unknown kind', () => {
@@ -27,12 +27,14 @@ describe('the table of faults', () => {
   });
 
   it('has different words for each kind, which name the servers in order', () => {
-    expect(new Set(oneOfEach.map(faultWords)).size).to.equal(oneOfEach.length);
-    expect(faultWords({ ...times, kind: 'crash', targets: [2, 0] })).to.equal('crash of servers 0, 2');
-    expect(faultWords({ ...times, kind: 'isolate', targets: ['leader'] })).to.equal('the leader is cut off');
+    expect(new Set(oneOfEach.map(describeFault)).size).to.equal(oneOfEach.length);
+    expect(describeFault({ ...times, kind: 'crash', targets: [2, 0] })).to.equal('crash of servers 0, 2');
+    expect(describeFault({ ...times, kind: 'isolate', targets: ['leader'] })).to.equal(
+      'the leader is cut off',
+    );
   });
 
   it('says so when it is asked for a kind that only a condition draws', () => {
-    expect(() => drawFault(new Prng(1), 3, 'twin', times)).to.throw('a condition draws it');
+    expect(() => generateFault(new Prng(1), 3, 'twin', times)).to.throw('only a condition generates it');
   });
 });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
@@ -9,7 +9,7 @@ describe('simulated servers of two levels', function () {
   for (const seed of [1, 2])
     it(`get the same results, and raise the level when all can: seed ${seed}`, async () => {
       const plan = pinnedPlan(seed, { conditions: ['levels'], servers: 3 });
-      const { violation } = await runPlan(plan, { judge: judgeHistory });
+      const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
       expect(violation?.message).to.equal(undefined);
     });
 });

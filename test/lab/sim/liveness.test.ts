@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { judgeHistory } from '../../../lab/sim/judge.js';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import type { Fault } from '../../../lab/sim/faults.js';
 import type { Plan } from '../../../lab/sim/plan.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
@@ -13,7 +13,7 @@ const COMMITS = 'a connected majority commits';
 /** A quiet cluster, but for these faults. */
 function planOf(servers: number, faults: readonly Fault[], chaosMs = 15_000): Plan {
   return {
-    ...drawPlan(1, { servers, chaosMs, kinds: [] }),
+    ...generatePlan(1, { servers, chaosMs, kinds: [] }),
     network: { latencyMinMs: 1, latencyMaxMs: 5, tail: 0, tailMs: 0, loss: 0, duplication: 0 },
     disk: { writeMinMs: 0, writeMaxMs: 5 },
     clients: [],
@@ -26,7 +26,7 @@ function run(plan: Plan, change: (process: SimProcess) => void = () => undefined
   const prepare = ({ servers }: SimCluster): void => {
     for (const server of servers) onEachProcess(server, change);
   };
-  return runPlan(plan, { judge: judgeHistory, prepare });
+  return runPlan(plan, { checkHistory: checkClientHistory, prepare });
 }
 
 function onEachProcess(server: SimServer, change: (process: SimProcess) => void): void {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { moveWays } from '../../../lab/sim/faultScene.js';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { moveWays } from '../../../lab/sim/faultContext.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import type { Plan } from '../../../lab/sim/plan.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import type { SimCluster } from '../../../lab/sim/simCluster.js';
@@ -31,12 +31,12 @@ function compareListsStrictly(cluster: SimCluster): void {
 describe('a simulated server that moves', () => {
   for (const way of moveWays)
     it(`leaves its cluster working while the lists differ (${way})`, async () => {
-      const { violation } = await runPlan(halfWay(way), { judge: judgeHistory });
+      const { violation } = await runPlan(halfWay(way), { checkHistory: checkClientHistory });
       expect(violation?.message).to.equal(undefined);
     });
 
   it('stops a cluster whose servers insist on equal lists', async () => {
-    const options = { judge: judgeHistory, prepare: compareListsStrictly };
+    const options = { checkHistory: checkClientHistory, prepare: compareListsStrictly };
     const { violation } = await runPlan(halfWay('emptyDisk'), options);
     expect(violation?.rule).to.match(/^a connected majority/);
   });

@@ -1,4 +1,4 @@
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import type { FaultKind } from '../../../lab/sim/faults.js';
 import type { Plan } from '../../../lab/sim/plan.js';
 
@@ -9,6 +9,6 @@ const kindsToChoose: readonly FaultKind[] = [
 ];
 
 /** For tests whose seeds were chosen for what they show: a new kind of fault does not change these plans. */
-export function pinnedPlan(seed: number, limits: Parameters<typeof drawPlan>[1] = {}): Plan {
-  return drawPlan(seed, { kindsToChoose, ...limits });
+export function pinnedPlan(seed: number, limits: Parameters<typeof generatePlan>[1] = {}): Plan {
+  return generatePlan(seed, { kindsToChoose, ...limits });
 }

@@ -1,6 +1,6 @@
 import type { SimOperation } from '../../../lab/sim/requests.js';
 import { expect } from 'chai';
-import { judgeHistory, type Judgement } from '../../../lab/sim/judge.js';
+import { checkClientHistory, type HistoryResult } from '../../../lab/sim/historyCheck.js';
 import type { Plan } from '../../../lab/sim/plan.js';
 import { runPlan, type RunOptions, type RunResult } from '../../../lab/sim/run.js';
 import { shrinkPlan } from '../../../lab/sim/shrink.js';
@@ -108,9 +108,12 @@ function voteWhileCrashed({ servers }: SimCluster): void {
 }
 
 /** A client that reports its last update as failed although it was told that it succeeded. */
-function judgeOfLies(operations: readonly SimOperation[], effects: readonly string[]): Judgement {
+function checkWithFalseFailures(
+  operations: readonly SimOperation[],
+  effects: readonly string[],
+): HistoryResult {
   const lie = operations.findLast(({ outcome }) => outcome?.kind === 'updated' && outcome.applied);
-  return judgeHistory(
+  return checkClientHistory(
     operations.map((operation) =>
       operation === lie ? { ...operation, outcome: { kind: 'failed', reason: 'a lie' } } : operation,
     ),
@@ -119,9 +122,9 @@ function judgeOfLies(operations: readonly SimOperation[], effects: readonly stri
 }
 
 /** A client that has seen an empty map when it saw files. */
-function judgeOfForgetfulReads(operations: readonly SimOperation[], effects: readonly string[]): Judgement {
+function checkWithStaleReads(operations: readonly SimOperation[], effects: readonly string[]): HistoryResult {
   const forgotten = operations.findLast(({ outcome }) => outcome?.kind === 'read' && outcome.files.size > 0);
-  return judgeHistory(
+  return checkClientHistory(
     operations.map((operation) =>
       operation === forgotten ? { ...operation, outcome: { kind: 'read', files: new Map() } } : operation,
     ),
@@ -130,13 +133,13 @@ function judgeOfForgetfulReads(operations: readonly SimOperation[], effects: rea
 }
 
 /** A client that has seen a list without its first item. */
-function judgeOfShortLists(operations: readonly SimOperation[], effects: readonly string[]): Judgement {
+function checkWithShortLists(operations: readonly SimOperation[], effects: readonly string[]): HistoryResult {
   const shortened = operations.findLast(
     ({ outcome }) => outcome?.kind === 'got' && Array.isArray(outcome.value) && outcome.value.length > 1,
   );
   const { outcome } = shortened ?? {};
   const value = outcome?.kind === 'got' && Array.isArray(outcome.value) ? outcome.value.slice(1) : [];
-  return judgeHistory(
+  return checkClientHistory(
     operations.map((operation) =>
       operation === shortened ? { ...operation, outcome: { kind: 'got', value } } : operation,
     ),
@@ -144,7 +147,7 @@ function judgeOfShortLists(operations: readonly SimOperation[], effects: readonl
   );
 }
 
-const truthful = { judge: judgeHistory };
+const truthful = { checkHistory: checkClientHistory };
 
 const plants: readonly PlantedFault[] = [
   {
@@ -194,17 +197,17 @@ const plants: readonly PlantedFault[] = [
   {
     fault: 'a client that reports a success as a failure',
     noticedAs: ['linearizability'],
-    options: { judge: judgeOfLies },
+    options: { checkHistory: checkWithFalseFailures },
   },
   {
     fault: 'a client that reports an empty map',
     noticedAs: ['linearizability'],
-    options: { judge: judgeOfForgetfulReads },
+    options: { checkHistory: checkWithStaleReads },
   },
   {
     fault: 'a client that reports a list without its first item',
     noticedAs: ['linearizability'],
-    options: { judge: judgeOfShortLists },
+    options: { checkHistory: checkWithShortLists },
   },
 ];
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Entry } from '../../../src/raft/types.js';
 import { contentsOf, isAsReference, Reference } from '../../../lab/sim/effects.js';
-import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/judge.js';
+import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/historyCheck.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
 import {
@@ -18,7 +18,7 @@ const SEEDS = 60;
 const ENTRIES = 150;
 
 /** Few names and few sessions, so that everything meets everything. */
-function drawCommand(random: Prng, number: number, sessions: readonly string[], epoch: number): string {
+function randomCommand(random: Prng, number: number, sessions: readonly string[], epoch: number): string {
   const near = epoch + random.pick([-1, 0, 0, 1]);
   const request: RequestId | undefined = random.chance(0.8)
     ? random.chance(0.3)
@@ -43,7 +43,7 @@ function drawCommand(random: Prng, number: number, sessions: readonly string[], 
 
 function entryOf(random: Prng, index: number, sessions: readonly string[], epoch: number): Entry {
   if (random.chance(0.1)) return { index, term: 1, kind: 'noop', command: '' };
-  const command = random.chance(0.1) ? encodeOpenSession() : drawCommand(random, index, sessions, epoch);
+  const command = random.chance(0.1) ? encodeOpenSession() : randomCommand(random, index, sessions, epoch);
   return { index, term: 1, kind: 'command', command };
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
@@ -14,7 +14,7 @@ const seeds: readonly (readonly [seed: number, fault: string])[] = [
 describe('seeds that found a fault', () => {
   for (const [seed, fault] of seeds) {
     it(`${seed}: ${fault}`, async () => {
-      const { violation } = await runPlan(pinnedPlan(seed), { judge: judgeHistory });
+      const { violation } = await runPlan(pinnedPlan(seed), { checkHistory: checkClientHistory });
       expect(violation?.message ?? '').to.equal('');
     });
   }

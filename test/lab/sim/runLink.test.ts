@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { isPlan, linkToRun, readRunLink, RUN_PREFIX } from '../../../lab/sim/runLink.js';
 import { pack } from '../../../src/protocol/pageLinks.js';
 import { allConditions } from '../../../lab/sim/conditions.js';
@@ -15,7 +15,7 @@ async function problemWith(hash: string): Promise<string> {
 
 describe('a link to a run of the simulator', () => {
   it('leads back to plan, bug and picture, and needs no escaping in an address', async () => {
-    const plan = drawPlan(7);
+    const plan = generatePlan(7);
     const link = await linkToRun({ plan, bug: 'votes-twice', position: 12 });
     expect(link).to.match(/^#s1\.[\w-]+$/);
     expect(await readRunLink(link)).to.deep.equal({ plan, bug: 'votes-twice', position: 12 });
@@ -24,13 +24,13 @@ describe('a link to a run of the simulator', () => {
 
   it('carries every plan that can be drawn', () => {
     for (let seed = 1; seed <= 500; seed += 1) {
-      const plan: unknown = JSON.parse(JSON.stringify(drawPlan(seed, { conditions: allConditions })));
+      const plan: unknown = JSON.parse(JSON.stringify(generatePlan(seed, { conditions: allConditions })));
       expect(isPlan(plan), `seed ${seed}`).to.equal(true);
     }
   });
 
   it('may lack what plans of an earlier version did not have', () => {
-    const plan = drawPlan(7);
+    const plan = generatePlan(7);
     // JSON leaves out what is undefined.
     const clients = plan.clients.map((client) => ({ ...client, deletes: undefined }));
     const text = JSON.stringify({ ...plan, clients });
@@ -39,7 +39,7 @@ describe('a link to a run of the simulator', () => {
   });
 
   it('that is damaged, foreign or impossible says so', async () => {
-    const plan = drawPlan(7);
+    const plan = generatePlan(7);
     const link = await linkToRun({ plan });
     expect(await problemWith(link.slice(0, -8))).to.contain('damaged');
     const wrong: readonly unknown[] = [

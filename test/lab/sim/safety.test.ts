@@ -129,31 +129,33 @@ describe('the safety rules', () => {
   });
 
   it('log matching: one place and term with two commands', () => {
-    watch.safety.handedOver(0, batch(null, entry(1, 1)));
-    watch.safety.handedOver(1, batch(null, entry(1, 1)));
+    watch.safety.batchSubmitted(0, batch(null, entry(1, 1)));
+    watch.safety.batchSubmitted(1, batch(null, entry(1, 1)));
     const other = batch(null, entry(1, 1, 'another'));
-    expect(ruleBrokenBy(() => watch.safety.handedOver(2, other))).to.equal('log matching');
+    expect(ruleBrokenBy(() => watch.safety.batchSubmitted(2, other))).to.equal('log matching');
   });
 
   it('log matching: the same entry after different ones', () => {
     watch.servers[0].log = [entry(1, 1), entry(2, 3)];
-    watch.safety.handedOver(0, batch(null, entry(2, 3)));
+    watch.safety.batchSubmitted(0, batch(null, entry(2, 3)));
     watch.servers[1].log = [entry(1, 2), entry(2, 3)];
-    expect(ruleBrokenBy(() => watch.safety.handedOver(1, batch(null, entry(2, 3))))).to.equal('log matching');
+    expect(ruleBrokenBy(() => watch.safety.batchSubmitted(1, batch(null, entry(2, 3))))).to.equal(
+      'log matching',
+    );
   });
 
   it('committed entries are immutable: a server truncates what it has applied', () => {
     watch.commit(1, entry(1, 1), entry(2, 1));
     watch.safety.appliedEntry(1, entry(1, 1), 1);
-    expect(ruleBrokenBy(() => watch.safety.handedOver(1, batch(2)))).to.equal('none');
-    expect(ruleBrokenBy(() => watch.safety.handedOver(1, batch(1)))).to.equal(
+    expect(ruleBrokenBy(() => watch.safety.batchSubmitted(1, batch(2)))).to.equal('none');
+    expect(ruleBrokenBy(() => watch.safety.batchSubmitted(1, batch(1)))).to.equal(
       'committed entries are immutable',
     );
   });
 
   it('a crashed server changes nothing: it writes while it is down', () => {
     watch.servers[0].isDown = true;
-    expect(ruleBrokenBy(() => watch.safety.handedOver(0, batch(null)))).to.equal(
+    expect(ruleBrokenBy(() => watch.safety.batchSubmitted(0, batch(null)))).to.equal(
       'a crashed server changes nothing',
     );
   });
@@ -250,10 +252,10 @@ describe('the safety rules', () => {
       watch.safety.sent(vote(1, 0, 1));
       leads(watch, 0, 1);
       leader.hold(entry(1, 1));
-      watch.safety.handedOver(0, batch(null, entry(1, 1)));
+      watch.safety.batchSubmitted(0, batch(null, entry(1, 1)));
       watch.safety.sent(append(1, 0));
       follower.hold(entry(1, 1));
-      watch.safety.handedOver(1, batch(null, entry(1, 1)));
+      watch.safety.batchSubmitted(1, batch(null, entry(1, 1)));
       watch.safety.sent(acknowledgement(1, 1));
       watch.safety.appliedEntry(0, entry(1, 1), 1);
       watch.safety.sent(append(1, 1));

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
-import { usualConditions } from '../../../lab/sim/conditions.js';
+import { defaultConditions } from '../../../lab/sim/conditions.js';
 import { allScenarios, playScenario, scenariosUnder } from '../../../lab/sim/scenarios/index.js';
 
 /** `npm run scenarios` plays them under as many as one likes. */
 const SEED = 1;
-const scenarios = scenariosUnder(usualConditions);
+const scenarios = scenariosUnder(defaultConditions);
 
 describe('scenarios on the simulator', function () {
   this.timeout(60_000);

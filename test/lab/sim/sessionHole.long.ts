@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import type { Plan } from '../../../lab/sim/plan.js';
 import { Reference } from '../../../lab/sim/effects.js';
 import type { Entry } from '../../../src/raft/types.js';
@@ -10,7 +10,7 @@ import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { Sessions } from '../../../src/server/stateMachine/sessions.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
-/** The one that showed it first, and others in case plans are drawn in another way some day. */
+/** The seed that first showed the bug, and others in case the plan generator changes. */
 const SEEDS = [5, ...Array.from({ length: 40 }, (_, index) => 100 + index)];
 
 /** Few sessions are remembered, and writes are repeated. */
@@ -21,7 +21,7 @@ function planOf(seed: number, sessionsMax = 1, opensByWrite = false): Plan {
 }
 
 function run(...of: Parameters<typeof planOf>): Promise<RunResult> {
-  return runPlan(planOf(...of), { judge: judgeHistory });
+  return runPlan(planOf(...of), { checkHistory: checkClientHistory });
 }
 
 function isFirst({ sequence }: RequestId): boolean {
@@ -99,15 +99,15 @@ describe('the first request of a session that comes again when the session is fo
   this.timeout(120_000);
 
   it('is done twice by servers that take it for a new one, and never by ours', async () => {
-    const mend = withTheHole();
-    const seed = await firstHole().finally(mend);
+    const restore = withTheHole();
+    const seed = await firstHole().finally(restore);
     const { violation } = await run(seed);
     expect(violation?.message ?? '').to.equal('');
   });
 
   it('is not done twice either when a write opened the session: that is believed for a number of entries only', async () => {
-    const mend = withoutTheLimit();
-    const seed = await firstHole(2, true).finally(mend);
+    const restore = withoutTheLimit();
+    const seed = await firstHole(2, true).finally(restore);
     for (const [each, sessionsMax] of [
       [seed, 2],
       ...SEEDS.slice(0, 3).map((other, at) => [other, 1 + 3 * at] as const),

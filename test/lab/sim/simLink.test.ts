@@ -48,9 +48,9 @@ describe('a simulated link', () => {
   it('is left to the others when an upload is broken off', () => {
     link.setBandwidth(1_000_000);
     upload('stays', 1_000_000);
-    const breakOff = upload('goes', 1_000_000);
+    const abort = upload('goes', 1_000_000);
     runUntil(1_000);
-    breakOff();
+    abort();
     runUntil(10_000);
     expect(left).to.deep.equal([['stays', 1500]]);
   });

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { judgeHistory } from '../../../lab/sim/judge.js';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
 
-const options = { judge: judgeHistory };
+const options = { checkHistory: checkClientHistory };
 
 function told({ plan, violation }: RunResult): string {
   return violation === null
@@ -17,7 +17,7 @@ describe('the simulator', () => {
 
   before(async function () {
     this.timeout(180_000);
-    for (let seed = 1; seed <= 60; seed += 1) sample.push(await runPlan(drawPlan(seed), options));
+    for (let seed = 1; seed <= 60; seed += 1) sample.push(await runPlan(generatePlan(seed), options));
   });
 
   it('finds nothing wrong in a sample of seeds', () => {
@@ -27,7 +27,7 @@ describe('the simulator', () => {
   it('gives the same events, byte for byte, for the same seed', async () => {
     const traces: string[][] = [];
     for (const trace of [[], []] as string[][]) {
-      await runPlan(drawPlan(7), { ...options, onTraceLine: (line) => trace.push(line) });
+      await runPlan(generatePlan(7), { ...options, onTraceLine: (line) => trace.push(line) });
       traces.push(trace);
     }
     expect(traces[0]).to.have.length.above(100);
@@ -35,8 +35,8 @@ describe('the simulator', () => {
   });
 
   it('gives another trace for another seed', async () => {
-    const first = await runPlan(drawPlan(7), options);
-    const second = await runPlan(drawPlan(8), options);
+    const first = await runPlan(generatePlan(7), options);
+    const second = await runPlan(generatePlan(8), options);
     expect(first.traceHash).not.to.equal(second.traceHash);
   });
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { Promotions } from '../../../src/raft/identity/promotions.js';
 import type { Condition } from '../../../lab/sim/conditions.js';
-import { judgeHistory } from '../../../lab/sim/judge.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
@@ -10,7 +10,7 @@ async function violationOf(
   conditions: readonly Condition[] = ['twins', 'lostDisks', 'liveness'],
 ): Promise<string> {
   const plan = pinnedPlan(seed, { conditions });
-  const { violation } = await runPlan(plan, { judge: judgeHistory });
+  const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
   return violation?.message ?? '';
 }
 

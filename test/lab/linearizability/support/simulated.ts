@@ -202,10 +202,10 @@ function withContent(operation: FileOperation, content: string): FileOperation {
 }
 
 /**
- * A small history drawn evenly: two files, many refusals and unknown outcomes, and some calls moved in time, so
+ * A small, uniformly random history: two files, many refusals and unknown outcomes, and some calls moved in time, so
  * that about half are wrong and most of those only by their times.
  */
-export function drawnHistory(seed: number): FileOperation[] {
+export function randomHistory(seed: number): FileOperation[] {
   const random = new Prng(seed);
   const count = random.between(5, 10);
   const overlap = random.pick([3, 12, 25, 45]);
@@ -304,8 +304,8 @@ export function simulateKeys(steps: readonly KeyStep[]): KeyOperation[] {
   });
 }
 
-/** A small history of keys drawn evenly, with few values and here and there a get that lies. */
-export function drawnKeyHistory(seed: number, keys: number, most = 6): KeyOperation[] {
+/** A small, uniformly random history of keys, with few values and an occasional get with a wrong result. */
+export function randomKeyHistory(seed: number, keys: number, most = 6): KeyOperation[] {
   const random = new Prng(seed);
   const overlap = random.pick([3, 15, 40]);
   const honesty = random.pick([0, 1, 4]);

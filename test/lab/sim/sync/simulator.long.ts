@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { spawnSync } from 'node:child_process';
 import { syncFaultKinds, type SyncFault } from '../../../../lab/sim/sync/faults.js';
-import { drawSyncPlan } from '../../../../lab/sim/sync/syncPlan.js';
+import { generateSyncPlan } from '../../../../lab/sim/sync/syncPlan.js';
 import { runSyncPlan, type SyncRunResult } from '../../../../lab/sim/sync/syncRun.js';
 
 /** Runs that show most of the planted mistakes, by parts that take a second or two each. */
@@ -12,7 +12,7 @@ const parts: readonly (readonly number[])[] = [
 ];
 
 function run(seed: number, faultKinds?: readonly SyncFault[]): Promise<SyncRunResult> {
-  return runSyncPlan(drawSyncPlan(seed, faultKinds));
+  return runSyncPlan(generateSyncPlan(seed, faultKinds));
 }
 
 describe('sync clients on the simulator', () => {

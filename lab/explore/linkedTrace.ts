@@ -2,23 +2,23 @@ import { wholeLog } from './checks.js';
 import type { ClusterState } from './cluster.js';
 import type { Place } from './model.js';
 import { endsOf } from './notation.js';
-import type { PlayedStory } from './story.js';
-import type { LinkedServer, PicturedStory } from './storyLink.js';
+import type { ReplayedTrace } from './trace.js';
+import type { LinkedServer, LinkedTrace } from './traceLink.js';
 
 /**
  * A trace as the Raft page displays it. The page has no duplicate processes, so one is shown as an additional server.
  */
-export function picturesOf({ start, lines, broken }: PlayedStory): PicturedStory {
+export function linkedTraceOf({ start, lines, broken }: ReplayedTrace): LinkedTrace {
   const { servers } = start.space.model;
   const end = lines.at(-1)?.after ?? start;
   const places = end.hosts.flatMap((host) => host?.place ?? []);
   const drawnAs = (place: Place): number => Math.min(place, servers);
-  const twin = places[servers];
+  const duplicate = places[servers];
   const note =
-    twin === undefined
+    duplicate === undefined
       ? ''
-      : `; server ${servers} stands for ${twin - servers}b, the second process of server ${twin - servers}`;
-  const pictureOf = (cluster: ClusterState, text: string): PicturedStory['pictures'][number] => ({
+      : `; server ${servers} stands for ${duplicate - servers}b, the second process of server ${duplicate - servers}`;
+  const pictureOf = (cluster: ClusterState, text: string): LinkedTrace['pictures'][number] => ({
     text,
     servers: places.map((place) => serverAt(cluster, place)),
     flights: cluster.packets.flatMap((packet) => {
@@ -50,19 +50,19 @@ const ABOUT_DIRECTORIES = [
 ];
 
 function serverAt(cluster: ClusterState, place: Place): LinkedServer {
-  const { core, handed, durable, applied } = cluster.space.hostIn(cluster.hostAt(place));
-  const { committedEntries } = cluster.past.safety;
-  const log = wholeLog(handed, committedEntries);
+  const { core, submitted, durable, applied } = cluster.space.hostIn(cluster.hostAt(place));
+  const { committedEntries } = cluster.history.safety;
+  const log = wholeLog(submitted, committedEntries);
   const stored = wholeLog(durable, committedEntries);
   const { role = null, leader = null, commitIndex = 0, peers = [] } = core?.status ?? {};
   return {
-    ...handed.hardState,
+    ...submitted.hardState,
     role,
     leader,
     commitIndex,
     applied: applied.index,
-    snapshotIndex: handed.snapshot?.last.index ?? 0,
-    firstIndex: handed.base.index + 1,
+    snapshotIndex: submitted.snapshot?.last.index ?? 0,
+    firstIndex: submitted.base.index + 1,
     durable: log.filter(({ term }, position) => stored[position]?.term === term).length,
     log: log.map(({ term, kind }) => [term, kind]),
     peers: peers.map(({ id, matchIndex, nextIndex }) => [id, matchIndex, nextIndex]),

@@ -21,17 +21,17 @@ import {
   type SentWrite,
 } from './calls.js';
 import { Links, Traffic } from './links.js';
-import { drawNetworkOf, type NetworkKind } from './setup.js';
+import { generateNetworkOf, type NetworkKind } from './setup.js';
 
 /** The random stream of a scenario is independent of the run's. */
-const STAGE_FORK = 8;
+const WORLD_FORK = 8;
 const STEP_MS = 20;
-const PATIENCE_MS = 30_000;
+const TIMEOUT_MS = 30_000;
 
 /** How a write is sent. */
 interface SendOptions {
-  /** @default 'straight' */
-  readonly way?: ClientRoute;
+  /** @default 'direct' */
+  readonly route?: ClientRoute;
   /** @default true */
   readonly isHeard?: boolean;
 }
@@ -54,7 +54,7 @@ export class ScenarioWorld {
     private readonly time: VirtualTime,
     plan: Plan,
   ) {
-    this.random = new Prng(plan.seed).fork(STAGE_FORK);
+    this.random = new Prng(plan.seed).fork(WORLD_FORK);
     this.ids = run.cluster.servers.map(({ id }) => id);
     this.majority = majorityOf(this.ids.length);
     this.links = new Links(run.cluster.network, this.ids);
@@ -128,7 +128,7 @@ export class ScenarioWorld {
   }
 
   /** Lets time pass until `holds`; the scenario fails when it does not in `withinMs`. */
-  async until(what: string, holds: () => boolean, withinMs = PATIENCE_MS): Promise<void> {
+  async until(what: string, holds: () => boolean, withinMs = TIMEOUT_MS): Promise<void> {
     if (!(await this.waitFor(holds, withinMs)))
       this.expect(false, what, `still not satisfied after ${withinMs} ms`);
   }
@@ -160,7 +160,7 @@ export class ScenarioWorld {
   }
 
   /** Waits for a leader that reaches a majority. */
-  async leader(withinMs = PATIENCE_MS): Promise<NodeId> {
+  async leader(withinMs = TIMEOUT_MS): Promise<NodeId> {
     await this.until(
       'there is a leader where there is a majority',
       () => this.presentLeader() !== undefined,
@@ -253,7 +253,7 @@ export class ScenarioWorld {
 
   /** Sets the behaviour of the network from now on. */
   setNetwork(kind: NetworkKind): void {
-    this.run.cluster.network.setBehaviour(drawNetworkOf(this.random, kind));
+    this.run.cluster.network.setBehaviour(generateNetworkOf(this.random, kind));
   }
 
   /** Delivers a forged message to a server. */
@@ -273,17 +273,17 @@ export class ScenarioWorld {
 
   /** Reads the whole map from one server. */
   read(id: NodeId): ScenarioCall {
-    return this.calls.read(this.server(id), { kind: 'readMap' }, 'straight');
+    return this.calls.read(this.server(id), { kind: 'readMap' }, 'direct');
   }
 
   /** Reads a key from one server, or through it from the leader. */
-  get(id: NodeId, key: string, way: ClientRoute = 'straight'): ScenarioCall {
-    return this.calls.read(this.server(id), { kind: 'kvGet', key }, way);
+  get(id: NodeId, key: string, route: ClientRoute = 'direct'): ScenarioCall {
+    return this.calls.read(this.server(id), { kind: 'kvGet', key }, route);
   }
 
   /** Asks one server, or through it the leader, to open a session. */
-  openSession(id: NodeId, way: ClientRoute = 'straight'): OpenSessionCall {
-    return this.calls.openSession(this.server(id), way);
+  openSession(id: NodeId, route: ClientRoute = 'direct'): OpenSessionCall {
+    return this.calls.openSession(this.server(id), route);
   }
 
   /** A write that may be sent many times: one operation of a client. */
@@ -292,8 +292,8 @@ export class ScenarioWorld {
   }
 
   /** Sends it to one server; `isHeard` false: the answer does not reach the client. */
-  send(write: SentWrite, id: NodeId, { way = 'straight', isHeard = true }: SendOptions = {}): WriteAttempt {
-    return write.send(this.server(id), way, isHeard);
+  send(write: SentWrite, id: NodeId, { route = 'direct', isHeard = true }: SendOptions = {}): WriteAttempt {
+    return write.send(this.server(id), route, isHeard);
   }
 
   /** The value that a server currently holds under a key, however stale. */
@@ -306,31 +306,31 @@ export class ScenarioWorld {
    * servers have applied it.
    */
   async commit(holders = this.majority): Promise<ScenarioCall> {
-    const endsAt = this.time.nowMs + PATIENCE_MS;
+    const endsAt = this.time.nowMs + TIMEOUT_MS;
     while (this.time.nowMs < endsAt) {
       const call = this.propose(await this.leader());
       const isLost = (): boolean => call.outcome !== null || this.presentLeader() !== call.server;
-      await this.waitFor(isLost, PATIENCE_MS, 5);
+      await this.waitFor(isLost, TIMEOUT_MS, 5);
       if (!succeeded(call)) continue;
       await this.until(`${holders} servers apply it`, () => this.appliedBy(call) >= holders);
       return call;
     }
-    throw new SafetyViolation('a command is committed where there is a majority', `not in ${PATIENCE_MS} ms`);
+    throw new SafetyViolation('a command is committed where there is a majority', `not in ${TIMEOUT_MS} ms`);
   }
 
   /** Reads the whole map from the leader, trying again until that succeeds. */
   async readFromLeader(): Promise<ScenarioCall> {
-    const endsAt = this.time.nowMs + PATIENCE_MS;
+    const endsAt = this.time.nowMs + TIMEOUT_MS;
     while (this.time.nowMs < endsAt) {
       const read = this.read(await this.leader());
       await this.answers([read]);
       if (succeeded(read)) return read;
     }
-    throw new SafetyViolation('a read succeeds where there is a majority', `not in ${PATIENCE_MS} ms`);
+    throw new SafetyViolation('a read succeeds where there is a majority', `not in ${TIMEOUT_MS} ms`);
   }
 
   /** Waits until all these calls are answered. */
-  answers(calls: readonly ScenarioCall[], withinMs = PATIENCE_MS): Promise<void> {
+  answers(calls: readonly ScenarioCall[], withinMs = TIMEOUT_MS): Promise<void> {
     return this.until(
       'all callers get an answer',
       () => calls.every(({ outcome }) => outcome !== null),

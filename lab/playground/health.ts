@@ -20,7 +20,7 @@ interface HealthStatus {
 }
 
 /** @param isCut whether messages from one server to another are lost on their way */
-export function verdictOn(
+export function healthOf(
   servers: readonly ServerHealth[],
   isCut: (from: NodeId, to: NodeId) => boolean,
 ): HealthStatus {

@@ -8,10 +8,10 @@ export const SERVERS_MAX = 10;
 export const ITEMS_MAX = 10_000;
 
 export const ms = between(0, RUN_MS_MAX);
-export const isFlag = (value: unknown): value is boolean => typeof value === 'boolean';
+export const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean';
 export const isNull = (value: unknown): value is null => value === null;
 
-export function whole(least: number, most: number): Check<number> {
+export function integer(least: number, most: number): Check<number> {
   return (value): value is number =>
     Number.isInteger(value) && (value as number) >= least && (value as number) <= most;
 }

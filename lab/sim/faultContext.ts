@@ -14,7 +14,7 @@ export interface FaultTimes {
 }
 
 /** The operations on the cluster that faults use. */
-export interface FaultScene {
+export interface FaultContext {
   readonly servers: readonly SimServer[];
   /** The servers, and after them the old processes of those that were started elsewhere. */
   readonly places: readonly SimServer[];
@@ -36,7 +36,7 @@ export interface FaultScene {
    * one, or the old one if the cluster cannot afford to lose its disk. If the new one was promoted, the old process
    * keeps running, unless it has since been promoted again, in which case it gets its address back.
    */
-  endTwins(mayLoseDisk: (server: SimServer) => boolean): void;
+  resolveDuplicates(mayLoseDisk: (server: SimServer) => boolean): void;
   /** Whether the promotion of another directory, committed or not, has taken the vote from this server's directory. */
   isDisplaced(server: SimServer): boolean;
   /** Does something later; the returned function cancels it. */
@@ -44,16 +44,16 @@ export interface FaultScene {
 }
 
 /** Undoes everything that any fault has done. */
-export function healAll(scene: FaultScene): void {
-  const { servers, network } = scene;
+export function healAll(context: FaultContext): void {
+  const { servers, network } = context;
   network.heal();
-  for (const server of servers) returnToDirectory(scene, server);
-  scene.endTwins((server) => mayLoseDisk(scene, server));
+  for (const server of servers) returnToDirectory(context, server);
+  context.resolveDuplicates((server) => mayLoseDisk(context, server));
   for (const server of servers) {
     server.disk.slownessMs = 0;
     server.resume();
     restartFailed(server);
-    if (server.hasOldList || server.isOlder) server.kill();
+    if (server.hasOldPeerList || server.isOlder) server.kill();
     server.isOlder = false;
     server.start();
     server.process?.node.restore();
@@ -61,17 +61,17 @@ export function healAll(scene: FaultScene): void {
 }
 
 /** At most a minority of disks may be lost at a time; otherwise no algorithm could keep all acknowledged writes. */
-function mayLoseDisk(scene: FaultScene, server: SimServer): boolean {
-  const { servers } = scene;
-  const lost = servers.filter((each) => each !== server && !isEstablished(scene, each)).length;
+function mayLoseDisk(context: FaultContext, server: SimServer): boolean {
+  const { servers } = context;
+  const lost = servers.filter((each) => each !== server && !isEstablished(context, each)).length;
   return lost + 1 <= servers.length - majorityOf(servers.length);
 }
 
-export function loseDisk(scene: FaultScene, fault: FaultTimes, server: SimServer): () => void {
-  if (!mayLoseDisk(scene, server)) return () => undefined;
-  const copy = scene.copyFor(fault, server);
+export function loseDisk(context: FaultContext, fault: FaultTimes, server: SimServer): () => void {
+  if (!mayLoseDisk(context, server)) return () => undefined;
+  const copy = context.copyFor(fault, server);
   server.kill();
-  server.replaceDisk(copy, scene.lastCommitted);
+  server.replaceDisk(copy, context.lastCommitted);
   return () => server.start();
 }
 
@@ -81,7 +81,7 @@ export function loseDisk(scene: FaultScene, fault: FaultTimes, server: SimServer
  * the old one keeps running, or the old one is restarted and the new one is killed.
  */
 export function startElsewhere(
-  scene: FaultScene,
+  context: FaultContext,
   {
     awayMs,
     misled,
@@ -89,10 +89,10 @@ export function startElsewhere(
   }: { readonly awayMs: number; readonly misled: readonly NodeId[]; readonly isOldKept: boolean },
   old: SimServer,
 ): () => void {
-  if (!old.isAlive || old.withDirectory !== undefined || !mayLoseDisk(scene, old)) return () => undefined;
-  const { network, servers } = scene;
+  if (!old.isAlive || old.withDirectory !== undefined || !mayLoseDisk(context, old)) return () => undefined;
+  const { network, servers } = context;
   const { id } = old;
-  const fresh = scene.replace(old);
+  const fresh = context.replace(old);
   const others = servers.map((server) => server.id).filter((other) => other !== id);
   const finders = others.filter((other) => misled.includes(other));
   for (const other of others) {
@@ -100,34 +100,37 @@ export function startElsewhere(
     network.cutLink(old.place, other);
   }
   fresh.start();
-  const cancel = scene.after(awayMs, () => {
+  const cancel = context.after(awayMs, () => {
     for (const other of others) {
       network.joinLink(other, old.place);
       network.joinLink(old.place, other);
     }
-    for (const finder of finders) network.mislead(finder, id, old.place);
+    for (const finder of finders) network.misroute(finder, id, old.place);
   });
   return () => {
     cancel();
-    for (const finder of finders) network.mislead(finder, id, id);
-    if (isOldKept && servers[id] === fresh && mayLoseDisk(scene, fresh)) scene.takeBack(old, fresh);
-    else scene.endTwins((server) => mayLoseDisk(scene, server));
+    for (const finder of finders) network.misroute(finder, id, id);
+    if (isOldKept && servers[id] === fresh && mayLoseDisk(context, fresh)) context.takeBack(old, fresh);
+    else context.resolveDuplicates((server) => mayLoseDisk(context, server));
   };
 }
 
 /** A server is restarted without `--data-dir`. Its directory stays intact, and is used again at the end. */
-export function startDiskless(scene: FaultScene, server: SimServer): () => void {
-  const hasTwin = scene.places.some((each) => each !== server && each.id === server.id && each.process);
-  if (hasTwin || !isEstablished(scene, server) || !mayLoseDisk(scene, server)) return () => undefined;
+export function startDiskless(context: FaultContext, server: SimServer): () => void {
+  const hasDuplicate = context.places.some(
+    (each) => each !== server && each.id === server.id && each.process,
+  );
+  if (hasDuplicate || !isEstablished(context, server) || !mayLoseDisk(context, server))
+    return () => undefined;
   server.kill();
-  const diskless = scene.replace(server);
+  const diskless = context.replace(server);
   diskless.withDirectory = server;
   diskless.start();
-  return () => returnToDirectory(scene, diskless);
+  return () => returnToDirectory(context, diskless);
 }
 
-function returnToDirectory(scene: FaultScene, server: SimServer): void {
-  if (server.withDirectory !== undefined) scene.takeBack(server.withDirectory, server);
+function returnToDirectory(context: FaultContext, server: SimServer): void {
+  if (server.withDirectory !== undefined) context.takeBack(server.withDirectory, server);
 }
 
 /** How a server gets to its new address: with its disk, on an empty one, or on an empty one while the old process runs on. */
@@ -146,28 +149,28 @@ interface Move {
  * when it is restarted, for any reason. When the fault ends, those that still have the old file are restarted.
  */
 export function moveServer(
-  scene: FaultScene,
+  context: FaultContext,
   { way, joins, order, everyMs }: Move,
   old: SimServer,
 ): () => void {
-  const { network, servers } = scene;
-  if (!old.isAlive || !servers.every((each) => isEstablished(scene, each))) return () => undefined;
+  const { network, servers } = context;
+  if (!old.isAlive || !servers.every((each) => isEstablished(context, each))) return () => undefined;
   if (way !== 'besideOld') old.kill();
-  if (way === 'emptyDisk') old.replaceDisk(undefined, scene.lastCommitted);
-  const moved = way === 'besideOld' ? scene.replace(old) : old;
+  if (way === 'emptyDisk') old.replaceDisk(undefined, context.lastCommitted);
+  const moved = way === 'besideOld' ? context.replace(old) : old;
   network.move(old.id, moved === old ? undefined : old.place);
   moved.joins = joins;
   moved.start();
   const restart = (server: SimServer | undefined): void => {
-    if (server?.isAlive !== true || !server.hasOldList) return;
+    if (server?.isAlive !== true || !server.hasOldPeerList) return;
     server.kill();
     server.start();
   };
-  const cancels = order.map((id, turn) => scene.after((turn + 1) * everyMs, () => restart(servers[id])));
+  const cancels = order.map((id, turn) => context.after((turn + 1) * everyMs, () => restart(servers[id])));
   return () => {
     for (const cancel of cancels) cancel();
     servers.forEach(restart);
-    if (moved !== old) scene.endTwins((server) => mayLoseDisk(scene, server));
+    if (moved !== old) context.resolveDuplicates((server) => mayLoseDisk(context, server));
   };
 }
 
@@ -181,12 +184,12 @@ export function restartFailed(server: SimServer): void {
 
 /** Begins something on each target; the returned function ends it on all. */
 export function onEach(
-  scene: FaultScene,
+  context: FaultContext,
   targets: readonly Target[],
   begin: (server: SimServer) => () => unknown,
 ): () => void {
   const ends = targets.flatMap((target) => {
-    const server = target === 'leader' ? scene.currentLeader() : scene.servers[target];
+    const server = target === 'leader' ? context.currentLeader() : context.servers[target];
     return server === undefined ? [] : [begin(server)];
   });
   return () => {
@@ -195,7 +198,7 @@ export function onEach(
 }
 
 export function cutLinks(
-  { servers, network }: FaultScene,
+  { servers, network }: FaultContext,
   isCut: (from: NodeId, to: NodeId) => boolean,
 ): () => void {
   const cut: [NodeId, NodeId][] = [];
@@ -211,7 +214,7 @@ export function cutLinks(
   };
 }
 
-export function slowLinks({ servers, network }: FaultScene, id: NodeId, extraMs: number): () => void {
+export function slowLinks({ servers, network }: FaultContext, id: NodeId, extraMs: number): () => void {
   const peers = servers.filter((server) => server.id !== id);
   const slow = (byMs: number): void => {
     for (const peer of peers) {
@@ -224,6 +227,6 @@ export function slowLinks({ servers, network }: FaultScene, id: NodeId, extraMs:
 }
 
 /** Whether the server counts towards a majority: its disk was not lost, and it is a voter. */
-function isEstablished(scene: FaultScene, server: SimServer): boolean {
-  return !server.isLost && server.disk.durableStanding === 'voter' && !scene.isDisplaced(server);
+function isEstablished(context: FaultContext, server: SimServer): boolean {
+  return !server.isLost && server.disk.durableMemberStatus === 'voter' && !context.isDisplaced(server);
 }

@@ -13,7 +13,7 @@ import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
 
 /** The parts of a server that differ between versions. */
-export interface Program {
+export interface ServerVersion {
   readonly state: ServiceState;
   node(options: RaftNodeOptions<CommandResult>): RaftNode<CommandResult>;
 }
@@ -22,12 +22,12 @@ const CHECK_MS = 1_000;
 const SILENCE_MS = 6_000;
 
 /** This version, in a plan without levels: it reports none, and raises none. */
-export function plainProgram(sessionsMax: number): Program {
+export function versionWithoutLevels(sessionsMax: number): ServerVersion {
   return { state: new ServiceState(sessionsMax), node: (options) => new RaftNode(options) };
 }
 
 /** @param afterMs as `--level-after` */
-export function newerProgram(sessionsMax: number, host: SimHost, afterMs: number): Program {
+export function currentVersion(sessionsMax: number, host: SimHost, afterMs: number): ServerVersion {
   const state = new ServiceState(sessionsMax);
   const nowMs = (): number => host.clock.now();
   return {
@@ -51,12 +51,12 @@ export function newerProgram(sessionsMax: number, host: SimHost, afterMs: number
   };
 }
 
-export function olderProgram(sessionsMax: number): Program {
+export function previousVersion(sessionsMax: number): ServerVersion {
   return { state: new OlderState(sessionsMax), node: (options) => new OlderNode(options) };
 }
 
 /** Whether the previous version refuses a directory with this log. */
-export function needsNewerProgram(log: readonly Entry[]): boolean {
+export function needsCurrentVersion(log: readonly Entry[]): boolean {
   return log.some(({ command }) => levelIn(command) > 0);
 }
 
@@ -75,7 +75,7 @@ class OlderNode extends RaftNode<CommandResult> {
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
     const isUnreadable =
-      (request.type === 'appendEntries' && needsNewerProgram(request.entries)) ||
+      (request.type === 'appendEntries' && needsCurrentVersion(request.entries)) ||
       (request.type === 'installSnapshot' && levelIn(request.data) > 0);
     if (isUnreadable) reply(null);
     else super.receive(request, reply);
@@ -95,7 +95,7 @@ export class LevelReports {
 
   /** The rule that a leader breaks by appending these entries, if any. */
   appended(leader: NodeId, entries: readonly Entry[]): SafetyViolation | undefined {
-    if (!needsNewerProgram(entries)) return undefined;
+    if (!needsCurrentVersion(entries)) return undefined;
     const ids = Array.from({ length: this.servers }, (_, id) => id);
     const silent = ids.filter((id) => id !== leader && !this.reported.has(`${id} ${leader}`));
     if (silent.length === 0) return undefined;

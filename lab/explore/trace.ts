@@ -10,7 +10,7 @@ import { RuleBroken, StateSpace, type HostState, type HostStep } from './space.j
 import { startOf } from './starts.js';
 
 /** One move of a trace. */
-interface StoryLine {
+interface TraceStep {
   readonly word: string;
   readonly text: string;
   /** The consequences on the host that moved. */
@@ -19,9 +19,9 @@ interface StoryLine {
 }
 
 /** A list of moves that has been replayed. */
-export interface PlayedStory {
+export interface ReplayedTrace {
   readonly start: ClusterState;
-  readonly lines: readonly StoryLine[];
+  readonly lines: readonly TraceStep[];
   /** The violation caused by the last move, or found by the liveness check after it. */
   readonly broken: RuleBroken | undefined;
 }
@@ -39,16 +39,16 @@ const TICK_MS = 10;
  * @param heals whether the check of liveness follows
  * @throws ImpossibleMove
  */
-export function playStory(model: ClusterModel, words: readonly string[], heals: boolean): PlayedStory {
+export function replayTrace(model: ClusterModel, words: readonly string[], heals: boolean): ReplayedTrace {
   const start = startOf(new StateSpace(model));
-  const lines: StoryLine[] = [];
+  const lines: TraceStep[] = [];
   let cluster = start;
   for (const word of words) {
     const move = moveNamed(cluster, word);
     const after = cluster.copy();
     const effects: string[] = [];
     const before = cluster.hostAt(move.place);
-    after.witness = { stepped: (step) => effects.push(...effectsOf(cluster.space, before, step)) };
+    after.observer = { stepped: (step) => effects.push(...effectsOf(cluster.space, before, step)) };
     const broken = brokenBy(() => after.make(move));
     lines.push({ word, text: moveText(cluster, move), effects, after });
     if (broken !== undefined) return { start, lines, broken };
@@ -107,7 +107,7 @@ export function shorten(model: ClusterModel, { words, rule }: Finding, goal?: Go
 }
 
 /** The trace for human readers: its numbered moves, and the final state of the servers. */
-export function storyText({ start, lines }: PlayedStory): string {
+export function traceReport({ start, lines }: ReplayedTrace): string {
   const told = lines.map(({ text, effects }, position) =>
     [`${String(position + 1).padStart(3)}. ${text}`, ...effects.map((effect) => `       ${effect}`)].join(
       '\n',
@@ -120,7 +120,7 @@ export function storyText({ start, lines }: PlayedStory): string {
 }
 
 /** The trace as a script for test/interaction/explored: each move, and the text that it must print. */
-export function storyScript(title: string, played: PlayedStory): string {
+export function traceScript(title: string, played: ReplayedTrace): string {
   const { start, lines } = played;
   const blocks = [
     [`explore ${flagsOf(start.space.model).join(' ')}`, '----', ...serverLines(start)],
@@ -134,11 +134,11 @@ export function storyScript(title: string, played: PlayedStory): string {
 function serverLines({ hosts, space }: ClusterState): string[] {
   return hosts.flatMap((state) => {
     if (state === undefined) return [];
-    const { core, handed, durable } = space.hostIn(state);
+    const { core, submitted, durable } = space.hostIn(state);
     const name = placeName(state.place, space.model.servers);
     if (core === undefined) return [`${name} has stopped`];
     const { role, term, commitIndex, standing } = core.status;
-    const { base, entries } = handed;
+    const { base, entries } = submitted;
     const isDurable = ({ index, term: its }: Entry): boolean =>
       durable.entries[index - durable.base.index - 1]?.term === its;
     const log = entries.map((entry) => (isDurable(entry) ? entryText(entry) : `(${entryText(entry)})`));
@@ -152,10 +152,10 @@ function entryText({ kind, command, term }: Entry): string {
   return `${kind === 'command' ? command : kind}@${term}`;
 }
 
-function effectsOf(space: StateSpace, before: HostState, { next, stimulus }: HostStep): string[] {
+function effectsOf(space: StateSpace, before: HostState, { next, input }: HostStep): string[] {
   const host = space.hostIn(before);
   const { commitIndex = 0, standing } = host.core?.status ?? {};
-  const { outputs } = host.perform(stimulus);
+  const { outputs } = host.perform(input);
   const traced = outputs.flatMap(({ trace }) =>
     trace.filter(({ kind }) => !['role', 'newerTerm', 'campaign'].includes(kind)),
   );
@@ -234,15 +234,15 @@ function messageText(message: Message): string {
       return `${head}, ${message.granted ? 'granted' : 'refused'}`;
     case 'appendEntries': {
       const { entries, prevLogIndex, prevLogTerm, leaderCommit, commitOnceStored } = message;
-      const promise = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
-      return `${head}, [${entries.map(entryText).join(' ')}] after ${prevLogIndex}@${prevLogTerm}, commit ${leaderCommit}${promise}`;
+      const conditional = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
+      return `${head}, [${entries.map(entryText).join(' ')}] after ${prevLogIndex}@${prevLogTerm}, commit ${leaderCommit}${conditional}`;
     }
     case 'appendEntriesResponse':
       return `${head}, ${message.success ? `matches up to ${message.matchIndex}` : 'rejected'}`;
     case 'heartbeat': {
       const { commit, commitOnceStored, handOver } = message;
-      const promise = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
-      return `${head}, commit ${commit.index}${promise}${handOver === undefined ? '' : ', leadership transfer (TimeoutNow)'}`;
+      const conditional = commitOnceStored === undefined ? '' : ` (${commitOnceStored} once stored)`;
+      return `${head}, commit ${commit.index}${conditional}${handOver === undefined ? '' : ', leadership transfer (TimeoutNow)'}`;
     }
     case 'heartbeatResponse':
       return `${head}, commit ${message.commitIndex}`;

@@ -1,7 +1,7 @@
 // Encodes a trace as a link to raft.html. The link contains the rendered states, because a counterexample usually comes
 // from a modified core that the page does not have.
 import type { Entry, Role } from '../../src/raft/types.js';
-import { either, isNull, listOf, objectWith, optional, whole } from '../sim/checks.js';
+import { either, isNull, listOf, objectWith, optional, integer } from '../sim/validators.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
 
 /** A process at one moment. A second process of a server comes after all servers. */
@@ -28,29 +28,29 @@ interface LinkedPicture {
   readonly flights: readonly object[];
 }
 
-export interface PicturedStory {
+export interface LinkedTrace {
   /** There is at least one, the start. */
   readonly pictures: readonly LinkedPicture[];
   readonly broken: { readonly rule: string; readonly message: string } | null;
 }
 
 /** The beginning of such a link, by which it is told from others. */
-export const STORY_PREFIX = '#x1.';
+export const TRACE_PREFIX = '#x1.';
 
-export async function linkToStory(story: PicturedStory): Promise<string> {
-  return STORY_PREFIX + (await pack(story));
+export async function linkToTrace(trace: LinkedTrace): Promise<string> {
+  return TRACE_PREFIX + (await pack(trace));
 }
 
 /** @throws Error that says what is wrong with the link */
-export async function readStoryLink(hash: string): Promise<PicturedStory> {
-  const story = await unpack(hash.slice(STORY_PREFIX.length));
-  if (!isStory(story)) throw new Error('this link does not contain a trace of the model checker');
-  return story as PicturedStory;
+export async function readTraceLink(hash: string): Promise<LinkedTrace> {
+  const trace = await unpack(hash.slice(TRACE_PREFIX.length));
+  if (!isTrace(trace)) throw new Error('this link does not contain a trace of the model checker');
+  return trace as LinkedTrace;
 }
 
-const count = whole(0, 1_000);
+const count = integer(0, 1_000);
 const isText = (value: unknown): value is string => typeof value === 'string';
-const place = whole(0, 9);
+const place = integer(0, 9);
 const entryId = optional(objectWith({ index: count }));
 const isWord = (value: unknown): value is string => isText(value) && /^[a-zA-Z]+$/.test(value);
 
@@ -80,7 +80,7 @@ const isFlight = objectWith({
 
 const isPicture = objectWith({ text: isText, servers: listOf(isServer), flights: listOf(isFlight) });
 
-const isStory = objectWith({
+const isTrace = objectWith({
   pictures: (value): value is object => listOf(isPicture)(value) && value.length > 0,
   broken: either(isNull, objectWith({ rule: isText, message: isText })),
 });

@@ -7,8 +7,8 @@ import { reasons } from '../../../lab/playground/reasons.js';
 import { Script } from '../../../lab/playground/script.js';
 import { StoryRun } from '../../../lab/playground/storyRun.js';
 import { tour } from '../../../lab/playground/tour.js';
-import { verdictOn } from '../../../lab/playground/verdict.js';
-import { lineAt, linesOf, TURN } from '../../../lab/playground/narration.js';
+import { healthOf } from '../../../lab/playground/health.js';
+import { lineAt, linesOf, KEY_EVENT } from '../../../lab/playground/narration.js';
 
 /** Five servers, of which server 0 leads. */
 function led(): Script {
@@ -62,9 +62,9 @@ describe('the voice of the page', () => {
       if (!run.isWaiting) history.next();
       expect(run.showStep(history)).to.equal(true);
     }
-    const turns = linesOf(history.world.happenings, 3).filter(({ weight }) => weight >= TURN);
+    const turns = linesOf(history.world.events, 3).filter(({ weight }) => weight >= KEY_EVENT);
     const of = (kind: string): (number | undefined)[] =>
-      turns.filter(({ happening }) => happening?.kind === kind).map(({ servers }) => servers[0]);
+      turns.filter(({ event }) => event?.kind === kind).map(({ servers }) => servers[0]);
     expect(of('campaign')).to.deep.equal([0, 1, 2]);
     expect(of('elected')).to.deep.equal([0, 1, 2]);
     expect(of('commit')).to.deep.equal([0, 2]);
@@ -102,7 +102,7 @@ describe('the voice of the page', () => {
 
 describe('the verdict above the picture', () => {
   const verdict = ({ world }: Script): string => {
-    const { word, text } = verdictOn(world.views(), (from, to) => world.isCut(from, to));
+    const { word, text } = healthOf(world.views(), (from, to) => world.isCut(from, to));
     return `${word}: ${text}`;
   };
 

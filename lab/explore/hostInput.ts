@@ -36,7 +36,7 @@ export const localKinds = [
 export type LocalKind = (typeof localKinds)[number];
 
 /** Everything that can happen to a host. A slot names the request that ends; 0: one that is no longer awaited. */
-export type Stimulus =
+export type HostInput =
   | { readonly kind: LocalKind }
   /** `floor`: the number of entries that are committed at this moment. */
   | { readonly kind: 'read'; readonly floor: number }
@@ -52,7 +52,7 @@ export type Stimulus =
 /** An event for the checks that look at all servers. */
 export type HostEvent =
   | { readonly kind: 'started'; readonly isDiskLost: boolean }
-  | { readonly kind: 'handed'; readonly batch: StorageBatch }
+  | { readonly kind: 'submitted'; readonly batch: StorageBatch }
   | { readonly kind: 'sent'; readonly message: Message }
   | { readonly kind: 'elected'; readonly term: number }
   | { readonly kind: 'committed'; readonly index: number; readonly term: number }
@@ -62,15 +62,15 @@ export type HostEvent =
 /** The disk of a host at one moment: what is durable, and what will be. */
 export interface DiskContents {
   readonly durable: StoredState;
-  readonly handed: StoredState;
+  readonly submitted: StoredState;
   /** The contents of its earlier disks when they were wiped or rolled back. */
   readonly lost: readonly StoredState[];
 }
 
-/** All that a stimulus causes outside its host. */
+/** All that an input causes outside its host. */
 export interface Reaction {
   requests: { readonly request: RequestMessage; readonly slot: number }[];
-  /** The answer to the request that was the stimulus; null: there is none; undefined: it waits for the disk. */
+  /** The answer to the request that was the input; null: there is none; undefined: it waits for the disk. */
   reply: ResponseMessage | null | undefined;
   /** Answers that have waited, each with its position among those that waited until then. */
   readonly released: { readonly position: number; readonly answer: ResponseMessage | null }[];

@@ -1,5 +1,5 @@
-import { usualConditions, withConditions, type Condition } from './conditions.js';
-import { drawFault, drawnKinds, type Fault, type FaultKind } from './faults.js';
+import { defaultConditions, withConditions, type Condition } from './conditions.js';
+import { generateFault, basicFaultKinds, type Fault, type FaultKind } from './faults.js';
 import type { ClientPlan, Plan, SnapshotPlan } from './plan.js';
 import { Prng } from './prng.js';
 import type { DiskBehaviour } from './simDisk.js';
@@ -12,7 +12,7 @@ interface PlanLimits {
   readonly kinds?: readonly FaultKind[];
   /** Without `kinds`, the seed chooses some of these. @default basicFaultKinds */
   readonly kindsToChoose?: readonly FaultKind[];
-  /** @default usualConditions */
+  /** @default defaultConditions */
   readonly conditions?: readonly Condition[];
 }
 
@@ -31,38 +31,38 @@ const NEVER = Number.MAX_SAFE_INTEGER;
  * Generates a plan. Each seed leaves out some kinds of faults and chooses its own intensities ("swarm testing"),
  * because a constant mixture of all faults would hide what a few faults can do by themselves.
  */
-export function drawPlan(seed: number, limits: PlanLimits = {}): Plan {
+export function generatePlan(seed: number, limits: PlanLimits = {}): Plan {
   const random = new Prng(seed).fork(0);
   const servers = limits.servers ?? random.pick([1, 2, 3, 3, 3, 4, 5, 5, 5, 6, 7]);
   const chaosMs = limits.chaosMs ?? random.between(10, 40) * 1000;
-  const kinds = limits.kinds ?? (limits.kindsToChoose ?? drawnKinds).filter(() => random.chance(0.45));
+  const kinds = limits.kinds ?? (limits.kindsToChoose ?? basicFaultKinds).filter(() => random.chance(0.45));
   const keysRandom = new Prng(seed).fork(KEYS_FORK);
-  const workload = drawWorkload(keysRandom);
+  const workload = generateWorkload(keysRandom);
   const plan: Plan = {
     seed,
     servers,
     chaosMs,
-    network: drawNetwork(random),
-    disk: drawDisk(random),
+    network: generateNetwork(random),
+    disk: generateDisk(random),
     clockSkew: random.pick([0, 0, 0.01, 0.05]),
     files: random.between(1, 5),
-    snapshots: drawSnapshots(new Prng(seed).fork(SNAPSHOT_FORK)),
+    snapshots: generateSnapshots(new Prng(seed).fork(SNAPSHOT_FORK)),
     waitingCallsMax: random.pick([2, 10_000, 10_000, 10_000]),
     keys: keysRandom.between(1, 3),
     itemChars: keysRandom.pick([0, 0, 0, 0, 0, 0, 0, 3_000]),
     sessionsMax: keysRandom.pick([1, 2, 5, SESSIONS_PLENTY, SESSIONS_PLENTY, SESSIONS_PLENTY]),
     clients: Array.from({ length: random.between(1, 6) }, () => ({
-      ...drawClient(random),
-      ...drawKeyClient(keysRandom, workload),
+      ...generateClient(random),
+      ...generateKeyClient(keysRandom, workload),
     })),
-    faults: drawFaults(random, servers, chaosMs, kinds),
+    faults: generateFaults(random, servers, chaosMs, kinds),
   };
-  const conditions = limits.conditions ?? usualConditions;
+  const conditions = limits.conditions ?? defaultConditions;
   return withConditions(plan, conditions, new Prng(seed).fork(CONDITIONS_FORK));
 }
 
 /** Snapshots are usually frequent, so that chunks are in flight while other faults happen. */
-function drawSnapshots(random: Prng): SnapshotPlan {
+function generateSnapshots(random: Prng): SnapshotPlan {
   return {
     entriesMax: random.pick([NEVER, 1, 5, 20, 50]),
     chunkChars: random.pick([1, 100, 10_000]),
@@ -77,7 +77,7 @@ export const noSnapshots: SnapshotPlan = {
   tailEntriesMax: 0,
 };
 
-function drawNetwork(random: Prng): NetworkBehaviour {
+function generateNetwork(random: Prng): NetworkBehaviour {
   const latencyMaxMs = random.pick([1, 5, 20, 100]);
   return {
     latencyMinMs: random.pick([0.05, 0.5, latencyMaxMs / 2]),
@@ -90,7 +90,7 @@ function drawNetwork(random: Prng): NetworkBehaviour {
 }
 
 /** How fast a disk is. */
-export function drawDisk(random: Prng): DiskBehaviour {
+export function generateDisk(random: Prng): DiskBehaviour {
   return random.pick([
     { writeMinMs: 0, writeMaxMs: 0 },
     { writeMinMs: 0.2, writeMaxMs: 2 },
@@ -104,7 +104,7 @@ type FileClientPlan = Pick<
   'operations' | 'thinkMinMs' | 'thinkMaxMs' | 'patienceMs' | 'reads' | 'wrongVersions' | 'breaks'
 >;
 
-function drawClient(random: Prng): FileClientPlan {
+function generateClient(random: Prng): FileClientPlan {
   const isBursty = random.chance(0.2);
   return {
     operations: random.between(20, isBursty ? 300 : 120),
@@ -120,7 +120,7 @@ function drawClient(random: Prng): FileClientPlan {
 /** Workload shared by the clients of one run: files only, keys only, or both. */
 type Workload = Pick<ClientPlan, 'keyed' | 'puts' | 'deletes' | 'routed'>;
 
-function drawWorkload(random: Prng): Workload {
+function generateWorkload(random: Prng): Workload {
   return {
     keyed: random.pick([0, 1, 0.3, 0.6, 0.6]),
     puts: random.pick([0, 0.1, 0.4]),
@@ -130,7 +130,7 @@ function drawWorkload(random: Prng): Workload {
 }
 
 /** Most clients number their writes. */
-function drawKeyClient(random: Prng, workload: Workload): Omit<ClientPlan, keyof FileClientPlan> {
+function generateKeyClient(random: Prng, workload: Workload): Omit<ClientPlan, keyof FileClientPlan> {
   return {
     ...workload,
     routedMs: random.pick([300, 2_000, 30_000]),
@@ -139,7 +139,12 @@ function drawKeyClient(random: Prng, workload: Workload): Omit<ClientPlan, keyof
   };
 }
 
-function drawFaults(random: Prng, servers: number, chaosMs: number, kinds: readonly FaultKind[]): Fault[] {
+function generateFaults(
+  random: Prng,
+  servers: number,
+  chaosMs: number,
+  kinds: readonly FaultKind[],
+): Fault[] {
   const faults: Fault[] = [];
   if (kinds.length === 0) return faults;
   const meanGapMs = random.pick([400, 1500, 4000]);
@@ -147,7 +152,7 @@ function drawFaults(random: Prng, servers: number, chaosMs: number, kinds: reado
   let atMs = random.between(0, 3000);
   while (atMs < chaosMs) {
     const forMs = random.between(10, longestMs);
-    faults.push(drawFault(random, servers, random.pick(kinds), { atMs, forMs }));
+    faults.push(generateFault(random, servers, random.pick(kinds), { atMs, forMs }));
     atMs += random.between(1, 2 * meanGapMs);
   }
   return faults;

@@ -13,7 +13,7 @@ import { SafetyViolation } from './safety.js';
 import { withoutPadding } from './simClient.js';
 
 /** `searched`: for some key the log order was not a valid linearization, but a search found another order that is. */
-export type Judgement = 'linearizable' | 'searched';
+export type HistoryResult = 'linearizable' | 'searched';
 
 /** The search budget for a key on which the log order is not a valid linearization. */
 const BUDGET_STEPS = 100_000;
@@ -26,18 +26,21 @@ const BUDGET_STEPS = 100_000;
  * @param effects the marks of the writes that took effect, in the order of the log
  * @throws SafetyViolation with the operations that show it
  */
-export function judgeHistory(operations: readonly SimOperation[], effects: readonly string[]): Judgement {
+export function checkClientHistory(
+  operations: readonly SimOperation[],
+  effects: readonly string[],
+): HistoryResult {
   checkOnce(operations);
   require(checkFiles(operations.map(toHistory)));
   const places = new Map(effects.map((mark, place) => [mark, place]));
-  let judgement: Judgement = 'linearizable';
+  let result: HistoryResult = 'linearizable';
   for (const placed of byKey(operations, places).values()) {
     if (isExplainedBy(placed)) continue;
     const history = placed.map(({ operation }) => operation);
     require(checkKeyValues(history, { budgetSteps: BUDGET_STEPS }));
-    judgement = 'searched';
+    result = 'searched';
   }
-  return judgement;
+  return result;
 }
 
 function require(verdict: Verdict): void {
@@ -140,7 +143,7 @@ export function isExplainedBy(placed: readonly PlacedOperation[]): boolean {
   if (texts === undefined) return false;
   const reads = readsByPlace(texts, inOrder, placed.filter(isAnsweredRead));
   if (reads === undefined) return false;
-  return momentsOf(texts.length, inOrder, reads) !== undefined;
+  return linearizationPoints(texts.length, inOrder, reads) !== undefined;
 }
 
 type Reads = ReadonlyMap<number, readonly KeyOperation[]>;
@@ -162,21 +165,21 @@ function statesAfter(inOrder: InOrder): string[] | undefined {
 }
 
 /** The earliest moment of each state, after its reads are begun; undefined when a write or a read has no moment. */
-function momentsOf(states: number, inOrder: InOrder, reads: Reads): number[] | undefined {
-  const moments: number[] = [];
-  let momentAt = Number.NEGATIVE_INFINITY;
+function linearizationPoints(states: number, inOrder: InOrder, reads: Reads): number[] | undefined {
+  const points: number[] = [];
+  let pointAt = Number.NEGATIVE_INFINITY;
   for (let index = 0; index < states; index += 1) {
     const write = inOrder[index - 1]?.operation;
     if (write !== undefined) {
-      momentAt = Math.max(momentAt, write.invokedAt);
-      if (write.outcome.status === 'ok' && momentAt > endOf(write)) return undefined;
+      pointAt = Math.max(pointAt, write.invokedAt);
+      if (write.outcome.status === 'ok' && pointAt > endOf(write)) return undefined;
     }
-    moments.push(momentAt);
+    points.push(pointAt);
     const seen = reads.get(index) ?? [];
-    if (seen.some((read) => momentAt > endOf(read))) return undefined;
-    for (const { invokedAt } of seen) momentAt = Math.max(momentAt, invokedAt);
+    if (seen.some((read) => pointAt > endOf(read))) return undefined;
+    for (const { invokedAt } of seen) pointAt = Math.max(pointAt, invokedAt);
   }
-  return moments;
+  return points;
 }
 
 /** Each read at the place where it belongs; undefined when there is none, or when those with one place have no moment. */
@@ -199,10 +202,10 @@ function readsByPlace(
     if (others.length === 0) put(operation, first);
     else several.push({ read: operation, places });
   }
-  const moments = momentsOf(texts.length, inOrder, byPlace);
-  if (moments === undefined) return undefined;
+  const points = linearizationPoints(texts.length, inOrder, byPlace);
+  if (points === undefined) return undefined;
   for (const { read, places } of several) {
-    const place = places.findLast((candidate) => (moments[candidate] ?? Infinity) <= endOf(read));
+    const place = places.findLast((candidate) => (points[candidate] ?? Infinity) <= endOf(read));
     if (place === undefined) return undefined;
     put(read, place);
   }

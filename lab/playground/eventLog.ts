@@ -4,16 +4,16 @@ import type { Entry, Message, NodeId } from '../../src/raft/types.js';
 import type { SimProcess, SimServer } from '../sim/simServer.js';
 import { KEY } from './calls.js';
 import { TICK_MS } from './setup.js';
-import { messageWords, type Happening, type ServerPicture, type ServerState } from './view.js';
+import { messageWords, type RunEvent, type ServerPicture, type ServerState } from './view.js';
 
 /** The displayed state of the servers, and the event log, in which each line records what the event changed. */
-export class Chronicle {
+export class EventLog {
   /** How often something happened that can be seen: clocks tick without it. */
   changes = 0;
-  readonly happenings: Happening[] = [];
+  readonly events: RunEvent[] = [];
   /** The states of the servers at the end of the last event, and what has happened since. */
   private states: readonly ServerState[] = [];
-  private unexplained: Happening[] = [];
+  private unexplained: RunEvent[] = [];
   /** The logs as they were drawn last, by server: pictures of one that has not changed share it. */
   private readonly logs: { readonly version: number; readonly entries: readonly Entry[] }[] = [];
 
@@ -26,16 +26,16 @@ export class Chronicle {
   }
 
   note(
-    kind: Happening['kind'],
+    kind: RunEvent['kind'],
     server: NodeId | null,
     text: string,
-    details: Pick<Happening, 'record' | 'link' | 'entry' | 'holders'> = {},
+    details: Pick<RunEvent, 'record' | 'link' | 'entry' | 'holders'> = {},
   ): void {
     this.changes += 1;
     const { position, nowMs: atMs } = this.now();
-    const happening = { position, atMs, kind, server, text, ...details };
-    this.happenings.push(happening);
-    this.unexplained.push(happening);
+    const event = { position, atMs, kind, server, text, ...details };
+    this.events.push(event);
+    this.unexplained.push(event);
   }
 
   traced(id: NodeId, records: readonly TraceRecord[]): void {
@@ -79,11 +79,11 @@ export class Chronicle {
   explain(): void {
     const before = this.states;
     this.states = this.servers.map((server) => this.stateOf(server));
-    for (const happening of this.unexplained) {
-      const was = before[happening.server ?? -1];
-      const is = this.states[happening.server ?? -1];
+    for (const event of this.unexplained) {
+      const was = before[event.server ?? -1];
+      const is = this.states[event.server ?? -1];
       if (was !== undefined && is !== undefined && JSON.stringify(was) !== JSON.stringify(is))
-        happening.change = { before: was, after: is };
+        event.change = { before: was, after: is };
     }
     this.unexplained = [];
   }

@@ -1,5 +1,12 @@
 import { Prng } from '../sim/prng.js';
-import { directoryStarts, diskKinds, grains, modelWith, startNames, type ClusterModel } from './model.js';
+import {
+  directoryStarts,
+  diskKinds,
+  granularities,
+  modelWith,
+  startNames,
+  type ClusterModel,
+} from './model.js';
 
 const FAULTS = [
   'crashes',
@@ -16,7 +23,7 @@ const FAULTS = [
  * The faults that a bootstrapped cluster survives one at a time. In combination, or before bootstrap, they reach the
  * known gaps that the manual lists. So does a rollback by itself.
  */
-const HAZARDS: readonly Partial<ClusterModel>[] = [
+const IDENTITY_FAULTS: readonly Partial<ClusterModel>[] = [
   { twin: true },
   { stranger: true },
   { wipes: 1, directories: true },
@@ -30,9 +37,9 @@ const HAZARDS: readonly Partial<ClusterModel>[] = [
  * Generates a model from a seed: an initial state, a granularity, and two or three kinds of action besides elections
  * and writes.
  */
-export function cornerOf(seed: number): ClusterModel {
+export function randomModel(seed: number): ClusterModel {
   const random = new Prng(seed);
-  const grain = random.pick(grains);
+  const grain = random.pick(granularities);
   const start = random.pick(startNames);
   const terms = random.between(start === 'empty' ? 1 : 0, grain === 'message' ? 2 : 3);
   const extras = random.shuffle(FAULTS).slice(0, random.between(2, 3));
@@ -50,7 +57,7 @@ export function cornerOf(seed: number): ClusterModel {
     directories: random.chance(0.3),
     large: random.chance(0.1),
     ...(start !== 'empty' && !directoryStarts.includes(start) && random.chance(0.6)
-      ? random.pick(HAZARDS)
+      ? random.pick(IDENTITY_FAULTS)
       : {}),
   });
 }
