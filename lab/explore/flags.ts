@@ -60,7 +60,7 @@ function between(least: number, most: number): (text: string) => number {
   return (text) => {
     const number = wholeNumber(text);
     if (number < least || number > most)
-      throw new InvalidArgumentError(`Expected a number from ${least} to ${most}.`);
+      throw new InvalidArgumentError(`Write a number from ${least} to ${most}.`);
     return number;
   };
 }

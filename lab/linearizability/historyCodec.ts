@@ -180,7 +180,7 @@ function time(from: Members, name: string): number {
 
 function integer(from: Members, name: string): number {
   const value = from[name];
-  must(typeof value === 'number' && Number.isSafeInteger(value), `${name} must be an integer`);
+  must(typeof value === 'number' && Number.isSafeInteger(value), `${name} must be a whole number`);
   return value;
 }
 

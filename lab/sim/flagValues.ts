@@ -10,8 +10,7 @@ export function exitOnBadUsage({ exitCode }: CommanderError): never {
 /** Parses a flag value that must be a non-negative integer. @throws InvalidArgumentError */
 export function wholeNumber(text: string): number {
   const number = Number(text);
-  if (!Number.isSafeInteger(number) || number < 0)
-    throw new InvalidArgumentError('Expected a non-negative integer.');
+  if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Write a whole number.');
   return number;
 }
 

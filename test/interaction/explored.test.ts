@@ -5,13 +5,13 @@ import { exploreCommand, readFlags } from '../../lab/explore/flags.js';
 import { replayTrace, traceScript } from '../../lab/explore/trace.js';
 import { parseScript } from './script.js';
 
-// Ways that the explorer has found, written by `npm run explore -- ... --script TITLE`. Their commands are its moves,
+// Traces that the model checker has found, written by `npm run explore -- ... --script TITLE`. Their commands are its moves,
 // since the other scripts cannot deliver one message of several.
 
 const directory = join(import.meta.dirname, 'explored');
 const scripts = readdirSync(directory);
 
-describe('scripts of the explorer', () => {
+describe('scripts of the model checker', () => {
   for (const name of scripts) {
     const path = join(directory, name);
     const text = readFileSync(path, 'utf8');

@@ -18,13 +18,13 @@ function statesIn(stdout: string): number {
 describe('npm run explore', function () {
   this.timeout(300_000);
 
-  it('exhausts an election and a write, with two workers as with one', () => {
+  it('visits the same states of an election and a write with two workers as with one', () => {
     const [one = '', two = ''] = ['1', '2'].map((workers) => {
       const { status, stdout } = run('--terms 1 --entries 1 --memory 1024 --workers', workers);
       expect(status).to.equal(0);
       expect(stdout)
         .to.match(/^exhausted at depth \d+: no violation$/m)
-        .and.contain('one fingerprint: below');
+        .and.contain('fingerprint collision: below');
       return stdout;
     });
     // Two threads that meet one state at the same moment may both count it.
@@ -37,7 +37,7 @@ describe('npm run explore', function () {
     );
   });
 
-  it('tells the way to a goal, and its command tells the same story', () => {
+  it('prints the trace to a goal, and a command that replays the same trace', () => {
     const found = run(
       '--start contested --grain exchange --disks instant --heartbeats 1 --toward',
       'commit of an earlier term',
@@ -47,20 +47,20 @@ describe('npm run explore', function () {
       .to.contain('goal reached')
       .and.contain('elected in term 3')
       .and.contain('raft.html#x1.');
-    const again = run(/^see it again with: npm run explore -- (.*)$/m.exec(found.stdout)?.[1] ?? '');
+    const again = run(/^reproduce with: npm run explore -- (.*)$/m.exec(found.stdout)?.[1] ?? '');
     expect(again).to.include({ status: 0 });
     expect(again.stdout).to.contain('elected in term 3');
     expect(found.stdout).to.contain(again.stdout);
   });
 
-  it('ends with 1 when the goal is not reached, and with 2 for a move that cannot happen', () => {
+  it('exits with 1 when the goal is not reached, and with 2 for an impossible move', () => {
     expect(run('--terms 0 --toward election')).to.include({ status: 1 });
     const { status, stderr } = run('--replay propose:0');
     expect(status).to.equal(2);
-    expect(stderr).to.contain('"propose:0" cannot happen').and.contain('timeout:0');
+    expect(stderr).to.contain('"propose:0" is not possible').and.contain('timeout:0');
   });
 
-  it('names the rarest branches with a way to each, and those never taken', () => {
+  it('names the rarest branches with a trace to each, and those never taken', () => {
     const { stdout } = run('--start leader --terms 0 --entries 1 --disks instant --coverage 3');
     const [taken = '', never = ''] = stdout.split('Never taken:');
     expect(taken.match(/^ +\d+ {2}\w+, /gm)).to.have.length(3);
@@ -70,9 +70,9 @@ describe('npm run explore', function () {
       .and.not.match(/case .propose/);
   });
 
-  it('prints the seed of a corner, and the flags that it stands for', () => {
+  it('prints the seed of a random model, and the equivalent flags', () => {
     const { status, stdout } = run('--corner 5 --seconds 1');
     expect(status).to.equal(0);
-    expect(stdout).to.match(/^corner 5\nnpm run explore -- --servers /);
+    expect(stdout).to.match(/^random model \(--corner 5\)\nnpm run explore -- --servers /);
   });
 });

@@ -18,7 +18,7 @@ function ruleBrokenBy(model: Partial<ClusterModel>, moves: string): string | und
   return replayTrace(modelWith({ disks: 'instant', ...model }), moves.split(' '), true).broken?.rule;
 }
 
-describe('explorer: lost disks, old messages and handovers', function () {
+describe('model checker: lost disks, delayed messages and leadership transfers', function () {
   this.timeout(120_000);
 
   for (const [start, processes] of [
@@ -27,12 +27,12 @@ describe('explorer: lost disks, old messages and handovers', function () {
     ['restarted', 'voter 3, voter 3, voter 2'],
     ['restored', 'voter 2, learner 1, voter 1'],
   ] as const) {
-    it(`begins "${start}" as it says`, () => {
+    it(`reaches the initial state "${start}" as described`, () => {
       expect(processesIn(statesAlong({ start }, '')[0])).to.equal(processes);
     });
   }
 
-  it('lets an acknowledgement count that arrives after its disk was lost', () => {
+  it('counts an acknowledgement that arrives after its disk was lost', () => {
     const moves = 'propose:0 deliver:0-1:appendEntries wipe:1 deliver:1-0:appendEntriesResponse';
     const model = { start: 'leader', directories: true, disks: 'instant' } as const;
     const end = statesAlong(model, moves).at(-1);
@@ -40,7 +40,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
     expect(end?.hostAt(0).applied).to.equal(2);
   });
 
-  it('finds the known gap: a copy of which no running peer knows that it is old', () => {
+  it('finds the known gap: a rollback that no running peer can detect', () => {
     const moves = [
       'backup:1 propose:0 deliver:0-1:appendEntries rollback:1 timeout:2',
       'deliver:2-1:preVote deliver:1-2:preVoteResponse deliver:2-1:requestVote deliver:1-2:requestVoteResponse',
@@ -48,7 +48,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
     expect(ruleBrokenBy({ start: 'leader', rollbacks: 1 }, moves.join(' '))).to.equal('leader completeness');
   });
 
-  it('commits nothing on a promise while a copy that has forgotten its vote is not yet known to be old', () => {
+  it('makes no conditional commit while a rollback that lost a vote is still undetected', () => {
     const moves = [
       'backup:1 kill:1 heartbeat:0 deliver:0-1:appendEntries deliver:1-0:appendEntriesResponse timeout:2',
       'deliver:2-1:preVote deliver:1-2:preVoteResponse deliver:2-1:requestVote deliver:1-2:requestVoteResponse',
@@ -60,14 +60,14 @@ describe('explorer: lost disks, old messages and handovers', function () {
     expect(end?.hostAt(1).applied).to.equal(1);
   });
 
-  it('delivers a message of the way to the start once more, and keeps its answer', () => {
+  it('redelivers a message from before the initial state, and keeps its response', () => {
     const [start, end] = statesAlong({ start: 'reelected', echoes: 1 }, 'echo:0-1:appendEntries');
     expect(start?.packets).to.deep.equal([]);
     expect(end?.packets.map(({ message }) => message)).to.have.length(1);
     expect(end?.packets[0]?.message).to.include({ type: 'appendEntriesResponse', term: 2, success: false });
   });
 
-  it('finds the way to a completed handover', async () => {
+  it('finds a trace to a completed leadership transfer', async () => {
     const { finding } = await search(
       { ...dialogues, start: 'leader', handovers: 1 },
       { goal: 'completed handover' },
@@ -83,7 +83,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
       expect((await search(model)).finding).to.equal(undefined);
     });
 
-    describe('in a core that counts it', () => {
+    describe('in a core that counts it as a voter', () => {
       planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
 
       it('finds a leader that lacks a committed entry', async () => {
@@ -92,10 +92,10 @@ describe('explorer: lost disks, old messages and handovers', function () {
     });
   });
 
-  describe('of a core that refuses nobody', () => {
-    planted(IdentityGuard.prototype, 'judge', () => null);
+  describe('of a core that rejects no peer', () => {
+    planted(IdentityGuard.prototype, 'validate', () => null);
 
-    it('finds a leader that a stranger has elected', async () => {
+    it('finds a leader that was elected by a process of another cluster', async () => {
       const { finding } = await search({ ...dialogues, start: 'lagging', terms: 1, stranger: true });
       expect(finding).to.include({ rule: 'leader completeness' });
     });
@@ -106,7 +106,7 @@ describe('explorer: lost disks, old messages and handovers', function () {
       this.unreachable();
     });
 
-    it('finds a commit that rests on a learner', async () => {
+    it('finds a commit that depends on a learner', async () => {
       const { finding } = await search({
         ...dialogues,
         start: 'leader',

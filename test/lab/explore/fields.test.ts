@@ -57,11 +57,11 @@ function objectsIn(value: unknown, name = '', found = new Map<object, string>())
   return found;
 }
 
-describe('explorer: the fields of a state', () => {
+describe('model checker: the fields of a state', () => {
   let walked: ReturnType<typeof walk>;
   before(() => (walked = walk({ start: 'compacted', twin: true })));
 
-  it('has a treatment in lab/explore/fields.ts for every field of the core and of the checks, and for no other', () => {
+  it('has a treatment in lab/explore/fields.ts for every field of the core and of the checks, and for no other field', () => {
     const listed = Object.entries(treatments).flatMap(([type, table]) =>
       Object.keys(table).map((name) => `${type}.${name}`),
     );

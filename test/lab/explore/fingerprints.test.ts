@@ -30,30 +30,30 @@ function election(a: number, b: number, c: number): string {
   ].join(' ');
 }
 
-describe('explorer: fingerprints', () => {
+describe('model checker: fingerprints', () => {
   for (const directories of [false, true]) {
     const model = { disks: 'instant', directories } as const;
     const which = directories ? 'with directories' : 'without directories';
 
-    it(`takes a run with its servers renamed for the same, ${which}`, () => {
+    it(`treats a run with permuted server ids as the same, ${which}`, () => {
       for (const [a = 0, b = 0, c = 0] of renamingsOf(3))
         expect(meet(model, election(0, 1, 2), election(a, b, c))).to.equal(true);
     });
 
-    it(`tells a run apart in which one server has the parts of two, ${which}`, () => {
+    it(`distinguishes a run in which one server plays the roles of two, ${which}`, () => {
       expect(meet(model, election(0, 1, 2), election(0, 1, 1))).to.equal(false);
     });
   }
 
-  it('tells renamed runs apart without symmetry', () => {
+  it('distinguishes permuted runs without symmetry reduction', () => {
     expect(meet({ disks: 'instant', symmetry: false }, election(0, 1, 2), election(1, 2, 0))).to.equal(false);
   });
 
-  it('does not count the order in which messages were sent', () => {
+  it('ignores the order in which messages were sent', () => {
     expect(meet({ symmetry: false }, 'timeout:0 timeout:1', 'timeout:1 timeout:0')).to.equal(true);
   });
 
-  it('does not count sequence numbers, so that a round of heartbeats changes nothing', () => {
+  it('ignores sequence numbers, so that a round of heartbeats changes nothing', () => {
     const round = [
       'heartbeat:0',
       ...[1, 2].map((to) => `deliver:0-${to}:appendEntries deliver:${to}-0:appendEntriesResponse`),
@@ -61,7 +61,7 @@ describe('explorer: fingerprints', () => {
     expect(meet({ start: 'leader' }, '', round.join(' '))).to.equal(true);
   });
 
-  it('tells the append in flight from an equal one that was given up', () => {
+  it('distinguishes the append in flight from an equal one that has timed out', () => {
     const twice = 'heartbeat:0 giveUp:0-1:appendEntries heartbeat:0';
     expect(
       meet({ start: 'leader' }, `${twice} deliver:0-1:appendEntries`, `${twice} deliver:0-1:appendEntries:2`),
@@ -72,7 +72,7 @@ describe('explorer: fingerprints', () => {
     ['its own', undefined],
     ['a shared', new SharedArrayBuffer(16 * SLOT_BYTES)],
   ] as const) {
-    it(`visits a state again only with more left of something, in ${kind} table`, () => {
+    it(`visits a state again only if more of some budget is left, in ${kind} table`, () => {
       const visited = new VisitedSet(table);
       const state = endOf({}, '');
       const price = pricesOf(modelWith({ kills: 2, losses: 1 }));
@@ -95,7 +95,7 @@ describe('explorer: fingerprints', () => {
     });
   }
 
-  it('states the chance of a collision', () => {
+  it('computes the probability of a collision', () => {
     expect(collisionChance(50e6, 6)).to.be.within(4e-4, 5e-4);
   });
 });

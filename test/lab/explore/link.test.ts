@@ -11,8 +11,8 @@ function story(): ReturnType<typeof linkedTraceOf> {
   return linkedTraceOf(replayTrace(modelWith({ start: 'replaced' }), moves, false));
 }
 
-describe('explorer: the link of a story', () => {
-  it('holds the start and a picture for each move, with a second process as a further server', async () => {
+describe('model checker: the link to a trace', () => {
+  it('contains the initial state and a frame for each move, with a duplicate process as an additional server', async () => {
     const { pictures } = await readTraceLink(await linkToTrace(story()));
     expect(pictures).to.have.length(moves.length + 1);
     expect(pictures[0]?.text).to.contain('server 3 stands for 2b');
@@ -25,7 +25,7 @@ describe('explorer: the link of a story', () => {
     expect(pictures.at(-1)?.flights.at(-1)).to.include({ type: 'appendEntriesResponse', from: 3, to: 0 });
   });
 
-  it('refuses a link that holds something else', async () => {
+  it('rejects a link that contains something else', async () => {
     const [picture] = story().pictures;
     for (const pictures of [
       [],
@@ -35,7 +35,7 @@ describe('explorer: the link of a story', () => {
       const error: unknown = await readTraceLink(
         TRACE_PREFIX + (await pack({ pictures, broken: null })),
       ).catch((reason: unknown) => reason);
-      expect(error).to.have.property('message').that.contains('something else than a story');
+      expect(error).to.have.property('message').that.contains('does not contain a trace');
     }
   });
 });

@@ -6,7 +6,7 @@ import { RaftLog } from '../../../src/raft/log.js';
 import { RaftPage } from '../playground/raftPage.js';
 import { planted, search } from './support.js';
 
-describe('explorer: a counterexample on the Raft page', function () {
+describe('model checker: a counterexample on the Raft page', function () {
   this.timeout(120_000);
   const raft = new RaftPage();
   planted(RaftLog.prototype, 'isUpToDate', () => true);

@@ -29,7 +29,7 @@ async function verdictOf(model: Partial<ClusterModel>): Promise<{ rule: string |
   return verdicts[0] ?? { rule: undefined, depth: 0 };
 }
 
-describe('explorer: the search', function () {
+describe('model checker: the search', function () {
   this.timeout(120_000);
 
   const write = { start: 'leader', entries: 1 } as const;
@@ -66,14 +66,14 @@ describe('explorer: the search', function () {
     expect(states).to.be.within(all.states / 6, all.states / 2);
   });
 
-  it('says which limit has stopped it', async () => {
+  it('reports which limit stopped it', async () => {
     expect(await search(write, { depthMax: 2 })).to.include({ end: 'depth', depth: 2 });
     expect(await search(write, { cpuSecondsMax: 0 })).to.include({ end: 'time', states: 1 });
     expect(await search(write, { memoryBytesMax: 1 })).to.include({ end: 'memory', states: 1 });
     expect(await search(write, { statesMax: 1 })).to.include({ end: 'memory', depth: 1 });
   });
 
-  it('finds the shortest way to a goal', async () => {
+  it('finds the shortest trace to a goal', async () => {
     const { finding } = await search(write, { goal: 'commit by a follower' });
     expect(finding).to.deep.include({
       rule: undefined,
@@ -92,10 +92,10 @@ describe('explorer: the search', function () {
     }
   });
 
-  describe('of a core that never tries a follower again', () => {
+  describe('of a core that never retries a follower', () => {
     planted(Progress.prototype, 'resume', () => undefined);
 
-    it('finds that healing fails, with and without the reduction', async () => {
+    it('finds a liveness violation, with and without the reduction', async () => {
       expect(await verdictOf({ ...write, losses: 1, disks: 'instant' })).to.include({ rule: 'liveness' });
     });
   });
@@ -103,19 +103,19 @@ describe('explorer: the search', function () {
   describe('of a core that cannot even start', () => {
     planted(RaftLog.prototype, 'termAt', () => undefined);
 
-    it('tells the story from new servers on', async () => {
+    it('reports the trace from an empty cluster', async () => {
       expect(await verdictOf({ start: 'lagging' })).to.include({ depth: 0 });
     });
   });
 });
 
-describe('explorer: models', () => {
+describe('model checker: models', () => {
   it('prints flags that give the same model again', () => {
     for (let seed = 1; seed <= 50; seed += 1)
       expect(readFlags(exploreCommand(), flagsOf(randomModel(seed))).model).to.deep.equal(randomModel(seed));
   });
 
-  it('refuses bounds that it cannot keep, and says what to write', () => {
+  it('rejects unsupported bounds, and says how to correct them', () => {
     const read = (line: string) => () =>
       readFlags(
         exploreCommand()
@@ -126,7 +126,7 @@ describe('explorer: models', () => {
     expect(read('--losses 8')).to.throw('from 0 to 7');
     expect(read('--servers 2 --start lagging')).to.throw('--servers 3 or more');
     expect(read('--servers 2 --wipes 1')).to.throw('--servers 3 or more');
-    expect(read('--start replaced --stranger')).to.throw('leave out --stranger');
+    expect(read('--start replaced --stranger')).to.throw('omit --stranger');
     expect(read(countedKinds.map((name) => `--${name} 1`).join(' '))).to.throw('set one of the bounds to 0');
     expect(read('--corner')).to.throw('add --seconds');
     expect(read('--corner 1 --seconds 1 --terms 2')).to.throw('cannot be used with');

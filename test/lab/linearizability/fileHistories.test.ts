@@ -84,7 +84,7 @@ describe('histories of files that are linearizable', () => {
     );
   });
 
-  it('an unknown update that nobody saw may carry those above it', () => {
+  it('an unknown update that nobody saw may be the predecessor of later versions', () => {
     accepted(update([0, null], 'a', 1, 'unknown'), update([5, 6], 'a', 2, true), readMap([7, 8], { a: 2 }));
   });
 
@@ -101,7 +101,7 @@ describe('histories of files that are linearizable', () => {
     accepted(update([0, 10], 'a', 1, true), update([1, 2], 'a', 2, false), update([11, 12], 'a', 2, true));
   });
 
-  it('a refusal is in order when the version is far off', () => {
+  it('a refusal is valid when the version is far off', () => {
     accepted(
       update([0, 1], 'a', 0, false),
       update([2, 3], 'a', -1, false),
@@ -110,13 +110,13 @@ describe('histories of files that are linearizable', () => {
     );
   });
 
-  it('reads without an answer say nothing', () => {
+  it('unanswered reads constrain nothing', () => {
     const lost = { ...read([0, 1], 'a', 9), outcome: { status: 'unknown' } } as const;
     const failed = { ...readMap([0, 1], { a: 9 }), outcome: { status: 'failed' } } as const;
     accepted(lost, failed);
   });
 
-  it('files may be called anything', () => {
+  it('files may have any name', () => {
     accepted(update([0, 1], '__proto__', 1, true), update([2, 3], 'constructor', 1, true));
     accepted(
       update([0, 1], '__proto__', 1, true),
@@ -194,7 +194,7 @@ describe('histories of files that are not linearizable', () => {
     );
   });
 
-  it('an update above is acknowledged before the one below was made', () => {
+  it('an update is acknowledged before the previous version was sent', () => {
     const above = update([0, 1], 'a', 2, true);
     const below = update([5, null], 'a', 1, 'unknown');
     rejected(
@@ -204,7 +204,7 @@ describe('histories of files that are not linearizable', () => {
     );
   });
 
-  it('a version is acknowledged though nothing could have written the one below', () => {
+  it('a version is acknowledged though nothing could have written the previous one', () => {
     const above = update([5, 6], 'a', 3, true);
     rejected([update([0, 1], 'a', 1, true), above], /no update could have written version 2/, [above]);
     const seen = readVersion([5, 6], 'a', 3);
@@ -223,10 +223,13 @@ describe('histories of files that are not linearizable', () => {
     ]);
   });
 
-  it('a read sees another content than the acknowledged one', () => {
+  it('a read sees content that differs from the acknowledged update', () => {
     const written = update([0, 1], 'a', 1, true, 'x');
     const seen = read([5, 6], 'a', 1, 'y');
-    rejected([written, update([0, 1], 'a', 1, 'unknown', 'y'), seen], /another content/, [written, seen]);
+    rejected([written, update([0, 1], 'a', 1, 'unknown', 'y'), seen], /content that differs/, [
+      written,
+      seen,
+    ]);
   });
 
   it('two reads see two contents of one version', () => {
@@ -283,7 +286,7 @@ describe('histories of files that are not linearizable', () => {
     ]);
   });
 
-  it('refusals that hang together: the one needs an update late that the other needs early', () => {
+  it('two refusals conflict: one needs an update to be late, and the other needs it to be early', () => {
     const open = update([0, null], 'a', 1, 'unknown');
     const early = update([10, 11], 'a', 1, false);
     const late = update([20, 21], 'a', 2, false);
@@ -307,11 +310,11 @@ describe('histories of files that are not linearizable', () => {
     rejected([update([0, 1], 'a', 1, 'failed'), refused], /refused .* without cause/, [refused]);
   });
 
-  it('a read answers what no file can be', () => {
+  it('a read returns an impossible file state', () => {
     const noContent = {
       ...read([0, 1], 'a', 1),
       outcome: { status: 'ok', version: 1, content: null },
     } as const;
-    rejected([update([0, 1], 'a', 1, true), noContent], /no file can be/, [noContent]);
+    rejected([update([0, 1], 'a', 1, true), noContent], /an impossible file state/, [noContent]);
   });
 });

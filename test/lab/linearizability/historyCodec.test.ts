@@ -35,7 +35,7 @@ function problem(...lines: string[]): string {
 }
 
 describe('a history as JSON Lines', () => {
-  it('comes back as it was, with operations of every kind and outcome', () => {
+  it('survives a round trip, with operations of every kind and outcome', () => {
     const history: Operation[] = [
       update([0, 1.5], 'a', 1, true),
       update([0, null], 'a', 2, 'unknown'),
@@ -53,7 +53,7 @@ describe('a history as JSON Lines', () => {
     expect(decodeHistory(encodeHistory(history))).to.deep.equal(history);
   });
 
-  it('comes back as it was, whatever was recorded', () => {
+  it('survives a round trip, whatever was recorded', () => {
     fc.assert(
       fc.property(fc.array(fileStep()), fc.array(keyStep(3, [0, 1])), (files, keys) => {
         const moved = simulateKeys(keys).map((operation) => ({ ...operation, id: operation.id + 1000 }));
@@ -63,17 +63,17 @@ describe('a history as JSON Lines', () => {
     );
   });
 
-  it('is one line for the header and one for each operation, each ended', () => {
+  it('is one line for the header and one for each operation, each with a newline', () => {
     expect(encodeHistory([])).to.equal(`${header}\n`);
     expect(encodeHistory([read([0, 1], 'a', 0), read([0, 1], 'a', 0)]).split('\n')).to.have.length(4);
   });
 
-  it('blank lines, carriage returns and members that the format does not know are passed over', () => {
+  it('blank lines, carriage returns and unknown members are ignored', () => {
     const text = `\r\n${header}\r\n\n${line({ colour: 'red' })}\r\n\n`;
     expect(decodeHistory(text)).to.deep.equal([JSON.parse(line({}))]);
   });
 
-  it('a text without the header is no history', () => {
+  it('a text without the header is rejected', () => {
     expect(() => decodeHistory('')).to.throw(HistoryFormatError, 'line 1: the header');
     expect(() => decodeHistory(line({}))).to.throw(HistoryFormatError, 'line 1: the header');
     expect(() => decodeHistory('{"format":"surfstore-history","version":2}')).to.throw('only version 1');
@@ -86,7 +86,7 @@ describe('a history as JSON Lines', () => {
     expect(problem(line({ id: 1.5 }))).to.equal('line 2: id must be a whole number');
     expect(problem(line({ client: 7 }))).to.equal('line 2: client must be a string');
     expect(problem(line({ invokedAt: '0' }))).to.equal('line 2: invokedAt must be a number');
-    expect(problem(line({ returnedAt: -1 }))).to.equal('line 2: returnedAt lies before invokedAt');
+    expect(problem(line({ returnedAt: -1 }))).to.equal('line 2: returnedAt is before invokedAt');
     expect(problem(line({ returnedAt: null }))).to.equal(
       'line 2: only an unknown outcome may lack returnedAt',
     );

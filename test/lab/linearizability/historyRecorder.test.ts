@@ -12,7 +12,7 @@ function recorder(): HistoryRecorder {
 }
 
 describe('the recorder of a history', () => {
-  it('writes down calls in order of invocation, with the times of its clock and what came of them', () => {
+  it('records calls in order of invocation, with their times and outcomes', () => {
     const history = recorder();
     const update = history.invoke('c1', { kind: 'update', file: 'a', version: 1, content: 'x' });
     const read = history.invoke('c2', { kind: 'readFile', file: 'a' });

@@ -33,13 +33,13 @@ describe('histories of keys', function () {
     rejected(append([0, 1], 'k', 'x'), append([2, 3], 'k', 'y'), get([4, 5], 'k', ['y', 'x']));
   });
 
-  it('concurrent appends come in one order for all', () => {
+  it('concurrent appends appear in the same order to all readers', () => {
     const both = [append([0, 10], 'k', 'x'), append([0, 10], 'k', 'y')];
     accepted(...both, get([11, 12], 'k', ['y', 'x']), get([11, 12], 'k', ['y', 'x']));
     rejected(...both, get([11, 12], 'k', ['y', 'x']), get([11, 12], 'k', ['x', 'y']));
   });
 
-  it('an append to what is no list is never acknowledged, and changes nothing', () => {
+  it('an append to a value that is not a list is never acknowledged, and changes nothing', () => {
     rejected(put([0, 1], 'k', 'text'), append([2, 3], 'k', 'x'));
     accepted(put([0, 1], 'k', 'text'), append([2, 3], 'k', 'x', 'unknown'), get([4, 5], 'k', 'text'));
   });
@@ -91,7 +91,7 @@ describe('histories of keys', function () {
     rejected(put([0, 1], 'k', null), get([2, 3], 'k', undefined));
   });
 
-  it('a violation that two answers prove is told by these two, without times', () => {
+  it('a violation that two answers prove is explained by these two, without times', () => {
     const b = (operation: KeyOperation): KeyOperation => ({ ...operation, client: 'B' });
     const cases: [before: KeyOperation[], KeyOperation, KeyOperation, string][] = [
       [
@@ -127,7 +127,7 @@ describe('histories of keys', function () {
       });
   });
 
-  it('any other violation names the answer that has no place, and shows the operations in flight', () => {
+  it('any other violation names the answer that fits no order, and shows the operations in flight', () => {
     const [written, twice] = [append([0, 1], 'x', 'a'), get([2, 3], 'x', ['a', 'a'])];
     expect(checkKeyValues([written, twice])).to.deep.equal({
       ok: false,
@@ -139,7 +139,7 @@ describe('histories of keys', function () {
   it('when the budget runs out the verdict is unknown, and a violation on another key still counts', () => {
     const history = [put([0, 1], 'k', 1), put([0, 1], 'k', 2), get([2, 3], 'k', 1)];
     const verdict = searchLinearization(keyValueModel, history, { budgetSteps: 2 });
-    expect(verdict).to.deep.equal({ ok: 'unknown', reason: 'no answer within 2 steps' });
+    expect(verdict).to.deep.equal({ ok: 'unknown', reason: 'the search did not finish within 2 steps' });
     expect(checkKeyValues(history, { budgetSteps: 2 }).ok).to.equal('unknown');
     expect(checkKeyValues([...history, get([0, 1], 'l', 1)], { budgetSteps: 2 }).ok).to.equal(false);
   });

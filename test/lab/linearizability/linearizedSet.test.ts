@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { LinearizedSet } from '../../../lab/linearizability/wgl.js';
 
 describe('the set of placed operations', () => {
-  it('has the same text exactly when it has the same members, however it came by them', () => {
+  it('has the same key if and only if it has the same members, whatever the order of changes', () => {
     const changes = fc.array(fc.record({ operation: fc.nat(99), isAdded: fc.boolean() }), { maxLength: 60 });
     fc.assert(
       fc.property(fc.nat(100), changes, (from, steps) => {

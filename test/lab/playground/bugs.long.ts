@@ -6,14 +6,14 @@ import { bugDemoFor, bugDemos } from '../../../lab/playground/bugDemos.js';
 import { Script } from '../../../lab/playground/script.js';
 
 describe('bugs that are planted in the servers', () => {
-  it('all have a recipe, and an id of their own', () => {
+  it('all have a demo and a unique id', () => {
     const ids = bugs.map(({ id }) => id);
     expect(new Set(ids).size).to.equal(ids.length);
     expect(Object.keys(bugDemos).sort()).to.deep.equal([...ids].sort());
   });
 
   for (const { id, property } of bugs) {
-    it(`${id}: its recipe turns "${property}" red, and does nothing to servers without it`, function () {
+    it(`${id}: its demo violates "${property}", and is harmless to servers without the bug`, function () {
       this.timeout(20_000);
       const { history: broken, film } = filmOf(id, true);
       expect(film.captions, 'its film stops at the turn, and at the end').to.have.length(2);

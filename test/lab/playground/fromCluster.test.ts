@@ -67,7 +67,7 @@ function started(...servers: readonly ServerLog[]): Start {
 const leads = { role: 'leader', votedFor: 0 } as const;
 const termsOf = ({ servers }: Start): number[][] => servers.map(({ log }) => log.map(({ term }) => term));
 
-describe('a running cluster that is taken into the page', () => {
+describe('a running cluster that is imported into the Raft page', () => {
   it('begins with the logs, terms, votes, commit indices and roles that it had', () => {
     const start = started(
       shown(0, [1, 2, 4], { ...leads, commitIndex: 3 }),
@@ -91,7 +91,7 @@ describe('a running cluster that is taken into the page', () => {
     expect(world.isCut(2, 1)).to.equal(false);
   });
 
-  it('goes on from there: the leader leads on, and mends the log of a server that comes back', () => {
+  it('continues from there: the leader stays, and repairs the log of a server that comes back', () => {
     const start = started(
       shown(0, [1, 2, 4], { ...leads, commitIndex: 3 }),
       shown(1, [1, 2, 4], { commitIndex: 3 }),
@@ -111,7 +111,7 @@ describe('a running cluster that is taken into the page', () => {
     expect(history.world.violation).to.equal(undefined);
   });
 
-  it('numbers entries from the first that the leader shows, and takes what is older for held by all', () => {
+  it('numbers entries from the first that the leader shows, and assumes that all servers hold the older ones', () => {
     const start = started(
       shown(0, [4, 4], { ...leads, commitIndex: 101, base: { index: 100, term: 3 } }),
       shown(1, [3, 4], { commitIndex: 100, base: { index: 99, term: 3 } }),
@@ -122,7 +122,7 @@ describe('a running cluster that is taken into the page', () => {
     expect(start.servers.map(({ commitIndex }) => commitIndex)).to.deep.equal([1, 0, 0]);
   });
 
-  it('has nothing of the leader that had not been there when the leader was asked', () => {
+  it('contains no entry that the leader did not have when it was queried', () => {
     const start = started(
       shown(0, [4], { ...leads, commitIndex: 1 }),
       shown(1, [4, 4, 4], { commitIndex: 3 }),
@@ -161,7 +161,7 @@ describe('a running cluster that is taken into the page', () => {
     ]);
   });
 
-  it('is nothing when no server tells anything', () => {
+  it('is empty when no server reports its state', () => {
     expect(startFrom({ atMs: 0, servers: [{ id: 0, log: null, failure: 'gone' }] })).to.equal(undefined);
   });
 
@@ -199,7 +199,7 @@ describe('a running cluster that is taken into the page', () => {
     expect((await readLink(other)).start).to.deep.equal(mixed);
   });
 
-  it('breaks no property, whenever the servers were asked and whatever is done then', function () {
+  it('breaks no property, whenever the servers were queried and whatever the user does afterwards', function () {
     this.timeout(60_000);
     const moments = fc.array(fc.nat(EVENTS_MAX), { minLength: 5, maxLength: 5 });
     fc.assert(

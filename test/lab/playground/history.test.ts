@@ -4,7 +4,7 @@ import { History } from '../../../lab/playground/history.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
 describe('the history of a world', () => {
-  it('is the same wherever one has been in it, and breaks no property of the paper', function () {
+  it('is the same whatever positions were visited, and breaks no property of the paper', function () {
     this.timeout(60_000);
     fc.assert(
       fc.property(
@@ -41,7 +41,7 @@ describe('the history of a world', () => {
     expect(history.world.hash).to.equal(hash);
   });
 
-  it('keeps the future that an action in the past replaces, and goes back to it', () => {
+  it('keeps the branch that an action in the past replaces, and goes back to it', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
     history.seek(500);
     history.act({ kind: 'crash', server: 0 });
@@ -67,7 +67,7 @@ describe('the history of a world', () => {
     ]);
   });
 
-  it('goes back from a checkpoint shortly before, once there was time to make some', () => {
+  it('steps back from a nearby checkpoint, once there was time to build checkpoints', () => {
     const history = new History({ seed: 7, servers: 5, mode: 'shipped' });
     history.seek(5000);
     const { hash } = history.world;
@@ -81,7 +81,7 @@ describe('the history of a world', () => {
     expect(history.world.hash).to.equal(hash);
   });
 
-  it('makes checkpoints of the future that is shown', () => {
+  it('makes checkpoints of the branch that is shown', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
     history.seek(900);
     while (history.buildCheckpoints(500));

@@ -17,7 +17,7 @@ function led(): Script {
 
 const said = ({ world }: Script): string | undefined => lineAt(world, false)?.text;
 
-describe('the voice of the page', () => {
+describe('the narration of the page', () => {
   for (const mode of ['paper', 'shipped'] as const) {
     it(`has a new sentence for every step, forwards and back (${mode})`, () => {
       const model = new PageModel(() => undefined);
@@ -39,7 +39,7 @@ describe('the voice of the page', () => {
     });
   }
 
-  it('gives the votes as the reason for a leader, and lights the voters', () => {
+  it('gives the votes as the reason for a leader, and highlights the voters', () => {
     const { world } = new Script(new History(FREE_PLAY)).elect(0);
     const line = lineAt(world, true);
     expect(line?.text).to.match(
@@ -49,13 +49,13 @@ describe('the voice of the page', () => {
     expect(line?.reason).to.equal(reasons.elected);
   });
 
-  it('says many changes of one moment in one sentence', () => {
+  it('summarizes simultaneous changes in one sentence', () => {
     expect(said(led().divide(0, 1))).to.equal('Servers 0 and 1 are cut off from servers 2, 3 and 4.');
     expect(said(led().cutOff(3))).to.equal('Server 3 is cut off from servers 0, 1, 2 and 4.');
     expect(said(led().stop(4, 2))).to.equal('Servers 2 and 4 are stopped: only the disk stays.');
   });
 
-  it('tells the tour as its screens do: three elections, and writes that their leaders commit', () => {
+  it('narrates the tour as its screens describe it: three elections, and writes that their leaders commit', () => {
     const history = new History(tour.setup);
     const run = new StoryRun(tour);
     while (!run.isEnded) {
@@ -90,7 +90,7 @@ describe('the voice of the page', () => {
       expect(existsSync(new URL(`../../../${file}`, import.meta.url)), file).to.equal(true);
   });
 
-  it('lets a film hurry while nothing travels, and wait at a turning point', () => {
+  it('speeds a film up while no message is in flight, and waits at a key event', () => {
     const script = new Script(new History(FREE_PLAY)).wait(100);
     const idle = paceOf(script.world);
     expect(readingMs(script.world, true)).to.equal(0);
@@ -100,7 +100,7 @@ describe('the voice of the page', () => {
   });
 });
 
-describe('the verdict above the picture', () => {
+describe('the health status above the picture', () => {
   const verdict = ({ world }: Script): string => {
     const { word, text } = healthOf(world.views(), (from, to) => world.isCut(from, to));
     return `${word}: ${text}`;
@@ -113,7 +113,7 @@ describe('the verdict above the picture', () => {
     );
   });
 
-  it('promises no election where no majority is in touch', () => {
+  it('promises no election where no majority is connected', () => {
     expect(verdict(led().divide(0, 1).cutOff(2))).to.equal(
       'no majority: 5 of 5 run, but no 3 of them are in touch: heal links',
     );
@@ -121,7 +121,7 @@ describe('the verdict above the picture', () => {
 });
 
 describe('“Next election” in a healthy cluster', () => {
-  it('stays where it is, and leaves no future behind', () => {
+  it('stays where it is, and does not extend the run', () => {
     const model = new PageModel(() => undefined);
     model.toElection();
     const { position } = model.world;

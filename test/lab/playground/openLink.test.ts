@@ -42,7 +42,7 @@ describe('a link that is opened on the command line', function () {
     expect(code).to.equal(1);
   });
 
-  it('is refused in one line when it is damaged', async () => {
+  it('is rejected with a one-line message when it is corrupt', async () => {
     const { code, stderr } = await open('#v1.nonsense');
     expect(code).to.equal(2);
     expect(stderr.trim().split('\n')).to.deep.equal([

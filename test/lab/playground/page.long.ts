@@ -42,7 +42,7 @@ describe('the Raft page', function () {
     });
     afterEach(() => expect(raft.errors).to.deep.equal([]));
 
-    it('opens the moment of a link, and says so when a link is damaged', async () => {
+    it('opens the moment of a link, and says so when a link is corrupt', async () => {
       const page = await raft.freePlay();
       await page.keyboard.press('e');
       for (const key of ['2', 'r', 's', 'ArrowRight', 'ArrowRight', 'ArrowLeft'])
@@ -64,7 +64,7 @@ describe('the Raft page', function () {
       await page.close();
     });
 
-    it('says the same as without a translator when its words are translated', async () => {
+    it('keeps its text correct when the browser translates the page', async () => {
       const texts: (string | null)[] = [];
       for (const isTranslated of [false, true]) {
         const page = await raft.freePlay();
@@ -93,7 +93,7 @@ describe('the Raft page', function () {
       await page.close();
     });
 
-    it('plays the film of a bug, stops at its turn, and ends beside the same run without it', async () => {
+    it('plays the film of a bug, stops at its caption, and ends beside the same run without it', async () => {
       const page = await raft.freePlay();
       await behind(page, 'Break it', 'A stale read');
       await button(page, 'Show me').click();
@@ -215,7 +215,7 @@ describe('the Raft page', function () {
       await page.close();
     });
 
-    it('goes back to another future by the keyboard', async () => {
+    it('goes back to another branch by the keyboard', async () => {
       const page = await raft.freePlay();
       for (const key of ['e', 'ArrowLeft', 'ArrowLeft', '0', 's', 'e']) await page.keyboard.press(key);
       expect(await page.locator('.future').count()).to.equal(2);
@@ -234,7 +234,7 @@ describe('the Raft page', function () {
       expect(await differingRuns(chromiumPath, seed, 20)).to.deep.equal([]);
     });
 
-    it('keeps nobody out, says axe, be it light or dark', async () => {
+    it('passes the accessibility checks of axe, in light and dark mode', async () => {
       const page = await raft.freePlay();
       for (const key of ['e', '0', 'r']) await page.keyboard.press(key);
       expect(await axeProblems(page)).to.deep.equal([]);

@@ -47,9 +47,13 @@ describe('a link to a moment', () => {
       const more = { ...moment, selection, bug: 'votes-twice', snapshotEvery: 5 };
       expect(await readLink(await linkTo(more))).to.deep.equal(more);
     }
-    expect(await problemWith(await linkTo({ ...moment, bug: 'no such bug' }))).to.contain('something else');
+    expect(await problemWith(await linkTo({ ...moment, bug: 'no such bug' }))).to.contain(
+      'does not contain a moment',
+    );
     const outside = { kind: 'server', id: 5 } as const;
-    expect(await problemWith(await linkTo({ ...moment, selection: outside }))).to.contain('something else');
+    expect(await problemWith(await linkTo({ ...moment, selection: outside }))).to.contain(
+      'does not contain a moment',
+    );
   });
 
   it('carries the story with its steps and answers, and the film of a bug', async () => {
@@ -65,16 +69,24 @@ describe('a link to a moment', () => {
       { story: { ...story, guess: 0.5 } },
       { topic: { ...topic, bug: 'none' } },
     ])
-      expect(await problemWith(await linkTo({ ...moment, ...wrong }))).to.contain('something else');
+      expect(await problemWith(await linkTo({ ...moment, ...wrong }))).to.contain(
+        'does not contain a moment',
+      );
   });
 
-  it('that is damaged, foreign or impossible says so', async () => {
+  it('is rejected with a message if it is corrupt, of another kind or out of range', async () => {
     const link = await linkTo(moment);
     expect(await problemWith('#v2.abc')).to.contain('another version');
     expect(await problemWith(link.slice(0, -8))).to.contain('damaged');
     expect(await problemWith(`${link.slice(0, 12)}!!`)).to.contain('damaged');
-    expect(await problemWith(await linkTo({ ...moment, servers: 11 }))).to.contain('something else');
-    expect(await problemWith(await linkTo({ ...moment, servers: 4 }))).to.contain('something else');
-    expect(await problemWith(await linkTo({ ...moment, position: -1 }))).to.contain('something else');
+    expect(await problemWith(await linkTo({ ...moment, servers: 11 }))).to.contain(
+      'does not contain a moment',
+    );
+    expect(await problemWith(await linkTo({ ...moment, servers: 4 }))).to.contain(
+      'does not contain a moment',
+    );
+    expect(await problemWith(await linkTo({ ...moment, position: -1 }))).to.contain(
+      'does not contain a moment',
+    );
   });
 });

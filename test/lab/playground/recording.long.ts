@@ -42,7 +42,7 @@ describe('a run of the simulator that is recorded', function () {
     });
   }
 
-  it('is the same in both directions, by steps and by leaps', async () => {
+  it('is the same in both directions, by stepping and by seeking', async () => {
     const recording = await soundRun();
     expect(recording.world.position).to.equal(recording.end);
     const hashes: string[] = [];
@@ -61,7 +61,7 @@ describe('a run of the simulator that is recorded', function () {
     expect(recording.world.position).to.equal(recording.end);
   });
 
-  it('shows each call waiting until it is answered, and messages on their way', async () => {
+  it('shows each call waiting until it is answered, and messages in flight', async () => {
     const recording = await soundRun();
     const ended = recording.world.calls.all;
     expect(ended.length).to.be.above(3);
@@ -115,7 +115,7 @@ describe('a run of the simulator that is recorded', function () {
     expect(lines).to.include('over: server 0 and the others do not reach each other');
   });
 
-  it('names a broken rule that is none of the properties by itself', async () => {
+  it('names a violated rule separately if it belongs to none of the properties', async () => {
     const plan = {
       ...generatePlan(7, { servers: 3, chaosMs: 1_000, kinds: [] }),
       waitingCallsMax: 0,
@@ -128,7 +128,7 @@ describe('a run of the simulator that is recorded', function () {
     });
   });
 
-  it('lets others have the processor, and stands still once nobody wants it', async () => {
+  it('yields to the event loop, and stops once the user has left it', async () => {
     const told: number[] = [];
     const recorded = recordRun({ plan: generatePlan(7) }, (nowMs) => {
       told.push(nowMs);

@@ -73,7 +73,7 @@ describe('a run of the chaos monkey on the Raft page', function () {
     expect(call(proof.returnedAt + 10_000), 'it is over, and not drawn any more').to.equal(undefined);
   });
 
-  it('stops where something happened, and ends with what is wrong', () => {
+  it('stops where something happened, and ends with the failed check', () => {
     const record = failingRecord();
     const recording = recordingOf(replayOf(record));
     recording.seek(0);
@@ -87,7 +87,7 @@ describe('a run of the chaos monkey on the Raft page', function () {
     expect(world.events.filter(({ kind }) => kind === 'elected')).to.have.length(record.elections.length);
   });
 
-  it('takes a run of hours, and one in which nothing was', () => {
+  it('handles a run of several hours, and an empty run', () => {
     const record = longRecord();
     const recording = recordingOf(replayOf(record));
     expect(recording.end).to.be.below(61_000);
@@ -95,7 +95,7 @@ describe('a run of the chaos monkey on the Raft page', function () {
     expect(recordingOf(replayOf(emptyRecord())).end).to.equal(0);
   });
 
-  it('is refused a page that has no place for it', () => {
+  it('cannot be embedded in a page that has no placeholder for it', () => {
     expect(() => replayPage('<p>', emptyRecord())).to.throw('no place');
   });
 });

@@ -43,7 +43,7 @@ describe('a cluster in the browser', () => {
     expect(Math.max(...termsOfMinority('shipped'))).to.equal(0);
   });
 
-  it('tells the client of a stopped server that nothing is known', () => {
+  it('reports an unknown outcome to the client of a stopped server', () => {
     const { history, leader } = led('shipped');
     history.act({ kind: 'request', server: leader });
     history.act({ kind: 'stop', server: leader });
@@ -52,7 +52,7 @@ describe('a cluster in the browser', () => {
     expect(history.world.calls.all[1]).to.include({ outcome: 'refused' });
   });
 
-  it('sends nothing of a leader that is stopped in the moment in which it would', () => {
+  it('sends nothing from a leader that is stopped at the moment of sending', () => {
     let sent = 0;
     for (let laterMs = 0; laterMs < 200; laterMs += 40) {
       const { history, leader } = led('paper');
@@ -81,7 +81,7 @@ describe('a cluster in the browser', () => {
     expect(history.world.isCut(follower, leader)).to.equal(false);
   });
 
-  it('drops, holds and doubles a message, and lets it arrive at once', () => {
+  it('drops, holds and duplicates a message, and lets it arrive at once', () => {
     const { history, leader } = led('shipped');
     const { world } = history;
     const first = (): number => world.flights[0]?.number ?? -1;
@@ -124,7 +124,7 @@ describe('a cluster in the browser', () => {
     ]);
   });
 
-  it('pauses a process, which forgets nothing, and answers its clients when it goes on', () => {
+  it('pauses a process, which forgets nothing, and answers its clients when it resumes', () => {
     const { history, leader } = led('shipped');
     history.act({ kind: 'pause', server: leader });
     history.act({ kind: 'request', server: leader, client: 2 });
@@ -136,7 +136,7 @@ describe('a cluster in the browser', () => {
     expect(history.world.views()[leader]?.role).to.equal('follower');
   });
 
-  it('carries a retry out once in a session, and shows what a read saw', () => {
+  it('applies a retried write once in a session, and shows what a read saw', () => {
     const { history, leader } = led('shipped');
     const ask = (kind: 'request' | 'read' | 'session' | 'retry'): void => {
       history.act({ kind, server: leader });

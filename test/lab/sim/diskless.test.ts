@@ -16,11 +16,11 @@ async function violationsOf(...seeds: readonly number[]): Promise<string[]> {
 }
 
 describe('a simulated server that is restarted without its data directory', () => {
-  it('costs no committed entry, and does not stall the others', async () => {
+  it('loses no committed entry, and does not stall the others', async () => {
     expect(await violationsOf(1, 2, 3)).to.deep.equal([]);
   });
 
-  describe('in a core that counts it', () => {
+  describe('in a core that counts it as a voter', () => {
     planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
 
     it('elects a leader that lacks a committed entry', async () => {

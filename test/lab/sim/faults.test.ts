@@ -12,7 +12,7 @@ describe('the table of faults', () => {
   ).flat();
   const oneOfEach = [...new Map(generated.map((fault) => [fault.kind, fault])).values()];
 
-  it('accepts in a link every fault that is drawn', () => {
+  it('accepts in a link every generated fault', () => {
     expect(oneOfEach.map(({ kind }) => kind)).to.include.members([...basicFaultKinds, 'rollback', 'oneWay']);
     expect(generated.filter((fault): boolean => !isFault(fault))).to.deep.equal([]);
   });
@@ -26,7 +26,7 @@ describe('the table of faults', () => {
     expect([null, undefined, 'crash'].filter(isFault)).to.deep.equal([]);
   });
 
-  it('has different words for each kind, which name the servers in order', () => {
+  it('has a distinct description for each kind, which names the servers in order', () => {
     expect(new Set(oneOfEach.map(describeFault)).size).to.equal(oneOfEach.length);
     expect(describeFault({ ...times, kind: 'crash', targets: [2, 0] })).to.equal('crash of servers 0, 2');
     expect(describeFault({ ...times, kind: 'isolate', targets: ['leader'] })).to.equal(
@@ -34,7 +34,7 @@ describe('the table of faults', () => {
     );
   });
 
-  it('says so when it is asked for a kind that only a condition draws', () => {
+  it('throws when asked to generate a kind that only a condition generates', () => {
     expect(() => generateFault(new Prng(1), 3, 'twin', times)).to.throw('only a condition generates it');
   });
 });

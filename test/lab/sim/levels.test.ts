@@ -3,11 +3,11 @@ import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
-describe('simulated servers of two levels', function () {
+describe('simulated servers of two feature levels', function () {
   this.timeout(60_000);
 
   for (const seed of [1, 2])
-    it(`get the same results, and raise the level when all can: seed ${seed}`, async () => {
+    it(`get the same results, and raise the level once all support it: seed ${seed}`, async () => {
       const plan = pinnedPlan(seed, { conditions: ['levels'], servers: 3 });
       const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
       expect(violation?.message).to.equal(undefined);

@@ -54,20 +54,20 @@ function refuseEntries({ node }: SimProcess): void {
   };
 }
 
-describe('the rule on liveness while faults last', () => {
-  it('is kept by a cluster without faults, which is asked to write now and then', async () => {
+describe('the liveness check during faults', () => {
+  it('passes for a cluster without faults, and sends it probe writes', async () => {
     const { violation, livenessCounts } = await run(planOf(3, []));
     expect(violation?.message ?? '').to.equal('');
     expect(livenessCounts.probes).to.be.within(5, 10);
     expect(livenessCounts.connectedMs).to.be.within(9_000, 10_000);
   });
 
-  it('is broken when a majority that reaches itself elects nobody', async () => {
+  it('fails when a connected majority elects no leader', async () => {
     const { violation } = await run(planOf(3, []), refuseVotes);
     expect(violation?.rule).to.equal(LEADS);
   });
 
-  it('is broken when there is a leader who commits nothing', async () => {
+  it('fails when there is a leader that commits nothing', async () => {
     const { violation } = await run(planOf(3, []), refuseEntries);
     expect(violation?.rule).to.equal(COMMITS);
   });
@@ -83,14 +83,14 @@ describe('the rule on liveness while faults last', () => {
     ['has a disk that takes long', { ...lasting, kind: 'slowDisk', targets: [0, 1], extraMs: 2_000 }],
   ];
   for (const [what, fault] of excuses) {
-    it(`asks nothing when of three servers one reaches itself only, since each other one ${what}`, async () => {
+    it(`requires no progress of three servers when each of two ${what}`, async () => {
       const { violation, livenessCounts } = await run(planOf(3, [fault]), refuseVotes);
       expect(violation?.rule).not.to.equal(LEADS);
       expect(livenessCounts.connectedMs).to.equal(0);
     });
   }
 
-  it('begins anew with every break, however short', async () => {
+  it('restarts its deadlines after every interruption, however short', async () => {
     const breaks = Array.from({ length: 5 }, (_, number): Fault => {
       return { atMs: 3_000 * (number + 1), forMs: 10, kind: 'isolate', targets: [0, 1] };
     });

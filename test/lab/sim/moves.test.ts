@@ -30,12 +30,12 @@ function compareListsStrictly(cluster: SimCluster): void {
 
 describe('a simulated server that moves', () => {
   for (const way of moveWays)
-    it(`leaves its cluster working while the lists differ (${way})`, async () => {
+    it(`leaves its cluster working while the peer lists differ (${way})`, async () => {
       const { violation } = await runPlan(halfWay(way), { checkHistory: checkClientHistory });
       expect(violation?.message).to.equal(undefined);
     });
 
-  it('stops a cluster whose servers insist on equal lists', async () => {
+  it('stops a cluster whose servers insist on equal peer lists', async () => {
     const options = { checkHistory: checkClientHistory, prepare: compareListsStrictly };
     const { violation } = await runPlan(halfWay('emptyDisk'), options);
     expect(violation?.rule).to.match(/^a connected majority/);

@@ -77,8 +77,8 @@ class RestoredState {
   }
 }
 
-describe('the reference of the simulator', () => {
-  it('and the state machine make the same of any log, also from a snapshot in the middle', () => {
+describe('the reference state machine of the simulator', () => {
+  it('agrees with the real state machine on any log, also after a snapshot in the middle', () => {
     const results = new Set<CommandResult>();
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = new Prng(seed);
@@ -117,7 +117,7 @@ describe('the reference of the simulator', () => {
     ]);
   });
 
-  it('tells an effect from a remembered result', () => {
+  it('distinguishes a new effect from a cached result', () => {
     const reference = new Reference(1);
     const append = encodeAppend('k', ['i'], { clientId: '10000000000', sequence: 1 });
     const entry = (index: number, command = append): Entry => ({ index, term: 1, kind: 'command', command });

@@ -14,7 +14,7 @@ async function problemWith(hash: string): Promise<string> {
 }
 
 describe('a link to a run of the simulator', () => {
-  it('leads back to plan, bug and picture, and needs no escaping in an address', async () => {
+  it('leads back to plan, bug and frame, and needs no escaping in an address', async () => {
     const plan = generatePlan(7);
     const link = await linkToRun({ plan, bug: 'votes-twice', position: 12 });
     expect(link).to.match(/^#s1\.[\w-]+$/);
@@ -22,7 +22,7 @@ describe('a link to a run of the simulator', () => {
     expect(await readRunLink(await linkToRun({ plan }))).to.deep.equal({ plan });
   });
 
-  it('carries every plan that can be drawn', () => {
+  it('carries every plan that can be generated', () => {
     for (let seed = 1; seed <= 500; seed += 1) {
       const plan: unknown = JSON.parse(JSON.stringify(generatePlan(seed, { conditions: allConditions })));
       expect(isPlan(plan), `seed ${seed}`).to.equal(true);
@@ -38,7 +38,7 @@ describe('a link to a run of the simulator', () => {
     expect(isPlan(JSON.parse(text))).to.equal(true);
   });
 
-  it('that is damaged, foreign or impossible says so', async () => {
+  it('is rejected with a message if it is corrupt, of another kind or out of range', async () => {
     const plan = generatePlan(7);
     const link = await linkToRun({ plan });
     expect(await problemWith(link.slice(0, -8))).to.contain('damaged');
@@ -56,7 +56,7 @@ describe('a link to a run of the simulator', () => {
     ];
     for (const value of wrong)
       expect(await problemWith(RUN_PREFIX + (await pack(value))), JSON.stringify(value)).to.contain(
-        'something else',
+        'does not contain a run',
       );
   });
 });

@@ -122,13 +122,13 @@ describe('the safety rules', () => {
     expect(ruleBrokenBy(() => leads(watch, 2, 3))).to.equal('leader completeness');
   });
 
-  it('leader completeness: what a later term committed is not asked of a leader of an earlier one', () => {
+  it('leader completeness: what a later term committed is not required of a leader of an earlier one', () => {
     watch.commit(5, entry(1, 5));
     watch.servers[2].hold();
     expect(ruleBrokenBy(() => leads(watch, 2, 4))).to.equal('none');
   });
 
-  it('log matching: one place and term with two commands', () => {
+  it('log matching: one index and term with two commands', () => {
     watch.safety.batchSubmitted(0, batch(null, entry(1, 1)));
     watch.safety.batchSubmitted(1, batch(null, entry(1, 1)));
     const other = batch(null, entry(1, 1, 'another'));
@@ -204,7 +204,7 @@ describe('the safety rules', () => {
     );
   });
 
-  it('committed entries are held: a leader calls committed what it has not', () => {
+  it('committed entries are held: a leader commits an entry that it does not have', () => {
     expect(ruleBrokenBy(() => watch.safety.sent(append(1, 1)))).to.equal('committed entries are held');
   });
 
@@ -222,7 +222,7 @@ describe('the safety rules', () => {
     expect(ruleBrokenBy(() => watch.safety.appliedEntry(1, entry(2, 1), 1))).to.equal('state machine safety');
   });
 
-  it('state machine safety: an entry is applied twice in one life', () => {
+  it('state machine safety: an entry is applied twice in one incarnation', () => {
     watch.commit(1, entry(1, 1));
     watch.safety.appliedEntry(1, entry(1, 1), 1);
     expect(ruleBrokenBy(() => watch.safety.appliedEntry(1, entry(1, 1), 1))).to.equal('state machine safety');
@@ -243,7 +243,7 @@ describe('the safety rules', () => {
     expect(watch.safety.committedEntries.map(({ command }) => command)).to.deep.equal(['c1', 'c2']);
   });
 
-  it('notices no fault in an ordinary course of events', () => {
+  it('reports no violation in a normal run', () => {
     const [leader, follower] = watch.servers;
     const usual = (): void => {
       Object.assign(leader, { durableTerm: 1, durableVote: 0 });

@@ -17,7 +17,7 @@ describe('scenarios on the simulator', function () {
     });
   }
 
-  it('have names of their own', () => {
+  it('have unique names', () => {
     expect(new Set(allScenarios.map(({ name }) => name)).size).to.equal(allScenarios.length);
   });
 

@@ -95,17 +95,17 @@ async function firstHole(
   throw new Error('no seed shows it');
 }
 
-describe('the first request of a session that comes again when the session is forgotten', function () {
+describe('the first request of a session that is retried after the session was evicted', function () {
   this.timeout(120_000);
 
-  it('is done twice by servers that take it for a new one, and never by ours', async () => {
+  it('is applied twice by servers that treat it as a new session, and never by the production code', async () => {
     const restore = withTheHole();
     const seed = await firstHole().finally(restore);
     const { violation } = await run(seed);
     expect(violation?.message ?? '').to.equal('');
   });
 
-  it('is not done twice either when a write opened the session: that is believed for a number of entries only', async () => {
+  it('is not applied twice if it opens its own session either, because such a request expires after a number of entries', async () => {
     const restore = withoutTheLimit();
     const seed = await firstHole(2, true).finally(restore);
     for (const [each, sessionsMax] of [

@@ -11,7 +11,7 @@ function open(shape: Shape, leader?: number): string[] {
 
 const places = { order: [0, 1, 2, 3], leaderAt: null };
 
-describe('a shape of the network', () => {
+describe('the topology of a partial partition', () => {
   it('chain: each server reaches its neighbours', () => {
     expect(open({ ...places, kind: 'chain' })).to.deep.equal(['0>1', '1>0', '1>2', '2>1', '2>3', '3>2']);
   });
@@ -36,7 +36,7 @@ describe('a shape of the network', () => {
     expect(open(shape)).to.include('1>0').and.not.include('0>1');
   });
 
-  it('puts the leader where it is wanted', () => {
+  it('puts the leader at the requested position', () => {
     const star: Shape = { order: [0, 1, 2, 3], leaderAt: 0, kind: 'star' };
     const passes = passesIn(star, 3);
     expect([passes(3, 0), passes(3, 1), passes(3, 2)]).to.deep.equal([true, true, true]);

@@ -21,19 +21,19 @@ describe('a simulated link', () => {
     while (time.step(ms));
   }
 
-  it('takes no time for anything when its bandwidth has no limit', () => {
+  it('transfers instantly when its bandwidth is unlimited', () => {
     upload('large', 8_000_000);
     expect(left).to.deep.equal([['large', 0]]);
   });
 
-  it('takes the time that its bandwidth asks for', () => {
+  it('takes the time that follows from its bandwidth', () => {
     link.setBandwidth(1_000_000);
     upload('a', 500_000);
     runUntil(10_000);
     expect(left).to.deep.equal([['a', 500]]);
   });
 
-  it('is shared fairly: a small message beside a large one takes twice as long as alone, and delays it by itself', () => {
+  it('is shared fairly: a small message beside a large one takes twice as long as alone, and delays the large one by its own transfer time', () => {
     link.setBandwidth(1_000_000);
     upload('large', 1_000_000);
     runUntil(200);
@@ -45,7 +45,7 @@ describe('a simulated link', () => {
     ]);
   });
 
-  it('is left to the others when an upload is broken off', () => {
+  it('gives its bandwidth to the other uploads when one is aborted', () => {
     link.setBandwidth(1_000_000);
     upload('stays', 1_000_000);
     const abort = upload('goes', 1_000_000);
@@ -55,7 +55,7 @@ describe('a simulated link', () => {
     expect(left).to.deep.equal([['stays', 1500]]);
   });
 
-  it('works again when as many cuts are joined as were made', () => {
+  it('works again once every cut has been undone', () => {
     link.cut();
     link.cut();
     link.join();

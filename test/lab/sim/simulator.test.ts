@@ -40,7 +40,7 @@ describe('the simulator', () => {
     expect(first.traceHash).not.to.equal(second.traceHash);
   });
 
-  it('does what it says: elections, faults of all kinds, and operations of every outcome', () => {
+  it('covers elections, faults of all kinds, and operations of every outcome', () => {
     const kinds = new Set<string>();
     const outcomes = new Set<string>();
     let elections = 0;

@@ -14,7 +14,7 @@ async function violationOf(
   return violation?.message ?? '';
 }
 
-describe('a simulated server that runs twice', () => {
+describe('a simulated server with a duplicate process', () => {
   const seed = 634;
   const original = Object.getOwnPropertyDescriptors(Promotions.prototype);
   afterEach(() => void Object.defineProperties(Promotions.prototype, original));
@@ -23,7 +23,7 @@ describe('a simulated server that runs twice', () => {
     expect(await violationOf(seed)).to.equal('');
   });
 
-  it('stalls no cluster by an admission that meets the loss of another disk', async () => {
+  it('does not stall the cluster when its promotion coincides with the loss of another disk', async () => {
     // Written out, since a new default condition would give this seed another plan.
     const conditions = [
       'liveness',
@@ -41,7 +41,7 @@ describe('a simulated server that runs twice', () => {
   });
 
   // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
-  it('costs a committed entry when both of its directories count', async () => {
+  it('loses a committed entry if both of its directories count as voters', async () => {
     Promotions.prototype.names = () => true;
     Promotions.prototype.of = () => undefined;
     expect(await violationOf(seed)).to.include('leader completeness');

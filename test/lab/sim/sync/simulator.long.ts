@@ -25,7 +25,7 @@ describe('sync clients on the simulator', () => {
       }
     });
 
-  it('lose nothing and sync all that can be synced with every hardship at once', async () => {
+  it('lose nothing and sync all that can be synced with every fault at once', async () => {
     for (const seed of [21, 22, 23, 24])
       expect((await run(seed, syncFaultKinds)).violation?.message ?? 'none', `seed ${seed}`).to.equal('none');
   });
@@ -37,13 +37,13 @@ describe('sync clients on the simulator', () => {
     }
   });
 
-  it('do the same again with the same seed, and something else with another one', async () => {
+  it('produce the same trace for the same seed, and a different one for another seed', async () => {
     const [first, again, other] = [await run(19), await run(19), await run(20)];
     expect(again).to.deep.equal(first);
     expect(other.traceHash).to.not.equal(first.traceHash);
   });
 
-  it('are run by a command that refuses what it does not understand', () => {
+  it('are run by a command that rejects invalid arguments', () => {
     const main = ['--import', 'tsx', 'lab/sim/sync/main.ts'];
     const result = spawnSync(process.execPath, [...main, '--seeds', 'many'], { encoding: 'utf8' });
     expect(result).to.include({ status: 2, stdout: '' });
