@@ -14,10 +14,10 @@ import type {
 import { nothingStored, type StoredState } from '../../src/node/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import type { Digest } from './digest.js';
-import { expire, isHandingOver, sequenceInFlight, silenceFollowers } from './fields.js';
-import { FOREIGN_ROSTER, type ClusterModel, type Place } from './model.js';
-import { digestOf, numbersIn, putToRest, tokenOf } from './objects.js';
-import { emptyReaction, type HostEvent, type Reaction, type Stimulus } from './stimulus.js';
+import { expire, isTransferring, sequenceInFlight, silenceFollowers } from './fields.js';
+import { FOREIGN_PEER_LIST, type ClusterModel, type Place } from './model.js';
+import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
+import { emptyReaction, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
 
 /**
  * A request whose sender waits for the outcome. Its sequence number stays here: on the network all requests have the
@@ -48,15 +48,15 @@ const CHUNKS = [0, 1];
 export const COMMAND = 'x';
 
 /**
- * One process with its disk and its state machine, isolated from time and from the network. It receives one stimulus at
- * a time and returns its reaction. A subclass drives the production code.
+ * One process with its disk and its state machine, isolated from time and from the network. It receives one input at a
+ * time and returns its reaction. A subclass drives the production code.
  */
 export abstract class Host {
-  /** The contents of the disk, and the writes under way, oldest first. */
+  /** The contents of the disk, and the writes in flight, oldest first. */
   durable: StoredState = nothingStored;
   writes: PendingWrite[] = [];
   lost: readonly StoredState[] = [];
-  /** An older copy of the directory. */
+  /** The copy of the directory that a rollback restores. */
   backup: StoredState | undefined;
   /** The directory, while the process runs without it. */
   unusedDirectory: StoredState | undefined;
@@ -67,7 +67,7 @@ export abstract class Host {
   protected exchanges: AwaitedRequest[] = [];
   protected open: OpenRequest[] = [];
   protected reaction = emptyReaction();
-  /** The number of entries that were committed when the read of this stimulus began. */
+  /** The number of entries that were committed when the read of this input began. */
   protected floor = 0;
   /** The same for the reads that wait in the core. */
   private reads: { readonly request: number; readonly floor: number }[] = [];
@@ -76,9 +76,11 @@ export abstract class Host {
   private requests = 0;
   private isReceiving = false;
   private justStaged: Snapshot | null = null;
-  /** Copies of a host share the function that draws ids, and with it this counter; `draws` is a copy's own. */
-  private readonly counter = { draws: 0 };
-  private draws = 0;
+  /**
+   * Copies of a host share the function that generates ids, and so this counter. `idCount` is each copy's own value.
+   */
+  private readonly counter = { idCount: 0 };
+  private idCount = 0;
   private wipes = 0;
 
   constructor(
@@ -94,7 +96,7 @@ export abstract class Host {
   }
 
   /** The contents of the disk once all writes are done. */
-  get handed(): StoredState {
+  get submitted(): StoredState {
     return this.writes.at(-1)?.after ?? this.durable;
   }
 
@@ -102,22 +104,25 @@ export abstract class Host {
     return this.open.length;
   }
 
-  /** @throws Error when a rule is broken that can be judged on this host alone */
-  perform(stimulus: Stimulus): Reaction {
+  /** @throws Error on a violation that can be detected on this host alone */
+  perform(input: HostInput): Reaction {
     const reaction = (this.reaction = emptyReaction());
     const { exchanges, durable } = this;
     const committed = this.core?.status.commitIndex ?? 0;
     const sent = JSON.stringify(exchanges);
-    this.counter.draws = this.draws;
-    this.isReceiving = stimulus.kind === 'request';
-    this.dispatch(stimulus);
+    this.counter.idCount = this.idCount;
+    this.isReceiving = input.kind === 'request';
+    this.dispatch(input);
     if (this.model.disks === 'instant')
       while (this.writes.length > 0 && this.core !== undefined) this.write();
     this.finish();
     // A message may wait for its connection, and is only then encoded.
     if (JSON.stringify(exchanges) !== sent)
-      throw new SafetyViolation('a message stays as it was sent', `server ${this.id} changes one under way`);
-    this.draws = this.counter.draws;
+      throw new SafetyViolation(
+        'a message stays as it was sent',
+        `server ${this.id} modifies a message in flight`,
+      );
+    this.idCount = this.counter.idCount;
     if (this.core === undefined) this.disconnect();
     else this.conclude(this.core, committed);
     this.reaction = emptyReaction();
@@ -136,7 +141,7 @@ export abstract class Host {
 
   /** Equal for hosts that react alike to all that may follow. */
   digest(): Digest {
-    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, draws } = this;
+    const { place, core, durable, lost, backup, unusedDirectory, wipes, staging, applied, idCount } = this;
     const exchanges: Record<NodeId, Record<string, unknown>> = {};
     for (const exchange of this.exchanges) {
       const { to, term } = exchange.request;
@@ -163,7 +168,7 @@ export abstract class Host {
       writes,
       staging,
       applied,
-      draws,
+      idCount,
       exchanges,
       open,
       floors,
@@ -183,7 +188,7 @@ export abstract class Host {
   protected abstract takeSnapshot(): void;
   protected abstract written(batch: StorageBatch): void;
   protected abstract staged(snapshot: Snapshot): void;
-  /** Ends a stimulus. */
+  /** Ends an input. */
   protected abstract finish(): void;
   /** The state of the driver, as far as it does not follow from the rest. */
   protected abstract driverFacts(): unknown;
@@ -195,7 +200,7 @@ export abstract class Host {
       ...defaultRaftConfig,
       id: this.id,
       servers,
-      roster: this.roster,
+      roster: this.peerListHash,
       joins: join && this.generation > 0 && this.id > 0,
       ...(large ? { appendBytesMax: 1 } : {}),
       hasDirectory: directories && this.unusedDirectory === undefined,
@@ -206,9 +211,9 @@ export abstract class Host {
   }
 
   /** The digest of the cluster file with which a core starts now. Messages carry none unless files can differ. */
-  private get roster(): string {
+  private get peerListHash(): string {
     const { stranger, moved } = this.model;
-    if (stranger && this.place !== this.id) return FOREIGN_ROSTER;
+    if (stranger && this.place !== this.id) return FOREIGN_PEER_LIST;
     if (moved && this.durable.identity !== null) return 'moved';
     return stranger || moved ? 'first' : '';
   }
@@ -220,7 +225,7 @@ export abstract class Host {
 
   protected idSource(): () => string {
     const { counter, id, generation } = this;
-    return () => tokenOf(id, generation, (counter.draws += 1));
+    return () => tokenOf(id, generation, (counter.idCount += 1));
   }
 
   /** Notes a step of the core. */
@@ -242,11 +247,11 @@ export abstract class Host {
       this.open[this.open.length - 1] = { number: this.requests, answer: answer as ResponseMessage, batch };
   }
 
-  protected hand(batch: StorageBatch): void {
+  protected submit(batch: StorageBatch): void {
     if (batch.truncateFrom !== null && this.core?.status.role === 'leader')
       throw new SafetyViolation('leader append-only', `leader ${this.id} truncates its log`);
-    this.writes.push({ batch, after: afterBatch(this.handed, batch, this.justStaged) });
-    this.observe({ kind: 'handed', batch: { ...batch, number: 0 } });
+    this.writes.push({ batch, after: afterBatch(this.submitted, batch, this.justStaged) });
+    this.observe({ kind: 'submitted', batch: { ...batch, number: 0 } });
   }
 
   /** @param slot 0 when the sender does not care about the outcome */
@@ -302,22 +307,22 @@ export abstract class Host {
     return sequenceInFlight(core, request.to) === request.sequence ? request.sequence : 0;
   }
 
-  private dispatch(stimulus: Stimulus): void {
+  private dispatch(input: HostInput): void {
     const { core } = this;
-    switch (stimulus.kind) {
+    switch (input.kind) {
       case 'request':
         this.requests += 1;
         this.open.push({ number: this.requests });
-        if (core !== undefined) this.receive(stimulus.message, this.requests);
+        if (core !== undefined) this.receive(input.message, this.requests);
         return;
       case 'answer':
       case 'failure':
-        this.end(stimulus);
+        this.end(input);
         return;
       case 'timeout':
       case 'heartbeat':
       case 'overdue':
-        if (core !== undefined) expire(core, stimulus.kind);
+        if (core !== undefined) expire(core, input.kind);
         this.input({ type: 'tick' });
         return;
       case 'pause':
@@ -334,7 +339,7 @@ export abstract class Host {
         this.input({ type: 'handOver' });
         return;
       case 'read':
-        this.floor = stimulus.floor;
+        this.floor = input.floor;
         this.call('read');
         return;
       case 'propose':
@@ -373,7 +378,7 @@ export abstract class Host {
     }
   }
 
-  private end(outcome: Stimulus & { kind: 'answer' | 'failure' }): void {
+  private end(outcome: HostInput & { kind: 'answer' | 'failure' }): void {
     const exchange = this.exchanges.find(
       ({ request, slot }) => request.to === outcome.peer && slot === outcome.slot,
     );
@@ -421,10 +426,10 @@ export abstract class Host {
     if (isNewProcess) {
       this.applied = nothingStored.base;
       this.observe({ kind: 'started', isDiskLost: otherDisk !== undefined });
-    } else this.durable = this.handed;
+    } else this.durable = this.submitted;
     this.writes = [];
     this.boot(isNewProcess);
-    // The first tick hands the new life of a directory to the disk.
+    // The first tick persists the directory's new incarnation.
     this.input({ type: 'tick' });
   }
 
@@ -438,19 +443,19 @@ export abstract class Host {
   }
 
   private conclude(core: RaftCore, committedBefore: number): void {
-    putToRest(core);
+    resetTimers(core);
     const { status } = core;
     const { term, role, commitIndex } = status;
     if (this.reaction.outputs.some((output) => output.role?.role === 'leader'))
       this.observe({ kind: 'elected', term });
     if (commitIndex > committedBefore) this.observe({ kind: 'committed', index: commitIndex, term });
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
-    if (hasUnanswered && !isHandingOver(core))
-      throw new SafetyViolation('every call ends', `server ${this.id} has forgotten a read or a write`);
-    if (!isStoredIn(this.handed, status))
+    if (hasUnanswered && !isTransferring(core))
+      throw new SafetyViolation('every call ends', `server ${this.id} never answers a read or a write`);
+    if (!isStoredIn(this.submitted, status))
       throw new SafetyViolation(
         'the persistent state goes to the disk',
-        `server ${this.id} would read back another term, vote, log or standing`,
+        `server ${this.id} would recover a different term, vote, log or member status`,
       );
   }
 
@@ -459,13 +464,13 @@ export abstract class Host {
     if (index < floor)
       throw new SafetyViolation(
         'linearizability',
-        `server ${this.id} reads at entry ${index}, but ${floor} was committed when the read began`,
+        `server ${this.id} reads at index ${index}, but index ${floor} was committed when the read began`,
       );
   }
 
   private observe(observed: HostEvent): void {
-    const { durable, handed, lost } = this;
-    this.reaction.observations.push({ observed, durable, handed, lost });
+    const { durable, submitted, lost } = this;
+    this.reaction.observations.push({ observed, durable, submitted, lost });
   }
 }
 

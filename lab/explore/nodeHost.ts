@@ -17,8 +17,8 @@ import { SafetyViolation } from '../sim/safety.js';
 import { ELECTION_TICKS } from './fields.js';
 import { COMMAND, Host, type AwaitedRequest } from './host.js';
 
-/** The private parts of a node by which things happen that it would otherwise do in its own time. */
-interface Inside {
+/** The private parts of a node through which the model triggers what the node would otherwise schedule itself. */
+interface NodeInternals {
   post(input: Input): void;
   readonly snapshots: { readonly taker: { take(last: EntryId): void } };
 }
@@ -67,7 +67,7 @@ export class NodeHost extends Host {
   }
 
   protected input(input: Input): void {
-    this.inside?.post(input);
+    this.internals?.post(input);
   }
 
   protected receive(request: RequestMessage, number: number): void {
@@ -85,12 +85,12 @@ export class NodeHost extends Host {
 
   protected call(kind: 'propose' | 'read'): void {
     const call = kind === 'read' ? this.node?.read() : this.node?.propose(COMMAND);
-    // The listener judges the outcome, within the action.
+    // The listener checks the outcome, within the action.
     call?.promise.catch(() => undefined);
   }
 
   protected takeSnapshot(): void {
-    this.inside?.snapshots.taker.take(this.applied);
+    this.internals?.snapshots.taker.take(this.applied);
   }
 
   protected written(batch: StorageBatch): void {
@@ -111,7 +111,7 @@ export class NodeHost extends Host {
   }
 
   protected driverFacts(): unknown {
-    // In the order of their making, which tells some states apart that are alike.
+    // They are kept in creation order, which distinguishes some states that are equivalent.
     const unsent = this.unsent.map((request) => ({
       ...request,
       sequence: this.sequenceOf({ request, slot: 0 }) > 0,
@@ -119,8 +119,8 @@ export class NodeHost extends Host {
     return { unsent, calls: [...this.calls.values()] };
   }
 
-  private get inside(): Inside | undefined {
-    return this.node as Inside | undefined;
+  private get internals(): NodeInternals | undefined {
+    return this.node as NodeInternals | undefined;
   }
 
   private newNode(): RaftNode<null> {
@@ -169,7 +169,7 @@ export class NodeHost extends Host {
       isSlow: this.model.disks === 'slow',
       persist: (batch, done) => {
         this.completions.set(batch, () => done(null));
-        this.hand(batch);
+        this.submit(batch);
       },
       stage: ({ last, chunks }, done) => {
         const staged = { last, chunks: [...chunks] };
@@ -224,7 +224,7 @@ export class NodeHost extends Host {
         const floor = this.calls.get(call) ?? 0;
         this.calls.delete(call);
         if (this.applied.index >= floor) return;
-        const detail = `server ${this.id} answers a read at entry ${this.applied.index}, before ${floor}`;
+        const detail = `server ${this.id} answers a read at index ${this.applied.index}, but index ${floor} was committed when the read began`;
         this.failure ??= new SafetyViolation('linearizability', detail);
       },
       failed: (error) => (this.failure ??= error),

@@ -52,7 +52,7 @@ function eachField(
 }
 
 /** Gives every field that counts time its value at rest. */
-export function putToRest(core: RaftCore): void {
+export function resetTimers(core: RaftCore): void {
   eachField(core, (owner, name, treatment) => {
     if (typeof treatment === 'object' && 'atRest' in treatment)
       owner[name] = treatment.atRest(owner[name] as never, partsOf(core));
@@ -87,7 +87,7 @@ interface HashedText {
 
 const hashedTexts = new Map<string, readonly HashedText[]>();
 
-/** A text with tokens, such as the command of a founding entry, counts as the set of its tokens. */
+/** A text with tokens, such as the command of a bootstrap entry, counts as the set of its tokens. */
 function hashesOf(text: string): readonly HashedText[] {
   let hashes = hashedTexts.get(text);
   if (hashes === undefined) {

@@ -1,26 +1,26 @@
-import { ClusterState, type Move, type Witness } from './cluster.js';
+import { ClusterState, type Move, type MoveObserver } from './cluster.js';
 import { settle } from './healing.js';
 import type { Place, StartName } from './model.js';
 import type { Packet } from './packets.js';
 import type { StateSpace } from './space.js';
 
-/** Plays the moves that lead to a start. */
+/** Makes the moves that lead to an initial state. */
 class Prelude {
   readonly all: readonly Place[];
   readonly last: Place;
   /** All servers but the last one. */
   readonly most: readonly Place[];
   /** The same, and the second process of the last one. */
-  readonly withTwin: readonly Place[];
+  readonly withDuplicate: readonly Place[];
 
   constructor(readonly cluster: ClusterState) {
     this.all = Array.from({ length: cluster.space.model.servers }, (_, place) => place);
     this.last = this.all.length - 1;
     this.most = this.all.slice(0, -1);
-    this.withTwin = [...this.most, this.last + this.all.length];
+    this.withDuplicate = [...this.most, this.last + this.all.length];
   }
 
-  /** Makes the move, and lets all follow that does among these processes, or all until `isDone`. */
+  /** Makes the move, and then delivers messages and completes writes among these processes, until idle or `isDone`. */
   play(
     kind: Exclude<Move, { packet: object }>['kind'],
     place: Place,
@@ -51,18 +51,18 @@ class Prelude {
   }
 
   /** The leader has met the second process, and sends it the log at its next heartbeat. */
-  twin(): this {
+  duplicate(): this {
     return this.leader()
-      .play('start', this.last + this.all.length, this.withTwin)
-      .heartbeats(1, this.withTwin);
+      .play('start', this.last + this.all.length, this.withDuplicate)
+      .heartbeats(1, this.withDuplicate);
   }
 
   replaced(): this {
-    return this.twin().heartbeats(2, this.withTwin);
+    return this.duplicate().heartbeats(2, this.withDuplicate);
   }
 }
 
-/** The states in which a search can begin, since many stories are longer than a search is deep. */
+/** The initial states of a search. They are needed because many interesting traces are longer than a search is deep. */
 export const starts: Readonly<Record<StartName, { readonly text: string; play(prelude: Prelude): unknown }>> =
   {
     empty: { text: 'all servers are new', play: () => undefined },
@@ -75,7 +75,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       play: (prelude) => prelude.leader().play('propose', 0, prelude.most),
     },
     compacted: {
-      text: 'server 0 leads, and the last server lacks an entry that only its snapshot holds',
+      text: 'server 0 leads, and the last server lacks an entry that the leader has compacted into a snapshot',
       play: (prelude) => prelude.leader().play('propose', 0, prelude.most).play('snapshot', 0),
     },
     contested: {
@@ -96,22 +96,26 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       play: (prelude) => prelude.leader().play('propose', 0).play('read', 0).play('stuck', 0).leader(),
     },
     joining: {
-      text: 'server 0 leads, and has just proposed to admit a second process of the last server',
+      text: 'server 0 leads, and has just proposed to promote a duplicate process of the last server',
       play: (prelude) => {
-        const { cluster, withTwin } = prelude.twin();
+        const { cluster, withDuplicate } = prelude.duplicate();
         const { lastIndex } = cluster.hostAt(0);
-        prelude.play('heartbeat', 0, withTwin, () => cluster.hostAt(0).lastIndex > lastIndex);
+        prelude.play('heartbeat', 0, withDuplicate, () => cluster.hostAt(0).lastIndex > lastIndex);
       },
     },
     replaced: {
-      text: 'server 0 leads, and a second process of the last server is admitted; the first one does not know',
+      text: 'server 0 leads, and a duplicate process of the last server was promoted; the original process does not know yet',
       play: (prelude) => prelude.replaced(),
     },
     rebuilt: {
-      text: 'the last server is replaced, and server 1 has lost its disk and is admitted again after a snapshot of leader 0',
+      text: 'the last server was replaced; server 1 lost its disk, and was promoted again after leader 0 took a snapshot',
       play: (prelude) => {
-        const { withTwin } = prelude;
-        prelude.replaced().play('snapshot', 0, withTwin).play('wipe', 1, withTwin).heartbeats(4, withTwin);
+        const { withDuplicate } = prelude;
+        prelude
+          .replaced()
+          .play('snapshot', 0, withDuplicate)
+          .play('wipe', 1, withDuplicate)
+          .heartbeats(4, withDuplicate);
       },
     },
     restarted: {
@@ -123,7 +127,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       },
     },
     restored: {
-      text: 'server 1 is back on a copy without a committed entry, which the last server lacks too, and has heard leader 0',
+      text: 'server 1 was rolled back to before a committed entry, which the last server also lacks, and has heard from leader 0',
       play: (prelude) => {
         const { cluster, most } = prelude;
         prelude.leader().play('backup', 1).play('propose', 0, most).play('rollback', 1);
@@ -135,19 +139,19 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
 /**
  * The state in which the search of this space begins.
  *
- * @param witness follows the moves from the start `empty` on
+ * @param observer follows the moves from the start `empty` on
  * @throws RuleBroken
  */
-export function startOf(space: StateSpace, witness?: Witness): ClusterState {
+export function startOf(space: StateSpace, observer?: MoveObserver): ClusterState {
   const prelude = new Prelude(ClusterState.empty(space));
   const { cluster, all } = prelude;
   for (const place of all) prelude.play('start', place);
   const { start, echoes, rollbacks } = space.model;
-  // Unless the start makes later ones, the copies are from before the founding.
+  // Unless the initial state makes later copies, a rollback returns to before bootstrap.
   if (rollbacks > 0) for (const place of all) prelude.play('backup', place);
-  cluster.witness = {
+  cluster.observer = {
     moves(before, move) {
-      witness?.moves?.(before, move);
+      observer?.moves?.(before, move);
       if (echoes > 0 && move.kind === 'deliver') noteEcho(space, move);
     },
   };
@@ -160,8 +164,8 @@ function noteEcho(
   { packets, echoes }: StateSpace,
   { place, packet: first }: Move & { packet: Packet },
 ): void {
-  const { stage, asker, peer, content, message } = first;
+  const { stage, caller, peer, content, message } = first;
   if (message === undefined) return;
-  const packet = packets.of(stage, asker, 0, peer, content);
+  const packet = packets.of(stage, caller, 0, peer, content);
   if (!echoes.some((echo) => echo.packet === packet)) echoes.push({ kind: 'echo', place, packet });
 }

@@ -1,5 +1,5 @@
 import type { ClusterState } from './cluster.js';
-import type { Prints } from './digest.js';
+import type { Fingerprints } from './digest.js';
 import { covers, type Budget } from './model.js';
 
 const WORDS = 3;
@@ -16,7 +16,7 @@ export class VisitedSet {
   private table: Int32Array;
   private size = 0;
   private readonly isShared: boolean;
-  private readonly parts: Prints[] = [];
+  private readonly parts: Fingerprints[] = [];
 
   /** @param shared a table that several threads fill, of a power of two of slots; without it the table grows */
   constructor(shared?: SharedArrayBuffer) {
@@ -24,7 +24,7 @@ export class VisitedSet {
     this.table = shared === undefined ? new Int32Array(WORDS * FIRST_SLOTS) : new Int32Array(shared);
   }
 
-  /** The number of states that a shared table has room for. */
+  /** The number of states that fit into a shared table. */
   static capacityOf(shared: SharedArrayBuffer): number {
     return (LOAD_MAX * shared.byteLength) / SLOT_BYTES;
   }
@@ -37,20 +37,20 @@ export class VisitedSet {
   }
 
   /**
-   * The fingerprint is the sum of the prints of a state's parts, so that their order does not count, under that renaming
-   * of the servers which makes it the least, so that their names do not.
+   * The fingerprint of a state is the sum of its parts' fingerprints, so that their order does not matter. It is taken
+   * under the permutation of server ids that gives the smallest sum, so that the ids do not matter either.
    *
    * @returns whether the state is new
    */
-  add({ hosts, packets, past }: ClusterState, budget: Budget): boolean {
+  add({ hosts, packets, history }: ClusterState, budget: Budget): boolean {
     const { parts } = this;
     let count = 0;
-    parts[count++] = past.prints;
-    for (const host of hosts) if (host !== undefined) parts[count++] = host.prints;
-    for (const packet of packets) parts[count++] = packet.prints;
+    parts[count++] = history.fingerprints;
+    for (const host of hosts) if (host !== undefined) parts[count++] = host.fingerprints;
+    for (const packet of packets) parts[count++] = packet.fingerprints;
     let least = 0;
     let high = sumAt(parts, count, 0);
-    for (let at = 2; at < past.prints.length; at += 2) {
+    for (let at = 2; at < history.fingerprints.length; at += 2) {
       const sum = sumAt(parts, count, at);
       if (sum >= high) continue;
       high = sum;
@@ -96,7 +96,7 @@ export class VisitedSet {
   }
 }
 
-function sumAt(parts: readonly Prints[], count: number, at: number): number {
+function sumAt(parts: readonly Fingerprints[], count: number, at: number): number {
   let sum = 0;
   for (let part = 0; part < count; part += 1) sum = (sum + (parts[part]?.[at] ?? 0)) | 0;
   return sum;

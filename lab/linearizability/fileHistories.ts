@@ -163,7 +163,7 @@ function sawContent(
 
 function illFormed(read: FileOperation): Violation<FileOperation> {
   return violation(
-    'a read answered what no file can be: content at version 0, or a version without content',
+    'a read returned an impossible file state: content at version 0, or a version without content',
     [read],
   );
 }
@@ -179,27 +179,29 @@ function brokenRule(
     return violation(`two updates to ${what} were both acknowledged as applied`, [first, second]);
   }
   if (first !== undefined && of.content !== undefined && first.content !== of.content.text) {
-    return violation(`${what} was read with another content than that of the update acknowledged for it`, [
+    return violation(`${what} was read with content that differs from the update acknowledged for it`, [
       first,
       of.content.by,
     ]);
   }
-  const witness = first ?? of.seenBy;
+  const evidence = first ?? of.seenBy;
   const least = first === undefined ? 0 : 1;
-  if (witness === undefined || (version >= least && version <= file.writable)) return undefined;
+  if (evidence === undefined || (version >= least && version <= file.writable)) return undefined;
   const how = first === undefined ? 'seen' : 'acknowledged';
   const missing = Math.max(file.writable + 1, 1);
   if (version < missing || version > missing) {
     const cause =
       version < missing ? 'versions start at 1' : `no update could have written version ${missing}`;
-    return violation(`${what} was ${how}, but ${cause}`, [witness]);
+    return violation(`${what} was ${how}, but ${cause}`, [evidence]);
   }
-  const reader = of.content?.by ?? witness;
-  const liar = of.failed.find(({ content }) => of.content === undefined || content === of.content.text);
-  return liar === undefined
+  const reader = of.content?.by ?? evidence;
+  const failedUpdate = of.failed.find(
+    ({ content }) => of.content === undefined || content === of.content.text,
+  );
+  return failedUpdate === undefined
     ? violation(`${what} was seen, but no update could have written what was seen`, [reader])
     : violation(`${what} was seen, but the update that would have written it was reported as failed`, [
-        liar,
+        failedUpdate,
         reader,
       ]);
 }

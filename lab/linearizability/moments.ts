@@ -97,9 +97,9 @@ type Cause =
   /** This refusal of the next version must come before it, for that version, if ever written, is too late. */
   | { readonly type: 'refused'; readonly update: AnsweredCall<Update>; readonly next: Moment | undefined };
 
-/** A point in time to be chosen, in the life of the file map. */
+/** A point in time at which the file map changes or is observed. The checker has to choose its value. */
 export interface Moment {
-  readonly happening: MomentEvent;
+  readonly event: MomentEvent;
   /** The earliest possible time, as far as is known, and why. */
   earliest: number;
   cause: Cause;
@@ -118,7 +118,7 @@ export interface Moment {
  * The moments of a history: for each file the write of each version that could have been written, for each
  * snapshot its begin and its end; each with the times that single operations set, and after those it must
  * follow. They are made in an order in which each comes after all it follows, so the earliest times are
- * already passed on when all are made; only refusals are left to `settle`.
+ * already propagated when all are made; only refusals are left to `settle`.
  *
  * The order among moments: the versions of a file follow each other; a snapshot follows the versions it
  * saw and comes before the versions after those. Given that snapshots are sorted, it is enough to link a
@@ -167,7 +167,7 @@ export function momentsOf(claims: FileHistories, snapshots: readonly MapSnapshot
   return moments;
 }
 
-/** Makes a moment no earlier than `time`. Returns whether that is news. */
+/** Makes a moment no earlier than `time`. Returns whether that changed it. */
 function raise(moment: Moment, time: number, cause: Cause): boolean {
   if (time <= moment.earliest) return false;
   moment.earliest = time;
@@ -194,13 +194,13 @@ function write(file: FileHistory, version: number, after: readonly Moment[]): Mo
 }
 
 function follow(
-  happening: MomentEvent,
+  event: MomentEvent,
   after: readonly Moment[],
   before?: Moment,
   refusals: AnsweredCall<Update>[] = [],
 ): Moment {
   const moment: Moment = {
-    happening,
+    event,
     earliest: -Infinity,
     cause: { type: 'start' },
     latest: Infinity,
@@ -265,9 +265,9 @@ function earliestLimit(moments: readonly Moment[]): Moment | undefined {
 }
 
 /** Refused updates to the version after the last one that could have been written: that one never comes. */
-function refusedAfterLast({ happening }: Moment): Moment['refusals'] {
-  if (happening.type !== 'write' || happening.version !== happening.file.writable) return [];
-  return happening.file.versions.get(happening.version + 1)?.refused ?? [];
+function refusedAfterLast({ event }: Moment): Moment['refusals'] {
+  if (event.type !== 'write' || event.version !== event.file.writable) return [];
+  return event.file.versions.get(event.version + 1)?.refused ?? [];
 }
 
 /** Uses up the refusals of this version that returned before it. Returns the moments that this moved. */

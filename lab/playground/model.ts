@@ -23,21 +23,21 @@ import { lineAt, type NarrationLine } from './narration.js';
 export const FREE_PLAY: WorldSetup = { seed: 1, servers: 5, mode: 'paper' };
 
 const SLOW_SPEED = 0.1;
-/** Of real servers no messages are seen, which are quicker than an eye. */
+/** Replays of real runs show no messages, so they play at full speed. */
 const REAL_SPEED = 1;
 
 /** The most events in one frame, so that the page answers at any speed. */
 const FRAME_EVENTS_MAX = 2500;
 /** Checkpoints are made in the time that frames leave, and in slices while nothing plays. */
-const TEND_EVENTS_A_FRAME = 120;
-const TEND_EVENTS_A_SLICE = 1000;
+const CHECKPOINT_EVENTS_PER_FRAME = 120;
+const CHECKPOINT_EVENTS_PER_SLICE = 1000;
 /** At a higher speed the frames need their time for themselves. */
-const TEND_SPEED_MAX = 0.5;
+const CHECKPOINT_SPEED_MAX = 0.5;
 /** The most changes that one step passes over because there is nothing to say about them. */
 const SILENT_STEPS_MAX = 20;
 
-/** A run, and what the page tells about it. */
-interface Exhibit {
+/** A run, and the story or bug demo that belongs to it. */
+interface ShownRun {
   readonly history: History | Recording;
   readonly story?: StoryRun | undefined;
   readonly topic?: Topic | undefined;
@@ -60,7 +60,7 @@ export class PageModel {
   /** How often another run was shown, or asked for. */
   shows = 0;
   private readonly version = signal(0);
-  private held: Exhibit = { history: new History(FREE_PLAY) };
+  private held: ShownRun = { history: new History(FREE_PLAY) };
   /** The user goes step by step, and is told of every message. */
   private isStepping = false;
   /** The moment that is drawn lies between two events: messages fly smoothly. */
@@ -69,7 +69,7 @@ export class PageModel {
   private restMs = 0;
   /** Counts the times that playing began: the frames of an earlier time end. */
   private plays = 0;
-  private isTending = false;
+  private isBuildingCheckpoints = false;
 
   /** A new object after each change, whatever has changed. */
   private readonly now = computed(() => ({ version: this.version.value, ...this.held }));
@@ -202,7 +202,7 @@ export class PageModel {
   openMoment({ position, actions, selection, story: linked, topic, ...setup }: LinkedMoment): void {
     const told = [tour, ...stories, challenge].find(({ id }) => id === linked?.id);
     if (linked !== undefined && told === undefined)
-      throw new Error(`this link is of the story “${linked.id}”, which this version does not have`);
+      throw new Error(`this link is for the story “${linked.id}”, which this version does not have`);
     const history = new History(setup, actions);
     const story = told && linked && StoryRun.resumed(told, linked, history);
     const film = topic?.isFilm === true ? filmOf(topic.bug, setup.bug !== undefined).film : undefined;
@@ -228,7 +228,7 @@ export class PageModel {
     this.show({ history: recording });
   }
 
-  /** Shows a story of the explorer, at its end. */
+  /** Shows a trace of the model checker, at its end. */
   openRecording(recording: Recording): void {
     this.show({ history: recording });
   }
@@ -358,13 +358,13 @@ export class PageModel {
     this.pause();
   }
 
-  /** Chooses the next message under way, in the order in which they were sent. */
+  /** Chooses the next message in flight, in the order in which they were sent. */
   selectMessage(): void {
     const { flights } = this.world;
     const selection = this.selection.value;
     const last = selection?.kind === 'message' ? selection.number : 0;
     const next = flights.find(({ number }) => number > last) ?? flights[0];
-    if (next === undefined) this.notice.value = 'No message is under way.';
+    if (next === undefined) this.notice.value = 'No message is in flight.';
     else this.selectFlight(next.number);
   }
 
@@ -440,13 +440,13 @@ export class PageModel {
 
   /** Goes on until a server is elected. */
   toElection(): void {
-    const known = this.world.happenings.length;
-    const isWon = (world: Scene): boolean => world.happenings.slice(known).some(isElection);
+    const known = this.world.events.length;
+    const isWon = (world: Scene): boolean => world.events.slice(known).some(isElection);
     this.goOnUntil(isWon, 12_000, 'No election is coming: the leader stays, or no majority is in touch.');
     this.pause();
   }
 
-  private show(shown: Exhibit): void {
+  private show(shown: ShownRun): void {
     if (usualSpeed(shown) !== usualSpeed(this.held)) this.speed.value = usualSpeed(shown);
     this.isPlaying.value = false;
     this.shows += 1;
@@ -465,7 +465,7 @@ export class PageModel {
     this.isStepping = false;
   }
 
-  /** In the tour an action gets a moment of its own, so that the screen before it can be gone back to. */
+  /** In the tour an action gets a position of its own, so that the user can go back to the screen before it. */
   private leaveMark(history: History): void {
     const { story } = this;
     if (this.isTouring && story?.markOf(story.done - 1) === history.world.position) history.next();
@@ -525,7 +525,7 @@ export class PageModel {
     this.drawnMs += elapsedMs * speed;
     if (!this.advance(chosen === 'auto')) this.isPlaying.value = false;
     this.drawnMs = Math.min(this.drawnMs, this.world.nowMs);
-    if (speed <= TEND_SPEED_MAX) this.history?.tend(TEND_EVENTS_A_FRAME);
+    if (speed <= CHECKPOINT_SPEED_MAX) this.history?.buildCheckpoints(CHECKPOINT_EVENTS_PER_FRAME);
     this.changed();
   }
 
@@ -555,18 +555,19 @@ export class PageModel {
     if (story !== undefined && film !== undefined && history.world.position >= film.end)
       this.held = { history, story };
     this.version.value += 1;
-    if (!this.isTending && !this.isPlaying.value) this.tend();
+    if (!this.isBuildingCheckpoints && !this.isPlaying.value) this.buildCheckpoints();
   }
 
   /** Makes checkpoints while nothing plays. */
-  private tend(): void {
-    this.isTending = !this.isPlaying.value && this.history?.tend(TEND_EVENTS_A_SLICE) === true;
-    if (this.isTending) setTimeout(() => this.tend());
+  private buildCheckpoints(): void {
+    this.isBuildingCheckpoints =
+      !this.isPlaying.value && this.history?.buildCheckpoints(CHECKPOINT_EVENTS_PER_SLICE) === true;
+    if (this.isBuildingCheckpoints) setTimeout(() => this.buildCheckpoints());
   }
 }
 
 /** A recorded run has too many events to wait for each. */
-function usualSpeed({ history }: Exhibit): Speed | 'auto' {
+function usualSpeed({ history }: ShownRun): Speed | 'auto' {
   if (history instanceof History) return 'auto';
   return history.replay === undefined ? SLOW_SPEED : REAL_SPEED;
 }

@@ -46,13 +46,13 @@ export class Script {
     const [first] = actions;
     // A message or a process must be caught at this very moment.
     const canWait = first !== undefined && first.kind !== 'stop' && !('message' in first);
-    const isTaken = this.world.happenings.at(-1)?.position === this.world.position;
+    const isTaken = this.world.events.at(-1)?.position === this.world.position;
     if (this.isFilmed && canWait && isTaken && !this.isOver) this.history.next();
     if (!this.isOver) for (const action of actions) this.history.act(action);
     return this;
   }
 
-  /** The turn of the story. */
+  /** Adds a caption, at which the film stops. */
   say(text: string): this {
     if (this.isOver) return this;
     this.captions.push({ position: this.world.position, text });
@@ -137,7 +137,7 @@ export class Script {
     return this.act(...partition('cut', side, this.ids.length));
   }
 
-  /** Does something to all messages under way that are of this kind. */
+  /** Does something to all messages in flight that are of this kind. */
   each(kind: 'drop' | 'hold' | 'release' | 'forward', isMeant: (flight: Flight) => boolean): this {
     const numbers = this.world.flights.filter(isMeant).map(({ number }) => number);
     return this.act(...numbers.map((message) => ({ kind, message }) as const));

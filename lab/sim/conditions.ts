@@ -1,14 +1,14 @@
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Fault } from './faults.js';
-import { moveWays, type FaultTimes, type Target } from './faultScene.js';
+import { moveWays, type FaultTimes, type Target } from './faultContext.js';
 import type { Plan } from './plan.js';
 import type { Prng } from './prng.js';
-import { drawShape, shuffledIds } from './shapes.js';
+import { generateShape, shuffledIds } from './shapes.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 
 /**
- * Conditions that plans may have beside the faults that every plan may have. One under which no cluster could keep all its
- * promises is left out of {@link usualConditions}, and drawn only when it is asked for by name.
+ * Optional conditions that add to the basic faults of a plan. A condition is generated only on request if it is not in
+ * {@link defaultConditions}; that includes those under which no cluster could keep all its guarantees.
  */
 export const allConditions = [
   'liveness',
@@ -26,7 +26,7 @@ export const allConditions = [
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
-export const usualConditions: readonly Condition[] = [
+export const defaultConditions: readonly Condition[] = [
   'liveness',
   'shapes',
   'slowSyncs',
@@ -40,11 +40,11 @@ const SHAPES_FORK = 0;
 const DISKS_FORK = 1;
 const VALUES_FORK = 2;
 const LOST_FORK = 3;
-const COPIES_FORK = 4;
+const ROLLBACKS_FORK = 4;
 const RESETS_FORK = 5;
-const TWINS_FORK = 6;
+const DUPLICATES_FORK = 6;
 const MOVES_FORK = 7;
-const HAND_OVERS_FORK = 8;
+const TRANSFERS_FORK = 8;
 const LEVELS_FORK = 9;
 const DISKLESS_FORK = 10;
 
@@ -56,17 +56,20 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('slowSyncs')) wider = withSlowSyncs(wider, random.fork(DISKS_FORK));
   if (has('largeValues')) wider = withLargeValues(wider, random.fork(VALUES_FORK));
   if (has('lostDisks')) wider = withLostDisks(wider, random.fork(LOST_FORK));
-  if (has('oldCopies')) wider = withOldCopies(wider, random.fork(COPIES_FORK));
+  if (has('oldCopies')) wider = withRollbacks(wider, random.fork(ROLLBACKS_FORK));
   if (has('resets')) wider = withResets(wider, random.fork(RESETS_FORK));
-  if (has('twins')) wider = withTwins(wider, random.fork(TWINS_FORK));
+  if (has('twins')) wider = withDuplicateProcesses(wider, random.fork(DUPLICATES_FORK));
   if (has('moves')) wider = withMoves(wider, random.fork(MOVES_FORK));
-  if (has('handOvers')) wider = withHandOvers(wider, random.fork(HAND_OVERS_FORK));
+  if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
 
-/** One or two shapes, long enough for the rule on liveness; mostly without anything else, which would only interrupt them. */
+/**
+ * Adds one or two partial partitions that last long enough for the liveness check. Most such plans drop their other
+ * faults, which would only interrupt the check.
+ */
 function withShapes(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3 || random.chance(0.4)) return plan;
   const isAlone = random.chance(0.7);
@@ -74,7 +77,7 @@ function withShapes(plan: Plan, random: Prng): Plan {
   let atMs = random.between(1_000, 5_000);
   for (let count = random.between(1, 2); count > 0; count -= 1) {
     const forMs = random.chance(0.1) ? 40_000 : random.between(8_000, 20_000);
-    faults.push({ atMs, forMs, ...drawShape(random, plan.servers) });
+    faults.push({ atMs, forMs, ...generateShape(random, plan.servers) });
     if (random.chance(0.3)) {
       const kind = random.pick(['crash', 'kill'] as const);
       const early = { atMs: Math.max(0, atMs - random.between(0, 2_000)), forMs: forMs + 4_000 };
@@ -106,7 +109,7 @@ function withResets(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** A network that loses nothing and is quick, unless it must stay as it is. */
+/** If `isCalm`, a fast network without loss; otherwise the network unchanged. */
 function calmed(network: NetworkBehaviour, isCalm: boolean): NetworkBehaviour {
   const latencyMaxMs = Math.min(20, network.latencyMaxMs);
   const latencyMinMs = Math.min(latencyMaxMs, network.latencyMinMs);
@@ -133,7 +136,7 @@ const UPLOADS_PER_ATTEMPT = 4;
 /** Clients that write large values, over slow links. */
 function withLargeValues(plan: Plan, random: Prng): Plan {
   if (random.chance(0.9)) return plan;
-  const [isAlone, isPatient] = [random.chance(0.6), random.chance(0.7)];
+  const [isAlone, hasNoTimeout] = [random.chance(0.6), random.chance(0.7)];
   const bytesPerSecond = random.pick([1_250_000, 6_250_000, 12_500_000]);
   const itemChars = Math.min(random.pick([200_000, 1_000_000, 4_000_000, 8_000_000]), bytesPerSecond);
   const uploadMs = (itemChars / bytesPerSecond) * 1000;
@@ -143,7 +146,7 @@ function withLargeValues(plan: Plan, random: Prng): Plan {
     operations: Math.min(client.operations, operations),
     keyed: 1,
     puts: 1,
-    ...(isPatient
+    ...(hasNoTimeout
       ? { patienceMs: null, attemptMs: null, breaks: 0 }
       : { attemptMs: client.attemptMs && Math.max(client.attemptMs, uploadMs * UPLOADS_PER_ATTEMPT) }),
   }));
@@ -162,16 +165,16 @@ function withLargeValues(plan: Plan, random: Prng): Plan {
 /** More would take long to compare. */
 const WRITTEN_CHARS_MAX = 16_000_000;
 
-/** Servers whose disk is replaced: by an empty one, or by an older copy of itself. */
+/** Servers whose disk is replaced by an empty one. */
 function withLostDisks(plan: Plan, random: Prng): Plan {
   return withDiskFaults(plan, random, (when, targets) => ({ ...when, kind: 'wipe', targets }));
 }
 
 /**
- * Older copies of a disk put back, taken while its process ran. Where only servers that are down know what the disk has
- * held since, the loss cannot be noticed: so this is not among the usual conditions.
+ * Rolls a data directory back to a copy that was taken while its process ran. The rollback cannot be detected if only
+ * servers that are down know the directory's later state, so this is not a default condition.
  */
-function withOldCopies(plan: Plan, random: Prng): Plan {
+function withRollbacks(plan: Plan, random: Prng): Plan {
   return withDiskFaults(plan, random, (when, targets) => {
     const agoMs = random.between(200, Math.min(when.atMs, 8_000));
     return { ...when, kind: 'rollback', targets, agoMs };
@@ -179,10 +182,11 @@ function withOldCopies(plan: Plan, random: Prng): Plan {
 }
 
 /**
- * Servers that are started elsewhere while their old process lives on, as containers are when their machine is out of
- * reach. When it is back, one of those that find the old process is often cut off from all others.
+ * Duplicate processes: a server is started elsewhere while its old process keeps running, as happens to a container
+ * whose machine is unreachable. When the old process is reachable again, the leader or a server that is routed to the
+ * old process is often isolated too.
  */
-function withTwins(plan: Plan, random: Prng): Plan {
+function withDuplicateProcesses(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3 || random.chance(0.3)) return plan;
   const faults: Fault[] = [];
   for (let count = random.between(1, 2); count > 0; count -= 1) {
@@ -204,7 +208,7 @@ function withTwins(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** Servers that get another address, after which the others are started again one by one, quickly or at leisure. */
+/** Servers that move to another address, after which the others are restarted one by one, quickly or slowly. */
 function withMoves(plan: Plan, random: Prng): Plan {
   if (plan.servers < 3) return plan;
   const faults = Array.from({ length: random.between(1, 4) }, (): Fault => {
@@ -221,8 +225,8 @@ function withMoves(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** Leaders that are asked to hand over, at any time; some are killed before, around or after the end of that. */
-function withHandOvers(plan: Plan, random: Prng): Plan {
+/** Leadership transfers at random times. Some leaders are killed before, around or after the end of the transfer. */
+function withLeadershipTransfers(plan: Plan, random: Prng): Plan {
   const faults = Array.from({ length: random.between(1, 20) }, (): Fault => {
     const killAfterMs = random.chance(0.6) ? null : random.between(0, random.pick([10, 100, 700]));
     return {
@@ -236,7 +240,9 @@ function withHandOvers(plan: Plan, random: Prng): Plan {
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** An upgrade, mostly of all servers, and servers that go back at any time: before, while and after the level rises. */
+/**
+ * A rolling upgrade, usually of all servers, with downgrades before, during and after the rise of the feature level.
+ */
 function withLevels(plan: Plan, random: Prng): Plan {
   const older = shuffledIds(random, plan.servers).slice(0, random.between(0, plan.servers));
   const upgraded = random.chance(0.3) ? older.slice(1) : older;
@@ -290,8 +296,8 @@ function withDiskFaults(
   return { ...plan, faults: [...plan.faults, ...faults] };
 }
 
-/** How long what the clients of a plan write may occupy its links and disks, beyond what small writes take; in ms. */
-export function carryMs({ network, itemChars, clients, syncMs = [] }: Plan): number {
+/** The extra time in ms for which the clients' writes may occupy links and disks, compared with small writes. */
+export function transferMs({ network, itemChars, clients, syncMs = [] }: Plan): number {
   const { bytesPerSecond } = network;
   const uploadMs =
     bytesPerSecond === undefined ? 0 : (clients.length * 4 * itemChars * 1000) / bytesPerSecond;
@@ -305,8 +311,8 @@ export function carryMs({ network, itemChars, clients, syncMs = [] }: Plan): num
 export function catchUpMs(plan: Plan): number {
   const { network, itemChars, clients, syncMs = [] } = plan;
   const { bytesPerSecond } = network;
-  if (bytesPerSecond === undefined) return carryMs(plan);
+  if (bytesPerSecond === undefined) return transferMs(plan);
   const written = clients.reduce((sum, { operations }) => sum + operations * itemChars, 0);
   const appends = (2 * written) / defaultRaftConfig.appendBytesMax;
-  return carryMs(plan) + (2 * written * 1000) / bytesPerSecond + appends * Math.max(0, ...syncMs);
+  return transferMs(plan) + (2 * written * 1000) / bytesPerSecond + appends * Math.max(0, ...syncMs);
 }

@@ -1,13 +1,13 @@
 import { type CommanderError, InvalidArgumentError, Option } from 'commander';
 import { bugs } from './bugs.js';
-import { allConditions, usualConditions, type Condition } from './conditions.js';
+import { allConditions, defaultConditions, type Condition } from './conditions.js';
 
 /** For `exitOverride`: the message is printed, and bad usage ends the program with 2, as everywhere in this project. */
 export function exitOnBadUsage({ exitCode }: CommanderError): never {
   process.exit(exitCode === 0 ? 0 : 2);
 }
 
-/** Reads the value of a command line flag that counts something. @throws InvalidArgumentError */
+/** Parses a flag value that must be a non-negative integer. @throws InvalidArgumentError */
 export function wholeNumber(text: string): number {
   const number = Number(text);
   if (!Number.isSafeInteger(number) || number < 0) throw new InvalidArgumentError('Write a whole number.');
@@ -16,9 +16,12 @@ export function wholeNumber(text: string): number {
 
 /** The flag of the simulator and of the scenarios. */
 export function conditionsFlag(): Option {
-  return new Option('--with <conditions>', 'conditions to draw from, with commas between them, or "all"')
+  return new Option(
+    '--with <conditions>',
+    'optional faults and checks to enable, as a comma-separated list, or "all"',
+  )
     .argParser(conditionsNamed)
-    .default(usualConditions, usualConditions.join());
+    .default(defaultConditions, defaultConditions.join());
 }
 
 /** @throws InvalidArgumentError */

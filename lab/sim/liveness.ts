@@ -5,7 +5,9 @@ import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
 
-/** Conditions between servers, and what is promised to a majority that has them all the time. */
+/**
+ * A quality of links and disks, and the deadlines that apply to a majority which has that quality without interruption.
+ */
 interface Grade {
   readonly name: string;
   /** The longest time that a message takes in one direction. */
@@ -48,21 +50,21 @@ const grades: readonly Grade[] = [
   },
 ];
 
-const LOOK_EVERY_MS = 100;
-/** The time between two writes that are tried where no client writes. */
+const CHECK_EVERY_MS = 100;
+/** The interval between probe writes while no client writes. */
 const PROBE_EVERY_MS = 2_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
-/** How much was judged, for the summary. */
+/** How much was checked, for the summary. */
 export interface LivenessCounts {
-  /** Time in which a majority was connected for long enough to be held to the rule. */
+  /** The time during which a majority had been connected long enough for a deadline to apply. */
   connectedMs: number;
-  /** Writes that were tried where no client wrote. */
+  /** Probe writes, which are sent while no client writes. */
   probes: number;
 }
 
-/** The cluster under watch. */
-interface LivenessScene {
+/** The cluster that is checked. */
+interface CheckedCluster {
   readonly servers: readonly SimServer[];
   /** These and the old processes of servers that were started elsewhere. */
   readonly places: readonly SimServer[];
@@ -79,7 +81,8 @@ interface LivenessScene {
  */
 export class Liveness {
   /**
-   * Since when, by grade, and by pair of servers as `a * count + b`; the pair of a server with itself is its being up.
+   * Since when each pair of servers has been connected, indexed by grade and by `a * count + b`. The pair of a server
+   * with itself holds since when that server has been up.
    */
   private readonly since: number[][];
   /** The pairs within each smallest majority. */
@@ -89,42 +92,42 @@ export class Liveness {
   private committedMs = 0;
   private committed = 0;
   private probedMs = Number.NEGATIVE_INFINITY;
-  private isJudging = false;
+  private isChecking = false;
   private awaitsMembers = false;
   readonly counts: LivenessCounts = { connectedMs: 0, probes: 0 };
 
   /**
-   * @param probe has a fresh entry proposed at this server
-   * @param extraMs added to the time for a write, where what is written takes long to carry
+   * @param probe proposes a new entry at this server
+   * @param extraMs added to the commit deadline if values take long to transfer
    */
   constructor(
-    private readonly scene: LivenessScene,
+    private readonly cluster: CheckedCluster,
     private readonly time: VirtualTime,
     private readonly probe: ((server: SimServer) => void) | null,
     private readonly extraMs: number,
   ) {
-    const count = scene.servers.length;
+    const count = cluster.servers.length;
     this.since = grades.map(() => Array.from({ length: count * count }, () => NEVER));
     this.connectedSince = grades.map(() => NEVER);
     this.majorities = smallestMajorities(count).map((members) => pairsWithin(members, count));
   }
 
-  /** Begins to judge, from now on. */
+  /** Starts checking. */
   start(): void {
     this.ledMs = this.committedMs = this.time.nowMs;
-    this.isJudging = true;
+    this.isChecking = true;
     this.changed();
-    this.lookAgain();
+    this.scheduleCheck();
   }
 
   stop(): void {
-    this.isJudging = false;
+    this.isChecking = false;
   }
 
   /** A link, a disk or a server has changed. */
   changed(): void {
-    if (!this.isJudging) return;
-    const { servers } = this.scene;
+    if (!this.isChecking) return;
+    const { servers } = this.cluster;
     this.awaitsMembers = servers.some(({ isLost, isNewcomer }) => isLost || isNewcomer);
     grades.forEach((grade, g) => {
       const since = this.since[g] ?? [];
@@ -146,23 +149,23 @@ export class Liveness {
     });
   }
 
-  private lookAgain(): void {
-    this.time.after(LOOK_EVERY_MS, () => {
-      if (!this.isJudging) return;
-      this.look();
-      this.lookAgain();
+  private scheduleCheck(): void {
+    this.time.after(CHECK_EVERY_MS, () => {
+      if (!this.isChecking) return;
+      this.check();
+      this.scheduleCheck();
     });
   }
 
-  private look(): void {
+  private check(): void {
     const { nowMs } = this.time;
-    // A server that catches up does so quietly.
+    // No event reports that a server has caught up, so poll for it.
     if (this.awaitsMembers) this.changed();
     const leader = this.servingLeader();
     if (leader !== undefined) this.ledMs = nowMs;
     if (this.hasCommitted()) this.committedMs = nowMs;
     if (grades.some(({ leaderWithinMs }, g) => nowMs - (this.connectedSince[g] ?? NEVER) > leaderWithinMs))
-      this.counts.connectedMs += LOOK_EVERY_MS;
+      this.counts.connectedMs += CHECK_EVERY_MS;
     grades.forEach((grade, g) => {
       const since = this.connectedSince[g] ?? NEVER;
       this.require(nowMs - Math.max(since, this.ledMs) <= grade.leaderWithinMs, LEADS, grade, since);
@@ -178,7 +181,7 @@ export class Liveness {
 
   /** Whether a command was committed since this was last asked; the no-op of a new leader does not count. */
   private hasCommitted(): boolean {
-    const { committedEntries } = this.scene.safety;
+    const { committedEntries } = this.cluster.safety;
     const fresh = committedEntries.slice(this.committed);
     this.committed = committedEntries.length;
     return fresh.some(({ kind }) => kind === 'command');
@@ -186,7 +189,7 @@ export class Liveness {
 
   /** Among the leaders that are up and reach a majority in both directions, the one with the highest term. */
   private servingLeader(): SimServer | undefined {
-    const { servers, places, network } = this.scene;
+    const { servers, places, network } = this.cluster;
     const needed = majorityOf(servers.length);
     const areConnected = (a: NodeId, b: NodeId): boolean =>
       !network.isCut(a, b) && !network.isCutForAnswers(b, a) && network.oldPlaceOf(b, a) === undefined;
@@ -209,7 +212,7 @@ export class Liveness {
   }
 
   private isLink(from: NodeId, to: NodeId, { latencyMaxMs, lossMax }: Grade): boolean {
-    const { network } = this.scene;
+    const { network } = this.cluster;
     const { present } = network;
     return (
       !network.isCut(from, to) &&
@@ -221,10 +224,10 @@ export class Liveness {
 
   private require(holds: boolean, rule: string, { name }: Grade, since: number): void {
     if (holds) return;
-    const last = `last led ${this.ledMs.toFixed(0)} ms, last write committed ${this.committedMs.toFixed(0)} ms`;
+    const last = `last leader seen at ${this.ledMs.toFixed(0)} ms, last commit at ${this.committedMs.toFixed(0)} ms`;
     throw new SafetyViolation(
       rule,
-      `a majority has had ${name} connections since ${since.toFixed(0)} ms; ${last}; now ${this.time.nowMs.toFixed(0)} ms`,
+      `a majority has been connected at grade "${name}" since ${since.toFixed(0)} ms; ${last}; now ${this.time.nowMs.toFixed(0)} ms`,
     );
   }
 }

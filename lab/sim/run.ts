@@ -4,10 +4,10 @@ import { bugOf } from './bugs.js';
 import { Prng } from './prng.js';
 import { SafetyViolation } from './safety.js';
 import type { ClientCounts } from './attempts.js';
-import { carryMs, catchUpMs } from './conditions.js';
+import { transferMs, catchUpMs } from './conditions.js';
 import { contentsOf } from './effects.js';
 import { Liveness, type LivenessCounts } from './liveness.js';
-import type { Judgement } from './judge.js';
+import type { HistoryResult } from './historyCheck.js';
 import {
   KeyNames,
   answerTo,
@@ -39,19 +39,21 @@ export interface RunResult {
   readonly clientCounts: ClientCounts;
   readonly livenessCounts: LivenessCounts;
   readonly operations: readonly SimOperation[];
-  /** The judge's verdict; null when it was not asked, or found a violation. */
-  readonly judgement: Judgement | null;
+  /** The result of the history check; null if the check did not run, or found a violation. */
+  readonly historyResult: HistoryResult | null;
 }
 
 /** How a run is watched. */
 export interface RunOptions {
   /** Called with every event as a line; slows the run down. */
   readonly onTraceLine?: (line: string) => void;
-  /** The judge of what the clients saw, given the writes that took effect in their order; throws SafetyViolation. */
-  readonly judge: (operations: readonly SimOperation[], effects: readonly string[]) => Judgement;
+  /** Checks the clients' history, given the writes that took effect in log order. @throws SafetyViolation */
+  readonly checkHistory: (operations: readonly SimOperation[], effects: readonly string[]) => HistoryResult;
   /** A bug that is planted in all servers, by its id. @default none */
   readonly bug?: string | undefined;
-  /** Called before the servers start, with the run that it is; what it returns is called after every event, and awaited. */
+  /**
+   * Called with the run before the servers start. The function that it returns is called and awaited after every event.
+   */
   readonly record?: (run: Run) => () => Promise<void> | undefined;
   /** Called before the servers start; a test of the checkers breaks something here. */
   readonly prepare?: (cluster: SimCluster) => void;
@@ -63,20 +65,20 @@ const QUIET_WITHIN_MS = 10_000;
 const PROBE_CLIENT = -1;
 /** Probes while faults last carry this client number and those below it. */
 const FIRST_PROBER = -10;
-const NOT_JUDGED: LivenessCounts = { connectedMs: 0, probes: 0 };
-/** Reads every key when all is quiet. */
+const NOT_CHECKED: LivenessCounts = { connectedMs: 0, probes: 0 };
+/** The client that reads every key at the end. */
 const LAST_READER = -2;
 
 /**
- * Runs a plan: chaos with safety checked after every event, then healing, after which the cluster must be as good as
- * new, and finally the judgement of what the clients saw.
+ * Runs a plan in three phases: faults, with safety checked after every event; healing, after which the cluster must
+ * recover fully; and the check of the clients' history.
  */
 export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResult> {
   const time = new VirtualTime();
   const trace = new Trace(() => time.nowMs, LAST_EVENTS, options.onTraceLine);
   const run = new Run(plan, time, trace);
   let violation: RunResult['violation'] = null;
-  let judgement: RunResult['judgement'] = null;
+  let historyResult: RunResult['historyResult'] = null;
   try {
     const bug = options.bug === undefined ? undefined : bugOf(options.bug);
     run.cluster.onStarted = (process, id) => bug?.plant(process, id);
@@ -84,7 +86,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     run.afterEvent = options.record?.(run);
     await run.chaos();
     await run.healing();
-    judgement = options.judge(run.operations, run.cluster.effects.inOrder);
+    historyResult = options.checkHistory(run.operations, run.cluster.effects.inOrder);
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;
@@ -100,12 +102,12 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     clientCounts: run.clientCounts,
     livenessCounts: run.livenessCounts,
     operations: run.operations,
-    judgement,
+    historyResult,
   };
 }
 
-/** A client that does what it is told and no more. */
-const steadfast: ClientPlan = {
+/** A client that performs only the operations that it is given, without timeouts or broken connections. */
+const probeClientPlan: ClientPlan = {
   operations: 0,
   thinkMinMs: 0,
   thinkMaxMs: 0,
@@ -124,7 +126,7 @@ const steadfast: ClientPlan = {
 
 /** Awaiting this lets the continuations of settled promises run, one link of a chain at a time. */
 const settled = Promise.resolve();
-/** From the log to the client by way of a router the chain has fewer links. */
+/** More links than the longest promise chain, which leads from the log through a router to the client. */
 const LINKS_MAX = 10;
 
 /** A cluster with its clients, and the steps that a run is made of. */
@@ -159,7 +161,7 @@ export class Run {
     };
     this.clients = plan.clients.map((_, id) => this.client(id));
     if (plan.isLivenessJudged === true)
-      this.liveness = new Liveness(this.cluster, time, (server) => this.probeAt(server), carryMs(plan));
+      this.liveness = new Liveness(this.cluster, time, (server) => this.probeAt(server), transferMs(plan));
     this.cluster.onChange = () => this.liveness?.changed();
   }
 
@@ -173,7 +175,7 @@ export class Run {
   }
 
   get livenessCounts(): LivenessCounts {
-    return this.liveness?.counts ?? NOT_JUDGED;
+    return this.liveness?.counts ?? NOT_CHECKED;
   }
 
   async chaos(): Promise<void> {
@@ -184,7 +186,7 @@ export class Run {
     await this.advance(this.plan.chaosMs);
   }
 
-  /** All faults end; then everything that was promised for good times must come true in time. */
+  /** Ends all faults, and checks that the cluster recovers within the deadlines. */
   async healing(): Promise<void> {
     this.cluster.heal();
     for (const client of this.clients) client.stop();
@@ -244,8 +246,8 @@ export class Run {
     if (latest.length > 0 && latest.every(isSuccess)) return true;
     const client = this.client(PROBE_CLIENT);
     const content = `probe${probes.length}`;
-    client.perform({ kind: 'update', file: content, version: 1, content }, 'straight');
-    client.perform({ kind: 'readMap' }, 'straight');
+    client.perform({ kind: 'update', file: content, version: 1, content }, 'direct');
+    client.perform({ kind: 'readMap' }, 'direct');
     client.perform({ kind: 'readMap' }, 'routed');
     return false;
   }
@@ -278,7 +280,7 @@ export class Run {
     });
   }
 
-  /** Lets the judge know the final value of every key. */
+  /** Adds a read of every key's final value to the history. */
   private readAllKeys(): void {
     const state = this.cluster.servers[0]?.process?.state;
     if (state === undefined) return;
@@ -298,7 +300,7 @@ export class Run {
     const endsAt = this.time.nowMs + withinMs;
     while (!holds()) {
       if (this.time.nowMs >= endsAt)
-        throw new SafetyViolation(rule, `not so ${Math.round(withinMs)} ms later`);
+        throw new SafetyViolation(rule, `still not satisfied after ${Math.round(withinMs)} ms`);
       await this.advance(Math.min(endsAt, this.time.nowMs + 50));
     }
   }
@@ -314,7 +316,7 @@ export class Run {
 
   private client(id: number): SimClient {
     const { plan, world } = this;
-    return new SimClient(id, plan.clients[id] ?? steadfast, world, new Prng(plan.seed).fork(1000 + id));
+    return new SimClient(id, plan.clients[id] ?? probeClientPlan, world, new Prng(plan.seed).fork(1000 + id));
   }
 
   private recorder(): ClientEvents {

@@ -2,13 +2,14 @@ import { readPromotion } from '../../src/raft/identity/promotions.js';
 import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
+import { counted } from '../../src/util/format.js';
 import { describeMessage, hashOf, type Trace } from './trace.js';
 import { checkSnapshot, Effects } from './effects.js';
 import { definitionOfFault, type Fault } from './faults.js';
-import { healAll, type FaultScene, type FaultTimes } from './faultScene.js';
+import { healAll, type FaultContext, type FaultTimes } from './faultContext.js';
 import type { Plan } from './plan.js';
 import { Prng } from './prng.js';
-import { LevelReports } from './programs.js';
+import { LevelReports } from './versions.js';
 import { Repetition } from './repetition.js';
 import { Safety, SafetyViolation } from './safety.js';
 import { SimDisk, type DiskCopy } from './simDisk.js';
@@ -32,8 +33,8 @@ export interface ClusterCounts {
   readonly faults: Map<string, number>;
 }
 
-/** A listener for the visible events of a cluster, for a picture of it. */
-interface ClusterWatch {
+/** A listener for the events of a cluster that the Raft page displays. */
+interface ClusterObserver {
   /** A message has been sent, and will arrive at that moment. */
   travels(message: Message, arrivesMs: number): void;
   lost(message: Message): void;
@@ -49,7 +50,7 @@ interface ClusterWatch {
 }
 
 /** The servers, the network between them, and the safety checker. */
-export class SimCluster implements FaultScene {
+export class SimCluster implements FaultContext {
   readonly servers: SimServer[];
   /** By place: the servers, and after them the old processes of those that were started elsewhere. */
   readonly places: SimServer[];
@@ -67,7 +68,7 @@ export class SimCluster implements FaultScene {
   /** Called with each process of a server before it runs. */
   onStarted: (process: SimProcess, id: NodeId) => void = () => undefined;
   /** @default none */
-  watch: ClusterWatch | undefined;
+  observer: ClusterObserver | undefined;
   /** Called when a link, a disk or a server has changed. */
   onChange: () => void = () => undefined;
   readonly counts: ClusterCounts = {
@@ -92,7 +93,7 @@ export class SimCluster implements FaultScene {
     private readonly plan: Plan,
     private readonly time: VirtualTime,
     private readonly trace: Trace,
-    /** In place of what the plan and the program have. */
+    /** Overrides the settings that follow from the plan and from production defaults. */
     own: Partial<SimServerSettings> = {},
   ) {
     this.random = new Prng(plan.seed);
@@ -109,10 +110,10 @@ export class SimCluster implements FaultScene {
         this.onDelivered(request);
         this.noteMessage('receive', request.to, request);
       },
-      travels: (message, arrivesMs) => this.watch?.travels(message, arrivesMs),
+      travels: (message, arrivesMs) => this.observer?.travels(message, arrivesMs),
       lost: (message) => {
         this.noteMessage('lost', null, message);
-        this.watch?.lost(message);
+        this.observer?.lost(message);
       },
       linksChanged: () => this.onChange(),
     });
@@ -120,31 +121,31 @@ export class SimCluster implements FaultScene {
     this.servers = Array.from({ length: plan.servers }, (_, id) => this.newServer(id));
     this.places = [...this.servers];
     this.safety = new Safety(this.places);
-    this.safety.onCommitted = (id, entry) => this.watch?.committed(id, entry);
+    this.safety.onCommitted = (id, entry) => this.observer?.committed(id, entry);
     this.effects = new Effects(plan.sessionsMax);
   }
 
-  /** @param draws the number of its random stream: every server has its own */
-  private newServer(id: NodeId, draws: number = id): SimServer {
+  /** @param stream the number of the server's own random stream */
+  private newServer(id: NodeId, stream: number = id): SimServer {
     const { plan, random, time, network, settings } = this;
-    const disk = new SimDisk(random.fork(100 + draws), plan.disk, plan.syncMs?.[id]);
-    const clockRate = 1 + plan.clockSkew * (2 * random.fork(200 + draws).next() - 1);
+    const disk = new SimDisk(random.fork(100 + stream), plan.disk, plan.syncMs?.[id]);
+    const clockRate = 1 + plan.clockSkew * (2 * random.fork(200 + stream).next() - 1);
     const server = new SimServer(
       id,
       disk,
       time,
       network,
-      random.fork(300 + draws),
+      random.fork(300 + stream),
       clockRate,
       settings,
       this.events(),
     );
     server.isOlder = plan.levels?.older.includes(id) === true;
-    disk.onHandedOver = (batch) => {
+    disk.onSubmitted = (batch) => {
       if (server.process?.node.isLeader === true)
         this.violation ??= this.levelReports.appended(id, batch.appended);
       this.trace.include(server.place, batch);
-      this.safety.handedOver(server.place, batch);
+      this.safety.batchSubmitted(server.place, batch);
     };
     disk.committed = () => this.safety.committedEntries;
     return server;
@@ -169,13 +170,13 @@ export class SimCluster implements FaultScene {
     old.start();
   }
 
-  endTwins(mayLoseDisk: (server: SimServer) => boolean): void {
+  resolveDuplicates(mayLoseDisk: (server: SimServer) => boolean): void {
     for (const old of this.places.slice(this.plan.servers)) {
       const fresh = this.servers[old.id];
       if (fresh === undefined || old.process === undefined) continue;
-      if (fresh.disk.durableStanding === 'voter') {
-        // The new one was replaced in its turn, and may have been restarted before the operator saw it say so.
-        if (lastAdmitted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
+      if (fresh.disk.durableMemberStatus === 'voter') {
+        // The new process may have been replaced in turn, and restarted before the operator saw it report that.
+        if (lastPromoted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
       } else if (mayLoseDisk(fresh)) old.kill();
       else this.takeBack(old, fresh);
     }
@@ -183,10 +184,12 @@ export class SimCluster implements FaultScene {
 
   isDisplaced({ id, directory }: SimServer): boolean {
     const logs = [this.safety.committedEntries, ...this.places.map(({ log }) => log)];
-    return (lastAdmitted(id, logs) ?? directory) !== directory;
+    return (lastPromoted(id, logs) ?? directory) !== directory;
   }
 
-  /** An operator stops a process that reports it was replaced; its number goes to the one that counts. */
+  /**
+   * An operator stops a process that reports that it was replaced, and gives its address to the other process, if any.
+   */
   private stopReplaced(server: SimServer): void {
     if (!server.isReplaced || this.servers[server.id] !== server) return;
     const old = this.places.find((other) => other.id === server.id && other.isAlive);
@@ -245,13 +248,13 @@ export class SimCluster implements FaultScene {
     this.after(fault.atMs - this.time.nowMs, () => {
       this.counts.faults.set(fault.kind, (this.counts.faults.get(fault.kind) ?? 0) + 1);
       this.trace.note('fault', null, [], () => JSON.stringify(fault));
-      this.watch?.faultBegins(fault);
-      const makeGood = begin(this, fault);
+      this.observer?.faultBegins(fault);
+      const undo = begin(this, fault);
       const end = (): void => {
         if (!this.ends.delete(end)) return;
         this.trace.note('repair', null, [], () => fault.kind);
-        this.watch?.faultEnds(fault);
-        makeGood();
+        this.observer?.faultEnds(fault);
+        undo();
         this.noteWhoIsUp();
       };
       this.ends.add(end);
@@ -263,7 +266,7 @@ export class SimCluster implements FaultScene {
   /** Ends all faults, whatever their plan; the network is perfect from now on. */
   heal(): void {
     this.trace.note('heal', null, [], () => 'all faults end');
-    this.watch?.healed();
+    this.observer?.healed();
     this.ends.clear();
     for (const cancel of this.awaited) cancel();
     this.network.setBehaviour({
@@ -287,7 +290,7 @@ export class SimCluster implements FaultScene {
     if (seen.length >= majorityOf(this.servers.length)) return;
     this.violation ??= new SafetyViolation(
       'no reply without a majority',
-      `server ${server} answers a call of ${arrivedMs.toFixed(3)} ms; only ${seen.length} servers have been up since`,
+      `server ${server} answers a call that arrived at ${arrivedMs.toFixed(3)} ms, with only ${counted(seen.length, 'server')} up since then`,
     );
   }
 
@@ -310,9 +313,9 @@ export class SimCluster implements FaultScene {
     this.trace.note(kind, server, [hashOf(message)], () => describeMessage(message));
   }
 
-  /** Old processes are not seen. */
-  private watchOf(place: number): ClusterWatch | undefined {
-    return place < this.plan.servers ? this.watch : undefined;
+  /** The old processes of replaced servers are not displayed. */
+  private observerOf(place: number): ClusterObserver | undefined {
+    return place < this.plan.servers ? this.observer : undefined;
   }
 
   private events(): SimServerEvents {
@@ -325,7 +328,7 @@ export class SimCluster implements FaultScene {
       },
       traced: (id, records) => {
         this.trace.include(id, records);
-        this.watchOf(id)?.traced(id, records);
+        this.observerOf(id)?.traced(id, records);
       },
       applying: (id, entry, term) => {
         this.trace.note(
@@ -347,7 +350,7 @@ export class SimCluster implements FaultScene {
         this.trace.note('snapshot', id, [index], () => `up to ${index}`);
         this.counts.snapshots += 1;
         this.onSnapshot(id, 'taken', index);
-        this.watchOf(id)?.snapshotTaken(id, index);
+        this.observerOf(id)?.snapshotTaken(id, index);
       },
       snapshotReceived: (id, index) => this.onSnapshot(id, 'installed', index),
       started: (id) => {
@@ -360,7 +363,7 @@ export class SimCluster implements FaultScene {
         const server = this.places[id];
         if (state === 'replaced' && server !== undefined)
           this.time.after(REACTION_MS, () => this.stopReplaced(server));
-        this.watchOf(id)?.lifecycle(id, state);
+        this.observerOf(id)?.lifecycle(id, state);
         this.noteWhoIsUp();
       },
       changed: () => this.noteWhoIsUp(),
@@ -374,7 +377,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     serverCount: plan.servers,
     raft: {
       ...defaultRaftConfig,
-      // Lists are compared only where they can differ: every message carries its sender's.
+      // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
       roster: plan.faults.some(({ kind }) => kind === 'move') ? 'list' : '',
       voteDelayTicks: plan.voteDelayTicks ?? defaultRaftConfig.voteDelayTicks,
       tailEntriesMax: plan.snapshots.tailEntriesMax,
@@ -395,11 +398,11 @@ function settingsOf(plan: Plan): SimServerSettings {
 /** How long it takes until a process that asks to be stopped is stopped. */
 const REACTION_MS = 1_000;
 
-/** The directory that the newest admission of this server in any of these logs names. */
-function lastAdmitted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
-  const admissions = logs
+/** The directory that the newest promotion of this server in any of these logs names. */
+function lastPromoted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
+  const promotions = logs
     .flat()
     .filter(({ kind, command }) => kind === 'admit' && readPromotion(command)[0] === id);
-  const last = admissions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
+  const last = promotions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
   return last && readPromotion(last.command)[1];
 }

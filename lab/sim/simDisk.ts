@@ -81,10 +81,9 @@ export interface DiskBehaviour {
   readonly writeMinMs: number;
   readonly writeMaxMs: number;
   /**
-   * The system finishes the writes of a process that was killed, as it does when only that process ends and not the
-   * whole machine.
+   * Whether the writes of a killed process all complete, as they do when only the process ends and not the machine.
    *
-   * @default a drawn number of them, from the oldest on
+   * @default a random number of them complete, oldest first
    */
   readonly finishesWrites?: boolean;
   /**
@@ -118,8 +117,8 @@ type Write = { readonly host: SimHost; readonly done: (error: Error | null) => v
 export class SimDisk {
   /** Added to every write while positive. */
   slownessMs = 0;
-  /** Called with every batch when it is handed over, and the log as it will be then. */
-  onHandedOver: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
+  /** Called with every batch when it is submitted, and with the log as it will be after the batch. */
+  onSubmitted: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
   /** The entries committed in the cluster so far, for which a snapshot from another server stands. */
   committed: () => readonly Entry[] = () => [];
 
@@ -128,8 +127,8 @@ export class SimDisk {
   private snapshot: Snapshot | null = null;
   private readonly staged = new StagedSnapshots();
   private readonly durable = new DiskLog();
-  /** The contents once all writes under way are durable. */
-  private readonly handedOver = new DiskLog();
+  /** The contents once all writes in flight are durable. */
+  private readonly submitted = new DiskLog();
   private writes: Write[] = [];
   private loads: ((error: Error | null) => void)[] = [];
   private failing = false;
@@ -153,14 +152,14 @@ export class SimDisk {
     return this.durable.entries;
   }
 
-  /** The log with everything that was handed over, and what was compacted. */
+  /** The log with everything that was submitted, including compacted entries. */
   get log(): readonly Entry[] {
-    return this.handedOver.entries;
+    return this.submitted.entries;
   }
 
   /** Changes whenever {@link log} changes. */
   get logVersion(): number {
-    return this.handedOver.version;
+    return this.submitted.version;
   }
 
   /** The last entry that the stored snapshot covers; 0 without one. */
@@ -177,8 +176,8 @@ export class SimDisk {
     return this.hardState;
   }
 
-  /** The standing of this disk's directory in its cluster; null before it was written to. */
-  get durableStanding(): MemberStatus | null {
+  /** The member status of this disk's directory; null before the first write. */
+  get durableMemberStatus(): MemberStatus | null {
     return this.identity?.standing ?? null;
   }
 
@@ -197,7 +196,7 @@ export class SimDisk {
     this.failing = false;
   }
 
-  /** Whether writes wait for {@link complete}; those under way are lost with their process. */
+  /** Whether writes wait for {@link complete}; those in flight are lost with their process. */
   get isHeld(): boolean {
     return this.held;
   }
@@ -213,7 +212,7 @@ export class SimDisk {
     this.complete(this.writes.length);
   }
 
-  get writesUnderWay(): number {
+  get writesInFlight(): number {
     return this.writes.length;
   }
 
@@ -235,7 +234,7 @@ export class SimDisk {
     };
   }
 
-  /** The process has ended: what was under way is decided. */
+  /** The process has ended: each write in flight either reaches the disk or is lost. */
   loseProcess(): void {
     const { length } = this.writes;
     const survivors = this.held ? 0 : this.random.between(0, length);
@@ -253,7 +252,7 @@ export class SimDisk {
     this.identity = nothingStored.identity;
     this.snapshot = null;
     this.durable.clear();
-    this.handedOver.clear();
+    this.submitted.clear();
   }
 
   /** The contents that would be read after a sudden end, for {@link putBack}. */
@@ -269,7 +268,7 @@ export class SimDisk {
     this.identity = identity;
     this.snapshot = snapshot;
     this.durable.copyFrom(log);
-    this.handedOver.copyFrom(log);
+    this.submitted.copyFrom(log);
   }
 
   private stored(): StoredState {
@@ -279,8 +278,8 @@ export class SimDisk {
 
   private persist(host: SimHost, batch: StorageBatch, done: (error: Error | null) => void): void {
     Object.freeze(batch.appended);
-    this.handedOver.apply(batch, this.committed());
-    this.onHandedOver(batch, this.handedOver.entries);
+    this.submitted.apply(batch, this.committed());
+    this.onSubmitted(batch, this.submitted.entries);
     this.begin({ host, batch, done });
   }
 
@@ -329,7 +328,7 @@ export class SimDisk {
   private forgetWrites(): void {
     this.writes = [];
     this.isWriting = false;
-    this.handedOver.copyFrom(this.durable);
+    this.submitted.copyFrom(this.durable);
   }
 
   private whenIdle(action: (error: Error | null) => void): void {

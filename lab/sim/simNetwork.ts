@@ -12,7 +12,7 @@ import { Exchange, mayBeLate, messageBytes, SimLink } from './simLink.js';
 import type { Prng } from './prng.js';
 import type { SimHost, VirtualTime } from './simHost.js';
 
-/** How messages fare; times in milliseconds, the rest probabilities. */
+/** The behaviour of the network; times are in milliseconds, the rest are probabilities. */
 export interface NetworkBehaviour {
   readonly latencyMinMs: number;
   readonly latencyMaxMs: number;
@@ -45,8 +45,8 @@ export interface ExchangeSettings {
 }
 
 /**
- * Where a process is found: at the number of its server. Only the old process of a server that was started elsewhere has a
- * place of its own, above all numbers.
+ * A place is the network address of a process, and normally equals its server id. Only the old process of a server that
+ * was started elsewhere has a place of its own, which is higher than all ids.
  */
 export interface AtPlace {
   readonly id: NodeId;
@@ -54,7 +54,7 @@ export interface AtPlace {
 }
 
 /** From place to place. */
-export type Way = Readonly<Record<'from' | 'to', number>>;
+export type Route = Readonly<Record<'from' | 'to', number>>;
 
 /** One end of the network: a process, and what answers in it. */
 interface Endpoint {
@@ -80,8 +80,8 @@ interface NetworkObserver {
   linksChanged(): void;
 }
 
-/** The fate of closed connections has its own random stream. */
-const EVIDENCE_FORK = 1;
+/** The detection of closed connections has its own random stream. */
+const PROBES_FORK = 1;
 
 /** More places than any cluster has. */
 const PLACES_MAX = 64;
@@ -97,11 +97,11 @@ export class SimNetwork {
   /** By place, like all the following fields. */
   private readonly endpoints = new Map<number, Endpoint>();
   private readonly links = new Map<number, SimLink>();
-  /** The places at which servers find others elsewhere than at their numbers. */
-  private readonly misled = new Map<number, number>();
+  /** The pairs of servers that are misrouted, and the place that the sender reaches instead. */
+  private readonly misrouted = new Map<number, number>();
   /** The servers that got another address, in order, each with the place to which its old address leads. */
   private readonly moves: { readonly id: NodeId; readonly left: number }[] = [];
-  private readonly evidence: Prng;
+  private readonly probeRandom: Prng;
   private readonly holds = new Set<SimLink>();
   private kept: HeldMessage[] = [];
 
@@ -111,10 +111,10 @@ export class SimNetwork {
     private behaviour: NetworkBehaviour,
     private readonly observer: NetworkObserver,
   ) {
-    this.evidence = random.fork(EVIDENCE_FORK);
+    this.probeRandom = random.fork(PROBES_FORK);
   }
 
-  /** How messages fare at present. */
+  /** The current behaviour of the network. */
   get present(): NetworkBehaviour {
     return this.behaviour;
   }
@@ -125,10 +125,10 @@ export class SimNetwork {
     else this.endpoints.set(place, endpoint);
   }
 
-  /** From now on `from` finds server `to` at this place, as with an address that has moved. */
-  mislead(from: NodeId, to: NodeId, place: number): void {
-    if (place === to) this.misled.delete(keyOf(from, to));
-    else this.misled.set(keyOf(from, to), place);
+  /** Routes messages from `from` to server `to` to this place, as a stale address would. */
+  misroute(from: NodeId, to: NodeId, place: number): void {
+    if (place === to) this.misrouted.delete(keyOf(from, to));
+    else this.misrouted.set(keyOf(from, to), place);
     this.observer.linksChanged();
   }
 
@@ -151,9 +151,9 @@ export class SimNetwork {
     return this.moves.slice(this.endpoints.get(from)?.knownMoves ?? 0).find(({ id }) => id === to)?.left;
   }
 
-  /** The way from a process to the one that it finds at this number. */
-  wayTo(to: NodeId, { place: from }: AtPlace): Way {
-    return { from, to: this.misled.get(keyOf(from, to)) ?? this.oldPlaceOf(to, from) ?? to };
+  /** The route from a process to the process that it reaches under this server id. */
+  routeTo(to: NodeId, { place: from }: AtPlace): Route {
+    return { from, to: this.misrouted.get(keyOf(from, to)) ?? this.oldPlaceOf(to, from) ?? to };
   }
 
   setBehaviour(behaviour: NetworkBehaviour): void {
@@ -184,7 +184,7 @@ export class SimNetwork {
 
   /** Undoes the cuts and slowness of all links. */
   heal(): void {
-    this.misled.clear();
+    this.misrouted.clear();
     for (const link of this.links.values()) link.heal();
     this.observer.linksChanged();
   }
@@ -211,7 +211,7 @@ export class SimNetwork {
   }
 
   isCut(from: NodeId, to: NodeId): boolean {
-    return this.misled.has(keyOf(from, to)) || this.link(from, to).isCut;
+    return this.misrouted.has(keyOf(from, to)) || this.link(from, to).isCut;
   }
 
   /** An answer goes back to the process that asked, even if its sender would look for that server elsewhere. */
@@ -254,7 +254,7 @@ export class SimNetwork {
     const latencyMs = latencyMinMs + (mostMs - latencyMinMs) * random.next() + link.extraMs;
     const sender = this.endpoints.get(from)?.host;
     let isUploaded = false;
-    const breakOff = link.upload(bytes, () => {
+    const abort = link.upload(bytes, () => {
       isUploaded = true;
       // An upload that takes no time cannot be interrupted.
       if (link.isCut || sender?.isAlive === false) lost();
@@ -265,7 +265,7 @@ export class SimNetwork {
     });
     return () => {
       if (isUploaded) return;
-      breakOff();
+      abort();
       lost();
     };
   }
@@ -288,7 +288,7 @@ export class SimNetwork {
         };
         const limits = { timeoutMs, mayBeLate: mayBeLate(request, bytes) };
         return new Exchange(host, measured, late, limits).start((deliver) =>
-          this.carry(request, bytes, this.wayTo(request.to, server), deliver),
+          this.carry(request, bytes, this.routeTo(request.to, server), deliver),
         );
       },
       disconnect: () => this.closeConnections(server),
@@ -297,22 +297,23 @@ export class SimNetwork {
   }
 
   /**
-   * The connections from a server to all others close. Each peer that notices it tries to reach the server: one that is down,
-   * or refuses, is lost; one that answers is not; without an answer nothing is known. An old process is not looked for.
+   * Closes the connections from a server to all others. Each peer that notices probes the server. A server that is down
+   * or crashed is then reported as lost. A running server is not, and neither is one whose reply to the probe is lost.
+   * The old process of a replaced server is not probed.
    */
   closeConnections({ id, place }: AtPlace): void {
     if (this.behaviour.hidesEnds === true || place !== id) return;
     for (const other of this.endpoints.keys()) {
       if (other === id) continue;
-      const ask = (): unknown => this.pass(other, id, this.evidence, 0, () => this.answerEvidence(id, other));
-      this.pass(id, other, this.evidence, 0, () => this.endpoints.get(other)?.host.perform(ask));
+      const ask = (): unknown => this.pass(other, id, this.probeRandom, 0, () => this.answerProbe(id, other));
+      this.pass(id, other, this.probeRandom, 0, () => this.endpoints.get(other)?.host.perform(ask));
     }
   }
 
-  private answerEvidence(id: NodeId, asker: NodeId): void {
+  private answerProbe(id: NodeId, asker: NodeId): void {
     const asked = this.endpoints.get(id);
     if (asked?.node.isCrashed === false) return;
-    this.pass(id, asker, this.evidence, 0, () => {
+    this.pass(id, asker, this.probeRandom, 0, () => {
       const endpoint = this.endpoints.get(asker);
       endpoint?.host.perform(() => endpoint.node.leaderLost(id));
     });
@@ -332,20 +333,20 @@ export class SimNetwork {
   private carry(
     request: RequestMessage,
     bytes: number,
-    way: Way,
+    route: Route,
     answer: (outcome: SendOutcome) => void,
   ): () => void {
     freezeMessage(request);
-    this.observer.sent(request, way.from);
-    const breakOff = this.transfer(request, null, bytes, () => this.arrive(request, way, answer), way);
+    this.observer.sent(request, route.from);
+    const abort = this.transfer(request, null, bytes, () => this.arrive(request, route, answer), route);
     if (this.doubles(this.random)) {
-      this.transfer(request, null, bytes, () => this.arrive(request, way, () => undefined), way);
+      this.transfer(request, null, bytes, () => this.arrive(request, route, () => undefined), route);
     }
-    return breakOff;
+    return abort;
   }
 
-  private arrive(request: RequestMessage, way: Way, answer: (outcome: SendOutcome) => void): void {
-    const endpoint = this.endpoints.get(way.to);
+  private arrive(request: RequestMessage, route: Route, answer: (outcome: SendOutcome) => void): void {
+    const endpoint = this.endpoints.get(route.to);
     if (endpoint === undefined) {
       answer({ failure: 'connection refused' });
       return;
@@ -353,13 +354,13 @@ export class SimNetwork {
     endpoint.host.perform(() => {
       this.observer.delivered(request);
       try {
-        // An answer returns to the process that has asked, even if another one has its number by now.
+        // A response returns to the process that sent the request, even if another process has its address by now.
         endpoint.handler.receive(request, (response) =>
-          this.reply(request, response, { from: endpoint.server.place, to: way.from }, answer),
+          this.reply(request, response, { from: endpoint.server.place, to: route.from }, answer),
         );
       } catch (error) {
         if (!(error instanceof ServiceError)) throw error;
-        this.fail({ from: way.to, to: way.from }, error.message, answer);
+        this.fail({ from: route.to, to: route.from }, error.message, answer);
       }
     });
   }
@@ -367,25 +368,25 @@ export class SimNetwork {
   private reply(
     request: RequestMessage,
     response: ResponseMessage | null,
-    way: Way,
+    route: Route,
     answer: (outcome: SendOutcome) => void,
   ): void {
     if (response === null) {
-      this.fail(way, 'no answer', answer);
+      this.fail(route, 'no answer', answer);
       return;
     }
     freezeMessage(response);
-    this.observer.sent(response, way.from);
-    this.transfer(request, response, messageBytes(response), () => answer({ response }), way);
+    this.observer.sent(response, route.from);
+    this.transfer(request, response, messageBytes(response), () => answer({ response }), route);
   }
 
-  private fail({ from, to }: Way, failure: string, answer: (outcome: SendOutcome) => void): void {
+  private fail({ from, to }: Route, failure: string, answer: (outcome: SendOutcome) => void): void {
     this.pass(from, to, this.random, 0, () => answer({ failure }));
   }
 
   /**
-   * Carries one message; returns a function that aborts its upload. The page that runs Raft has ways of its own to do
-   * it.
+   * Carries one message, and returns a function that aborts its upload. The Raft page overrides this method.
+   *
    * @param response null: the request itself is carried
    */
   protected transfer(
@@ -393,15 +394,15 @@ export class SimNetwork {
     response: ResponseMessage | null,
     bytes: number,
     arrive: () => void,
-    { from, to }: Way,
+    { from, to }: Route,
   ): () => void {
     const message = response ?? request;
     const lost = (): void => this.observer.lost(message);
     const travels = (arrivesMs: number): void => this.observer.travels?.(message, arrivesMs);
     const send = (): (() => void) => {
-      const breakOff = this.pass(from, to, this.random, bytes, arrive, lost, travels);
-      if (breakOff === undefined) lost();
-      return breakOff ?? (() => undefined);
+      const abort = this.pass(from, to, this.random, bytes, arrive, lost, travels);
+      if (abort === undefined) lost();
+      return abort ?? (() => undefined);
     };
     if (!this.holds.has(this.link(from, to))) return send();
     this.kept.push({ request, response, send });

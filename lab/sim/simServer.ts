@@ -13,7 +13,13 @@ import type { CommandResult } from '../../src/protocol/command.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
-import { needsNewerProgram, newerProgram, olderProgram, plainProgram, type Program } from './programs.js';
+import {
+  needsCurrentVersion,
+  currentVersion,
+  previousVersion,
+  versionWithoutLevels,
+  type ServerVersion,
+} from './versions.js';
 import type { WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
@@ -37,11 +43,11 @@ export interface SimServerSettings {
   readonly replyAfter?: ReplyAfter;
   /** Follows the calls of clients on every server. */
   readonly calls?: Pick<NodeListener, 'callStarted' | 'callAnswered' | 'callFailed'>;
-  /** Whether it stores whose directory it has, and so knows one that was emptied. @default true */
+  /** Whether the server has a data directory with an identity, and so can detect that it was wiped. @default true */
   readonly hasDirectory?: boolean;
-  /** A new election timeout of a server. @default drawn */
+  /** Returns a new election timeout for a server. @default random */
   readonly randomElectionTicks?: (id: NodeId) => number;
-  /** Lets a piece of long work of a server wait for its turn. @default it waits for a drawn time */
+  /** Schedules one piece of a server's long-running work. @default after a random delay */
   readonly defer?: (id: NodeId, host: SimHost, run: () => void) => () => void;
   /**
    * For how long the requests of clients are gathered for one step; then they wait for each other, too, to share a
@@ -57,7 +63,7 @@ const PIECE_MS_MAX = 3;
 /** Its random stream is independent of the one for elections. */
 const PIECE_FORK = 1;
 const CALLS_FORK = 2;
-/** From here on: each life of a process draws ids of its own. */
+/** The first of the random streams for ids; each incarnation of a server has its own. */
 const IDS_FORK = 1000;
 
 /** Receives the events of the process at a place, which is the number of its server; see {@link AtPlace}. */
@@ -82,7 +88,7 @@ export interface SimServerEvents {
   broken(error: Error): void;
 }
 
-/** One life of a server: the production driver, core and state machine on a simulated process. */
+/** One incarnation of a server: the production driver, core and state machine on a simulated process. */
 export interface SimProcess {
   readonly host: SimHost;
   readonly node: RaftNode<CommandResult>;
@@ -94,7 +100,7 @@ export interface SimProcess {
 export class SimServer implements WatchedServer, AtPlace {
   /** Where others find its process. */
   place: number;
-  /** Whether its next processes run the older program, if that can open its disk. */
+  /** Whether the server starts with the previous version from now on, provided that version can open its disk. */
   isOlder = false;
   /** Whether its next processes have `--join`. */
   joins = false;
@@ -155,7 +161,7 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   /** Whether it has a process, and the cluster file has changed since that started. */
-  get hasOldList(): boolean {
+  get hasOldPeerList(): boolean {
     return (this.network.endpoint(this.place)?.knownMoves ?? Infinity) < this.network.moveCount;
   }
 
@@ -165,13 +171,13 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   /**
-   * Whether its disk was emptied or put back, and it has not yet caught up with what was committed then, or is not
-   * taken back by its cluster.
+   * Whether its disk was wiped or rolled back, and it has not yet caught up with what was committed then, or has not
+   * been promoted again.
    */
   get isLost(): boolean {
     if (this.lost === undefined || this.withDirectory !== undefined) return false;
     const { index, term } = this.lost;
-    if (index > 0 && this.hasDirectory && this.disk.durableStanding !== 'voter') return true;
+    if (index > 0 && this.hasDirectory && this.disk.durableMemberStatus !== 'voter') return true;
     if (index > 0 && this.durableLog[index - 1]?.term !== term) return true;
     this.lost = undefined;
     return false;
@@ -179,13 +185,13 @@ export class SimServer implements WatchedServer, AtPlace {
 
   /** Whether its disk belonged to no cluster when its process started, and has not become that of a voter yet. */
   get isNewcomer(): boolean {
-    return this.startedNew && this.hasDirectory && this.disk.durableStanding !== 'voter';
+    return this.startedNew && this.hasDirectory && this.disk.durableMemberStatus !== 'voter';
   }
 
   /** Whether a majority may need it: it takes part, and has forgotten nothing. */
   get isMember(): boolean {
     if (this.withDirectory !== undefined) return false;
-    return this.isAlive && !this.isLost && !(this.isNewcomer && this.disk.durableStanding === 'learner');
+    return this.isAlive && !this.isLost && !(this.isNewcomer && this.disk.durableMemberStatus === 'learner');
   }
 
   /**
@@ -207,7 +213,7 @@ export class SimServer implements WatchedServer, AtPlace {
     this.lost = committed;
   }
 
-  /** Its process lives on, but is found elsewhere from now on. */
+  /** The process keeps running, but at another place from now on. */
   moveTo(place: number): void {
     const endpoint = this.network.endpoint(this.place);
     this.network.connect(this.place, undefined);
@@ -233,15 +239,15 @@ export class SimServer implements WatchedServer, AtPlace {
     const pieces = random.fork(PIECE_FORK);
     const ids = random.fork(IDS_FORK + this.starts);
     this.starts += 1;
-    const program = this.programOn(host);
-    const { state } = program;
+    const version = this.versionOn(host);
+    const { state } = version;
     const knownMoves = this.network.moveCount;
     // The router comes after the node whose changes it follows.
     let follow = (): void => undefined;
-    const node = program.node({
+    const node = version.node({
       raft: {
         ...settings.raft,
-        // As the program does it: a server that finds nothing may have forgotten a vote.
+        // As in production: a server that starts on an empty disk may have forgotten a vote.
         ...(this.isBlank ? { voteDelayTicks: settings.raft.electionMaxTicks } : {}),
         roster: settings.raft.roster + (knownMoves === 0 ? '' : `.${knownMoves}`),
         joins: this.joins,
@@ -282,7 +288,7 @@ export class SimServer implements WatchedServer, AtPlace {
     });
     this.events.started(this.place);
     this.isBlank = false;
-    this.startedNew = this.disk.durableStanding !== 'voter';
+    this.startedNew = this.disk.durableMemberStatus !== 'voter';
     node.start();
   }
 
@@ -298,11 +304,11 @@ export class SimServer implements WatchedServer, AtPlace {
     this.events.changed();
   }
 
-  private programOn(host: SimHost): Program {
+  private versionOn(host: SimHost): ServerVersion {
     const { sessionsMax, levelAfterMs } = this.settings;
-    if (levelAfterMs === undefined) return plainProgram(sessionsMax);
-    this.isOlder &&= !needsNewerProgram(this.durableLog);
-    return this.isOlder ? olderProgram(sessionsMax) : newerProgram(sessionsMax, host, levelAfterMs);
+    if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
+    this.isOlder &&= !needsCurrentVersion(this.durableLog);
+    return this.isOlder ? previousVersion(sessionsMax) : currentVersion(sessionsMax, host, levelAfterMs);
   }
 
   private get hasDirectory(): boolean {

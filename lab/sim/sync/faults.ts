@@ -2,7 +2,7 @@ import type { Prng } from '../prng.js';
 import type { Profile } from '../../../src/sync/names.js';
 import type { DriveTraits } from './drive.js';
 
-/** The troubles that real folders, disks and machines bring; a run has any number of them. */
+/** Faults of real folders, disks and machines. A run may have any combination of them. */
 export const syncFaultKinds = [
   'refusedNames',
   'letterCase',
@@ -29,7 +29,7 @@ export function randomSyncFaults(random: Prng): SyncFault[] {
 }
 
 /** The disk of one folder. The first folder takes every name, and the second has every trait of the run. */
-export function drawDrive(
+export function generateDrive(
   random: Prng,
   id: number,
   faultKinds: readonly SyncFault[],

@@ -387,16 +387,16 @@ export class MemoryFileSystem implements FileSystem {
       throw error;
     }
     const { capacityBytes } = this.drive;
-    // The disk may have room again, but nothing is appended to a torn text.
-    const room = this.torn.has(file)
+    // The disk may have free space again, but nothing is appended to a torn write.
+    const freeBytes = this.torn.has(file)
       ? -1
       : capacityBytes === Infinity
         ? Infinity
         : capacityBytes - this.usedBytes;
-    if (bytes.length > room) {
-      file.bytes = Buffer.concat([file.bytes, bytes.subarray(0, Math.max(0, room))]);
+    if (bytes.length > freeBytes) {
+      file.bytes = Buffer.concat([file.bytes, bytes.subarray(0, Math.max(0, freeBytes))]);
       this.torn.add(file);
-      throw systemError('ENOSPC', `no room for ${path}`);
+      throw systemError('ENOSPC', `no space left for ${path}`);
     }
     file.bytes = Buffer.concat([file.bytes, bytes]);
     file.mtimeMs = file.ctimeMs = this.nowMs();

@@ -25,12 +25,12 @@ import type { FileList } from '../../../src/server/stateMachine/fileMetadata.js'
 import { SharedMemory } from './sharedMemory.js';
 import { serveHttp, type SimAnswer, type SimRequest } from './servedHttp.js';
 
-/** How blocks fare. */
+/** The behaviour of the block stores. */
 export interface BlocksBehaviour {
   /** The longest time that a disk operation takes. */
   readonly diskMaxMs: number;
-  /** Blocks that arrive damaged. */
-  readonly damage: number;
+  /** The share of blocks that are corrupted in transit. */
+  readonly corruption: number;
   /** Whether all servers share one store. */
   readonly isShared: boolean;
 }
@@ -54,7 +54,7 @@ export class SimBlocks {
   /** Called for a block that is stored under the name of another one. */
   onMisnamed: (hash: string, server: number) => void = () => undefined;
   readonly counts = { copied: 0, repaired: 0, removed: 0, lostCopies: 0 };
-  private readonly canDamage: boolean;
+  private readonly canCorrupt: boolean;
   private readonly shared: SharedMemory | undefined;
   private marking = 0;
   /** How far the clock of collections is ahead. */
@@ -70,12 +70,15 @@ export class SimBlocks {
     private behaviour: BlocksBehaviour,
   ) {
     const age = (): number => Math.floor(time.nowMs / AGE_MS) * AGE_MS;
-    this.canDamage = behaviour.damage > 0;
+    this.canCorrupt = behaviour.corruption > 0;
     this.shared = behaviour.isShared ? new SharedMemory(() => time.nowMs) : undefined;
     this.disks = cluster.servers.map(() => this.shared ?? new MemoryBlockStore({}, age));
   }
 
-  /** Whether a server goes through the map: it gives other work a turn by the real clock, and time must stand still. */
+  /**
+   * Whether a server is iterating over the file map. It yields to the real event loop, so virtual time must not
+   * advance.
+   */
   get isMarking(): boolean {
     return this.marking > 0;
   }
@@ -91,8 +94,8 @@ export class SimBlocks {
 
   /** Whether an honest cluster must have found the block since then: some disk has had it all the time. */
   mustBeFound(hash: string, sinceMs: number): boolean {
-    // Damaged bytes count as a missing block.
-    if (this.canDamage) return false;
+    // A corrupt block counts as missing.
+    if (this.canCorrupt) return false;
     return [...(this.holders.get(hash)?.values() ?? [])].some((storedAt) => storedAt < sinceMs);
   }
 
@@ -107,9 +110,9 @@ export class SimBlocks {
     await this.disks[server]?.remove([hash], () => false);
   }
 
-  /** From now on nothing arrives damaged. */
+  /** From now on no block is corrupted in transit. */
   heal(): void {
-    this.behaviour = { ...this.behaviour, damage: 0 };
+    this.behaviour = { ...this.behaviour, corruption: 0 };
   }
 
   /** From now on collections that were interrupted before count as long past. */
@@ -117,7 +120,7 @@ export class SimBlocks {
     this.aheadMs += HOURS_MS;
   }
 
-  /** Has one life of a server answer a request about blocks. */
+  /** Has one incarnation of a server answer a block request. */
   serve(server: number, process: SimProcess, request: SimRequest): ReturnType<typeof serveHttp> {
     let routes = this.served.get(process);
     if (routes === undefined) this.served.set(process, (routes = this.routesOf(server, process)));
@@ -126,7 +129,7 @@ export class SimBlocks {
 
   /** Corrupts bytes in transit now and then. */
   carried(body: Buffer): Buffer {
-    if (body.length === 0 || !this.random.chance(this.behaviour.damage)) return body;
+    if (body.length === 0 || !this.random.chance(this.behaviour.corruption)) return body;
     const spoilt = Buffer.from(body);
     const at = this.random.between(0, body.length - 1);
     spoilt[at] = (spoilt[at] ?? 0) ^ 1;

@@ -35,7 +35,7 @@ const BLOCKS_FORK = 2;
 const LOSSES_FORK = 3;
 const COLLECTORS_FORK = 10;
 const CLIENTS_FORK = 100;
-/** After all faults have ended: what is under way comes to its end, and a sync takes no longer than this. */
+/** The deadline, after all faults have ended, for operations in flight and for each sync. */
 const QUIET_MS = 60_000;
 /** The most syncs of every folder, one after another, until nothing is left to do. */
 const PASSES_MAX = 6;
@@ -53,7 +53,7 @@ export async function runSyncPlan(
   try {
     await run.chaos();
     await run.healing();
-    await run.judgement();
+    await run.finalChecks();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;
@@ -89,7 +89,7 @@ class SyncRun {
     deadlines: 0,
   };
   private isChaos = true;
-  /** How often users had to rename files that were in each other's way. */
+  /** How often users had to rename files whose names collided. */
   private renamings = 0;
 
   constructor(
@@ -177,7 +177,7 @@ class SyncRun {
     this.blocks.heal();
     for (const client of this.clients) client.stop();
     for (const collector of this.collectors) collector.stop();
-    await this.until('what is under way comes to an end', () =>
+    await this.until('operations in flight complete', () =>
       [
         ...this.clients.map(({ isSyncing }) => isSyncing),
         ...this.collectors.map(({ isAtWork }) => isAtWork),
@@ -192,12 +192,13 @@ class SyncRun {
 
   /** @param laterMs how much later it is by then, if clocks have jumped */
   private async settle(laterMs: number): Promise<void> {
-    // A client may have nothing to do but to learn what became of an update of its last life: others see that later.
+    // A client's only work may be to learn the outcome of an update by its previous process, which others see later.
     for (let pass = 1, quiet = 0, lastPass = PASSES_MAX; quiet < 2; pass += 1) {
       const left: LeftFile[] = [];
       const open: unknown[] = [];
       for (const client of this.clients) {
-        if (this.plan.faultKinds.includes('clockJumps')) client.mishaps.passTime(laterMs + pass * PASS_MS);
+        if (this.plan.faultKinds.includes('clockJumps'))
+          client.machineFaults.passTime(laterMs + pass * PASS_MS);
         const result = await this.completed(client.sync());
         left.push(...client.syncable(result.left));
         open.push(...result.operations, ...client.syncable(result.left));
@@ -208,14 +209,14 @@ class SyncRun {
       if (pass >= lastPass && quiet === 0)
         throw new SafetyViolation(
           'every file that can be synced is synced',
-          `after ${pass} syncs of each: ${JSON.stringify(open)}`,
+          `after ${pass} syncs of each folder: ${JSON.stringify(open)}`,
         );
     }
   }
 
   /**
-   * Names that two users have put into each other's way are for them to rename, once the client has said so. What one
-   * user alone has done needs no help.
+   * When names of two users collide, the users must rename the files once the client has reported the collision. What a
+   * single user has done must sync without help.
    *
    * @returns whether there were any
    */
@@ -225,9 +226,9 @@ class SyncRun {
     );
     const families = new Set(advised.flatMap(({ name }) => familyOf(name) ?? []));
     // A folder that has lost its records brings back what the others have renamed or deleted.
-    const isForgetful = this.clients.some(({ hasLostRecords }) => hasLostRecords);
+    const areRecordsLost = this.clients.some(({ hasLostRecords }) => hasLostRecords);
     const contested = [...families].filter(
-      (family) => isForgetful || !/\d/.test(family) || this.hasTwoForms(family),
+      (family) => areRecordsLost || !/\d/.test(family) || this.hasTwoForms(family),
     );
     for (const family of contested) for (const { user } of this.clients) user.giveUp(family);
     this.renamings += contested.length;
@@ -248,7 +249,7 @@ class SyncRun {
   }
 
   /** Nothing is lost, all are equal, and every block can be read from every server, also after a collection. */
-  async judgement(): Promise<void> {
+  async finalChecks(): Promise<void> {
     for (const { id, folder } of this.clients)
       this.ledger.checkFolder(id, folder.visible(), (name) => folder.drive.takes(name));
     this.checkEqual('folders become equal', (folder) => folder.visible());
@@ -295,10 +296,13 @@ class SyncRun {
       if (this.blocks.aside === 0) return;
       throw new SafetyViolation(
         'a collection finishes earlier ones',
-        `${this.blocks.aside} blocks are still aside`,
+        `${this.blocks.aside} blocks are still set aside`,
       );
     }
-    throw new SafetyViolation('garbage is collected when all is well', `not in ${COLLECTIONS_MAX} attempts`);
+    throw new SafetyViolation(
+      'garbage is collected once all faults have ended',
+      `not in ${COLLECTIONS_MAX} attempts`,
+    );
   }
 
   /** The map is what the folders have, block by block. */
@@ -317,7 +321,7 @@ class SyncRun {
       if (content.length === 0) live.set(name, '');
     }
     if (canonical([...live]) !== canonical(Object.entries(files)))
-      throw new SafetyViolation('folders are what the store has', JSON.stringify([[...live], files]));
+      throw new SafetyViolation('the folders match the store', JSON.stringify([[...live], files]));
   }
 
   private async read(server: number, name: string, hash: string): Promise<Buffer> {
@@ -356,7 +360,7 @@ class SyncRun {
     let isOver = false;
     const end = (): void => void (isOver = true);
     promise.then(end, end);
-    await this.until('what is under way comes to an end', () => isOver);
+    await this.until('operations in flight complete', () => isOver);
     return promise;
   }
 
@@ -364,7 +368,8 @@ class SyncRun {
     const endsAt = this.time.nowMs + QUIET_MS;
     await turn();
     while (!holds()) {
-      if (this.time.nowMs >= endsAt) throw new SafetyViolation(rule, `not so ${QUIET_MS} ms later`);
+      if (this.time.nowMs >= endsAt)
+        throw new SafetyViolation(rule, `still not satisfied after ${QUIET_MS} ms`);
       await this.advance(Math.min(endsAt, this.time.nowMs + 20));
     }
   }

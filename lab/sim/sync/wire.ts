@@ -4,7 +4,7 @@ import type { Prng } from '../prng.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import type { SimProcess, SimServer } from '../simServer.js';
 
-/** How calls of clients fare; all figures except times are probabilities. */
+/** The behaviour of the clients' connections; all values except times are probabilities. */
 export interface WireBehaviour {
   /** A call does not arrive. */
   readonly lost: number;
@@ -80,9 +80,9 @@ export class Wire {
     answer: (attempt: Attempt<T>) => void,
   ): () => void {
     let cancel = (): void => undefined;
-    const forget = process.host.onKill(() => answer(undefined));
+    const unsubscribe = process.host.onKill(() => answer(undefined));
     const end = (attempt: Attempt<T>): void => {
-      forget();
+      unsubscribe();
       answer(attempt);
     };
     const fail = (error: unknown): void => {

@@ -12,7 +12,7 @@ function recorder(): HistoryRecorder {
 }
 
 describe('the recorder of a history', () => {
-  it('writes down calls in order of invocation, with the times of its clock and what came of them', () => {
+  it('records calls in order of invocation, with their times and outcomes', () => {
     const history = recorder();
     const update = history.invoke('c1', { kind: 'update', file: 'a', version: 1, content: 'x' });
     const read = history.invoke('c2', { kind: 'readFile', file: 'a' });
@@ -50,7 +50,7 @@ describe('the recorder of a history', () => {
     expect(outcomes).to.deep.equal([{ status: 'failed', reason: 'notLeader' }, { status: 'unknown' }]);
   });
 
-  it('a call still under way has an unknown outcome and no end', () => {
+  it('a call still in flight has an unknown outcome and no end', () => {
     const history = recorder();
     const call = history.invoke('c', { kind: 'kvPut', key: 'k', value: ['x'] });
     expect(history.operations()[0]).to.deep.include({ returnedAt: null, outcome: { status: 'unknown' } });

@@ -4,7 +4,7 @@ import { History } from '../../../lab/playground/history.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
 describe('the history of a world', () => {
-  it('is the same wherever one has been in it, and breaks no property of the paper', function () {
+  it('is the same whatever positions were visited, and breaks no property of the paper', function () {
     this.timeout(60_000);
     fc.assert(
       fc.property(
@@ -33,7 +33,7 @@ describe('the history of a world', () => {
 
   it('goes back by one visible moment, and forward to the same again', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
-    history.until(({ happenings }) => happenings.some(({ kind }) => kind === 'elected'));
+    history.until(({ events }) => events.some(({ kind }) => kind === 'elected'));
     const { hash, position } = history.world;
     history.stepBack();
     expect(history.world.position).to.be.below(position);
@@ -41,7 +41,7 @@ describe('the history of a world', () => {
     expect(history.world.hash).to.equal(hash);
   });
 
-  it('keeps the future that an action in the past replaces, and goes back to it', () => {
+  it('keeps the branch that an action in the past replaces, and goes back to it', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
     history.seek(500);
     history.act({ kind: 'crash', server: 0 });
@@ -67,12 +67,12 @@ describe('the history of a world', () => {
     ]);
   });
 
-  it('goes back from a checkpoint shortly before, once there was time to make some', () => {
+  it('steps back from a nearby checkpoint, once there was time to build checkpoints', () => {
     const history = new History({ seed: 7, servers: 5, mode: 'shipped' });
     history.seek(5000);
     const { hash } = history.world;
     let rounds = 0;
-    while (history.tend(500)) rounds += 1;
+    while (history.buildCheckpoints(500)) rounds += 1;
     expect(rounds).to.be.above(1);
     expect(history.checkpointPositions).to.include.members([4800, 4600, 4400, 4200]);
     history.stepBack();
@@ -81,14 +81,14 @@ describe('the history of a world', () => {
     expect(history.world.hash).to.equal(hash);
   });
 
-  it('makes checkpoints of the future that is shown', () => {
+  it('makes checkpoints of the branch that is shown', () => {
     const history = new History({ seed: 7, servers: 3, mode: 'shipped' });
     history.seek(900);
-    while (history.tend(500));
+    while (history.buildCheckpoints(500));
     history.seek(300);
     history.act({ kind: 'crash', server: 0 });
     history.seek(900);
-    while (history.tend(500));
+    while (history.buildCheckpoints(500));
     history.seek(850);
     expect(history.world.views()[0]?.condition).to.equal('crashed');
     history.goTo(0);

@@ -20,7 +20,7 @@ async function addressHas(page: Page, holds: (moment: LinkedMoment) => boolean):
   }
 }
 
-describe('the page that runs Raft', function () {
+describe('the Raft page', function () {
   this.timeout(240_000);
   const raft = new RaftPage();
   let hasBrowser = false;
@@ -42,7 +42,7 @@ describe('the page that runs Raft', function () {
     });
     afterEach(() => expect(raft.errors).to.deep.equal([]));
 
-    it('opens the moment of a link, and says so when a link is damaged', async () => {
+    it('opens the moment of a link, and says so when a link is corrupt', async () => {
       const page = await raft.freePlay();
       await page.keyboard.press('e');
       for (const key of ['2', 'r', 's', 'ArrowRight', 'ArrowRight', 'ArrowLeft'])
@@ -64,7 +64,7 @@ describe('the page that runs Raft', function () {
       await page.close();
     });
 
-    it('says the same as without a translator when its words are translated', async () => {
+    it('keeps its text correct when the browser translates the page', async () => {
       const texts: (string | null)[] = [];
       for (const isTranslated of [false, true]) {
         const page = await raft.freePlay();
@@ -93,11 +93,11 @@ describe('the page that runs Raft', function () {
       await page.close();
     });
 
-    it('plays the film of a bug, stops at its turn, and ends beside the same run without it', async () => {
+    it('plays the film of a bug, stops at its caption, and ends beside the same run without it', async () => {
       const page = await raft.freePlay();
       await behind(page, 'Break it', 'A stale read');
       await button(page, 'Show me').click();
-      await page.locator('.voice.turn', { hasText: 'still believes that it leads' }).waitFor();
+      await page.locator('.narration.turn', { hasText: 'still believes that it leads' }).waitFor();
       expect(await page.locator('.light.holds').count()).to.equal(6);
       await page.keyboard.press('Space');
       await page.locator('.comparison .broken', { hasText: 'Linearizable' }).waitFor();
@@ -107,7 +107,7 @@ describe('the page that runs Raft', function () {
       ]);
       expect(await axeProblems(page)).to.deep.equal([]);
       await button(page, 'The same without the bug').click();
-      await page.locator('.voice.turn', { hasText: 'client B waits' }).waitFor();
+      await page.locator('.narration.turn', { hasText: 'client B waits' }).waitFor();
       expect(await page.locator('.guide').textContent())
         .to.contain('on correct servers')
         .and.contain('A leader reads without asking');
@@ -184,7 +184,7 @@ describe('the page that runs Raft', function () {
       const page = await raft.open();
       await behind(page, 'Stories', '1 · The first leader');
       await button(page, '▶ Play').click();
-      await page.locator('.judgement', { hasText: /^What happened: “One is first/ }).waitFor();
+      await page.locator('.prediction-result', { hasText: /^What happened: “One times out first/ }).waitFor();
       await page.close();
     });
 
@@ -215,7 +215,7 @@ describe('the page that runs Raft', function () {
       await page.close();
     });
 
-    it('goes back to another future by the keyboard', async () => {
+    it('goes back to another branch by the keyboard', async () => {
       const page = await raft.freePlay();
       for (const key of ['e', 'ArrowLeft', 'ArrowLeft', '0', 's', 'e']) await page.keyboard.press(key);
       expect(await page.locator('.future').count()).to.equal(2);
@@ -234,7 +234,7 @@ describe('the page that runs Raft', function () {
       expect(await differingRuns(chromiumPath, seed, 20)).to.deep.equal([]);
     });
 
-    it('keeps nobody out, says axe, be it light or dark', async () => {
+    it('passes the accessibility checks of axe, in light and dark mode', async () => {
       const page = await raft.freePlay();
       for (const key of ['e', '0', 'r']) await page.keyboard.press(key);
       expect(await axeProblems(page)).to.deep.equal([]);
@@ -242,9 +242,9 @@ describe('the page that runs Raft', function () {
       await page.keyboard.press('Escape');
       await behind(page, 'Stories', '3 · Two of five');
       expect(await axeProblems(page)).to.deep.equal([]);
-      for (const door of ['Stories', 'More']) {
-        await button(page, door).click();
-        expect(await axeProblems(page), door).to.deep.equal([]);
+      for (const dialogName of ['Stories', 'More']) {
+        await button(page, dialogName).click();
+        expect(await axeProblems(page), dialogName).to.deep.equal([]);
         await button(page, 'Close').click();
       }
       await page.close();

@@ -33,13 +33,17 @@ export function button(page: Page, name: string): Locator {
 }
 
 /** Presses a button behind one of the doors in the header. */
-export async function behind(page: Page, door: 'Stories' | 'Break it' | 'More', name: string): Promise<void> {
-  await button(page, door).click();
+export async function behind(
+  page: Page,
+  dialogName: 'Stories' | 'Break it' | 'More',
+  name: string,
+): Promise<void> {
+  await button(page, dialogName).click();
   await page.getByRole('dialog').getByRole('button', { name }).first().click();
   await page.getByRole('dialog', { includeHidden: true }).waitFor({ state: 'detached' });
 }
 
-/** The page that runs Raft, built for one file of tests, and a browser for it. */
+/** The Raft page, built for one file of tests, and a browser for it. */
 export class RaftPage {
   readonly folder = mkdtempSync(join(tmpdir(), 'raft-page-'));
   readonly file = join(this.folder, 'web', 'raft.html');

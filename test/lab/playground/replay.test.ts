@@ -3,10 +3,10 @@ import { replayOf, replayPage } from '../../../chaos/report/replay.js';
 import type { RunRecord } from '../../../lab/runRecord.js';
 import type { Recording } from '../../../lab/playground/recording.js';
 import { recordingOf } from '../../../lab/playground/replayed.js';
-import { verdictOn } from '../../../lab/playground/verdict.js';
+import { healthOf } from '../../../lab/playground/health.js';
 import { emptyRecord, failingRecord, longRecord, passingRecord } from '../../chaos/support/sampleRecords.js';
 
-describe('a run of the chaos monkey on the page that runs Raft', function () {
+describe('a run of the chaos monkey on the Raft page', function () {
   this.timeout(60_000);
 
   /** The picture of a run at a moment. */
@@ -51,7 +51,7 @@ describe('a run of the chaos monkey on the page that runs Raft', function () {
     const recording = recordingOf(replayOf(record));
     const words = (ms: number): string => {
       const world = at(recording, ms);
-      return verdictOn(world.views(), (from, to) => world.isCut(from, to)).word;
+      return healthOf(world.views(), (from, to) => world.isCut(from, to)).word;
     };
     // Server 2 led term 2, and heard no peer from 18 s on.
     expect([words(17_000), words(18_500)]).to.deep.equal(['healthy', 'no leader']);
@@ -73,7 +73,7 @@ describe('a run of the chaos monkey on the page that runs Raft', function () {
     expect(call(proof.returnedAt + 10_000), 'it is over, and not drawn any more').to.equal(undefined);
   });
 
-  it('stops where something happened, and ends with what is wrong', () => {
+  it('stops where something happened, and ends with the failed check', () => {
     const record = failingRecord();
     const recording = recordingOf(replayOf(record));
     recording.seek(0);
@@ -83,11 +83,11 @@ describe('a run of the chaos monkey on the page that runs Raft', function () {
     const { world } = recording;
     const { name, summary } = record.checks.find(({ verdict }) => verdict === 'fail') ?? {};
     expect(world.violation).to.deep.equal({ property: null, rule: name, text: summary });
-    expect(world.happenings.filter(({ kind }) => kind === 'broken')).to.have.length(2);
-    expect(world.happenings.filter(({ kind }) => kind === 'elected')).to.have.length(record.elections.length);
+    expect(world.events.filter(({ kind }) => kind === 'broken')).to.have.length(2);
+    expect(world.events.filter(({ kind }) => kind === 'elected')).to.have.length(record.elections.length);
   });
 
-  it('takes a run of hours, and one in which nothing was', () => {
+  it('handles a run of several hours, and an empty run', () => {
     const record = longRecord();
     const recording = recordingOf(replayOf(record));
     expect(recording.end).to.be.below(61_000);
@@ -95,7 +95,7 @@ describe('a run of the chaos monkey on the page that runs Raft', function () {
     expect(recordingOf(replayOf(emptyRecord())).end).to.equal(0);
   });
 
-  it('is refused a page that has no place for it', () => {
+  it('cannot be embedded in a page that has no placeholder for it', () => {
     expect(() => replayPage('<p>', emptyRecord())).to.throw('no place');
   });
 });

@@ -43,7 +43,7 @@ describe('a cluster in the browser', () => {
     expect(Math.max(...termsOfMinority('shipped'))).to.equal(0);
   });
 
-  it('tells the client of a stopped server that nothing is known', () => {
+  it('reports an unknown outcome to the client of a stopped server', () => {
     const { history, leader } = led('shipped');
     history.act({ kind: 'request', server: leader });
     history.act({ kind: 'stop', server: leader });
@@ -52,21 +52,21 @@ describe('a cluster in the browser', () => {
     expect(history.world.calls.all[1]).to.include({ outcome: 'refused' });
   });
 
-  it('sends nothing of a leader that is stopped in the moment in which it would', () => {
+  it('sends nothing from a leader that is stopped at the moment of sending', () => {
     let sent = 0;
     for (let laterMs = 0; laterMs < 200; laterMs += 40) {
       const { history, leader } = led('paper');
       const { nowMs } = history.world;
       history.until((world) => world.nowMs > nowMs + 300 + laterMs);
-      const entriesUnderWay = (): number =>
+      const entriesInFlight = (): number =>
         history.world.flights.filter(
           ({ message }) => message.type === 'appendEntries' && message.from === leader,
         ).length;
-      const before = entriesUnderWay();
+      const before = entriesInFlight();
       history.act({ kind: 'request', server: leader });
-      sent += entriesUnderWay() - before;
+      sent += entriesInFlight() - before;
       history.act({ kind: 'stop', server: leader });
-      expect(entriesUnderWay()).to.equal(before);
+      expect(entriesInFlight()).to.equal(before);
     }
     expect(sent).to.be.above(0);
   });
@@ -75,13 +75,13 @@ describe('a cluster in the browser', () => {
     const { history, leader } = led('shipped');
     const follower = (leader + 1) % 5;
     history.act({ kind: 'cut', from: leader, to: follower });
-    history.until(({ happenings }) => happenings.some(({ kind }) => kind === 'lost'));
-    const lost = history.world.happenings.find(({ kind }) => kind === 'lost');
+    history.until(({ events }) => events.some(({ kind }) => kind === 'lost'));
+    const lost = history.world.events.find(({ kind }) => kind === 'lost');
     expect(lost?.server).to.equal(leader);
     expect(history.world.isCut(follower, leader)).to.equal(false);
   });
 
-  it('drops, holds and doubles a message, and lets it arrive at once', () => {
+  it('drops, holds and duplicates a message, and lets it arrive at once', () => {
     const { history, leader } = led('shipped');
     const { world } = history;
     const first = (): number => world.flights[0]?.number ?? -1;
@@ -112,7 +112,7 @@ describe('a cluster in the browser', () => {
     expect([history.world.isSlow(leader, to), history.world.isLossy(to, leader)]).to.deep.equal([true, true]);
     const isLost = ({ kind, server }: { kind: string; server: number | null }): boolean =>
       kind === 'lost' && server === to;
-    expect(history.until(({ happenings }) => happenings.some(isLost))).to.equal(true);
+    expect(history.until(({ events }) => events.some(isLost))).to.equal(true);
     const slow = ({ flights }: World): boolean =>
       flights.some(({ message, leftMs, arrivesMs }) => message.to === to && arrivesMs - leftMs > 280);
     expect(history.until(slow)).to.equal(true);
@@ -124,7 +124,7 @@ describe('a cluster in the browser', () => {
     ]);
   });
 
-  it('pauses a process, which forgets nothing, and answers its clients when it goes on', () => {
+  it('pauses a process, which forgets nothing, and answers its clients when it resumes', () => {
     const { history, leader } = led('shipped');
     history.act({ kind: 'pause', server: leader });
     history.act({ kind: 'request', server: leader, client: 2 });
@@ -136,7 +136,7 @@ describe('a cluster in the browser', () => {
     expect(history.world.views()[leader]?.role).to.equal('follower');
   });
 
-  it('carries a retry out once in a session, and shows what a read saw', () => {
+  it('applies a retried write once in a session, and shows what a read saw', () => {
     const { history, leader } = led('shipped');
     const ask = (kind: 'request' | 'read' | 'session' | 'retry'): void => {
       history.act({ kind, server: leader });
@@ -153,7 +153,7 @@ describe('a cluster in the browser', () => {
 
   it('says what an event has changed in its server', () => {
     const { history, leader } = led('paper');
-    const elected = history.world.happenings.find(({ kind }) => kind === 'elected');
+    const elected = history.world.events.find(({ kind }) => kind === 'elected');
     expect(elected?.server).to.equal(leader);
     expect(elected?.change?.before.role).to.equal('candidate');
     expect(elected?.change?.after.role).to.equal('leader');
@@ -171,8 +171,8 @@ describe('a cluster in the browser', () => {
     }
     expect(history.until((world) => (world.views()[leader]?.firstIndex ?? 0) > 4)).to.equal(true);
     history.act({ kind: 'start', server: away });
-    const installed = ({ happenings }: World): boolean =>
-      happenings.some(({ kind, server }) => kind === 'snapshotInstalled' && server === away);
+    const installed = ({ events }: World): boolean =>
+      events.some(({ kind, server }) => kind === 'snapshotInstalled' && server === away);
     expect(history.until(installed)).to.equal(true);
     expect(history.world.violation).to.equal(undefined);
   });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { Entry } from '../../../src/raft/types.js';
 import { contentsOf, isAsReference, Reference } from '../../../lab/sim/effects.js';
-import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/judge.js';
+import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/historyCheck.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';
 import {
@@ -18,7 +18,7 @@ const SEEDS = 60;
 const ENTRIES = 150;
 
 /** Few names and few sessions, so that everything meets everything. */
-function drawCommand(random: Prng, number: number, sessions: readonly string[], epoch: number): string {
+function randomCommand(random: Prng, number: number, sessions: readonly string[], epoch: number): string {
   const near = epoch + random.pick([-1, 0, 0, 1]);
   const request: RequestId | undefined = random.chance(0.8)
     ? random.chance(0.3)
@@ -43,7 +43,7 @@ function drawCommand(random: Prng, number: number, sessions: readonly string[], 
 
 function entryOf(random: Prng, index: number, sessions: readonly string[], epoch: number): Entry {
   if (random.chance(0.1)) return { index, term: 1, kind: 'noop', command: '' };
-  const command = random.chance(0.1) ? encodeOpenSession() : drawCommand(random, index, sessions, epoch);
+  const command = random.chance(0.1) ? encodeOpenSession() : randomCommand(random, index, sessions, epoch);
   return { index, term: 1, kind: 'command', command };
 }
 
@@ -77,8 +77,8 @@ class RestoredState {
   }
 }
 
-describe('the reference of the simulator', () => {
-  it('and the state machine make the same of any log, also from a snapshot in the middle', () => {
+describe('the reference state machine of the simulator', () => {
+  it('agrees with the real state machine on any log, also after a snapshot in the middle', () => {
     const results = new Set<CommandResult>();
     for (let seed = 1; seed <= SEEDS; seed += 1) {
       const random = new Prng(seed);
@@ -117,7 +117,7 @@ describe('the reference of the simulator', () => {
     ]);
   });
 
-  it('tells an effect from a remembered result', () => {
+  it('distinguishes a new effect from a cached result', () => {
     const reference = new Reference(1);
     const append = encodeAppend('k', ['i'], { clientId: '10000000000', sequence: 1 });
     const entry = (index: number, command = append): Entry => ({ index, term: 1, kind: 'command', command });

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { drawPlan } from '../../../lab/sim/drawPlan.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
 import { isPlan, linkToRun, readRunLink, RUN_PREFIX } from '../../../lab/sim/runLink.js';
 import { pack } from '../../../src/protocol/pageLinks.js';
 import { allConditions } from '../../../lab/sim/conditions.js';
@@ -14,23 +14,23 @@ async function problemWith(hash: string): Promise<string> {
 }
 
 describe('a link to a run of the simulator', () => {
-  it('leads back to plan, bug and picture, and needs no escaping in an address', async () => {
-    const plan = drawPlan(7);
+  it('leads back to plan, bug and frame, and needs no escaping in an address', async () => {
+    const plan = generatePlan(7);
     const link = await linkToRun({ plan, bug: 'votes-twice', position: 12 });
     expect(link).to.match(/^#s1\.[\w-]+$/);
     expect(await readRunLink(link)).to.deep.equal({ plan, bug: 'votes-twice', position: 12 });
     expect(await readRunLink(await linkToRun({ plan }))).to.deep.equal({ plan });
   });
 
-  it('carries every plan that can be drawn', () => {
+  it('carries every plan that can be generated', () => {
     for (let seed = 1; seed <= 500; seed += 1) {
-      const plan: unknown = JSON.parse(JSON.stringify(drawPlan(seed, { conditions: allConditions })));
+      const plan: unknown = JSON.parse(JSON.stringify(generatePlan(seed, { conditions: allConditions })));
       expect(isPlan(plan), `seed ${seed}`).to.equal(true);
     }
   });
 
   it('may lack what plans of an earlier version did not have', () => {
-    const plan = drawPlan(7);
+    const plan = generatePlan(7);
     // JSON leaves out what is undefined.
     const clients = plan.clients.map((client) => ({ ...client, deletes: undefined }));
     const text = JSON.stringify({ ...plan, clients });
@@ -38,8 +38,8 @@ describe('a link to a run of the simulator', () => {
     expect(isPlan(JSON.parse(text))).to.equal(true);
   });
 
-  it('that is damaged, foreign or impossible says so', async () => {
-    const plan = drawPlan(7);
+  it('is rejected with a message if it is corrupt, of another kind or out of range', async () => {
+    const plan = generatePlan(7);
     const link = await linkToRun({ plan });
     expect(await problemWith(link.slice(0, -8))).to.contain('damaged');
     const wrong: readonly unknown[] = [
@@ -56,7 +56,7 @@ describe('a link to a run of the simulator', () => {
     ];
     for (const value of wrong)
       expect(await problemWith(RUN_PREFIX + (await pack(value))), JSON.stringify(value)).to.contain(
-        'something else',
+        'does not contain a run',
       );
   });
 });

@@ -1,4 +1,4 @@
-// The programs in a rolling upgrade: this version, and a model of release 0.2.
+// The versions in a rolling upgrade: this version, and a model of release 0.2.
 import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import { RaftNode } from '../../src/node/raftNode.js';
@@ -8,11 +8,12 @@ import { LevelledNode } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
 import { levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
 
-/** A program, as far as versions differ. */
-export interface Program {
+/** The parts of a server that differ between versions. */
+export interface ServerVersion {
   readonly state: ServiceState;
   node(options: RaftNodeOptions<CommandResult>): RaftNode<CommandResult>;
 }
@@ -21,12 +22,12 @@ const CHECK_MS = 1_000;
 const SILENCE_MS = 6_000;
 
 /** This version, in a plan without levels: it reports none, and raises none. */
-export function plainProgram(sessionsMax: number): Program {
+export function versionWithoutLevels(sessionsMax: number): ServerVersion {
   return { state: new ServiceState(sessionsMax), node: (options) => new RaftNode(options) };
 }
 
 /** @param afterMs as `--level-after` */
-export function newerProgram(sessionsMax: number, host: SimHost, afterMs: number): Program {
+export function currentVersion(sessionsMax: number, host: SimHost, afterMs: number): ServerVersion {
   const state = new ServiceState(sessionsMax);
   const nowMs = (): number => host.clock.now();
   return {
@@ -50,23 +51,23 @@ export function newerProgram(sessionsMax: number, host: SimHost, afterMs: number
   };
 }
 
-export function olderProgram(sessionsMax: number): Program {
+export function previousVersion(sessionsMax: number): ServerVersion {
   return { state: new OlderState(sessionsMax), node: (options) => new OlderNode(options) };
 }
 
-/** Whether the older program refuses a directory with this log. */
-export function needsNewerProgram(log: readonly Entry[]): boolean {
+/** Whether the previous version refuses a directory with this log. */
+export function needsCurrentVersion(log: readonly Entry[]): boolean {
   return log.some(({ command }) => levelIn(command) > 0);
 }
 
-/** It knows no request that opens its own session. */
+/** The previous version's state machine, which does not support requests that open their own session. */
 class OlderState extends ServiceState {
   override apply(entry: Entry): CommandResult {
     return super.apply({ ...entry, command: withoutOpening(entry.command) });
   }
 }
 
-/** It reports no level, and can read neither the entry that raises one nor a snapshot that has one. */
+/** The previous version's node. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
 class OlderNode extends RaftNode<CommandResult> {
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     return super.propose(withoutOpening(command), replyAfter);
@@ -74,7 +75,7 @@ class OlderNode extends RaftNode<CommandResult> {
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
     const isUnreadable =
-      (request.type === 'appendEntries' && needsNewerProgram(request.entries)) ||
+      (request.type === 'appendEntries' && needsCurrentVersion(request.entries)) ||
       (request.type === 'installSnapshot' && levelIn(request.data) > 0);
     if (isUnreadable) reply(null);
     else super.receive(request, reply);
@@ -94,13 +95,13 @@ export class LevelReports {
 
   /** The rule that a leader breaks by appending these entries, if any. */
   appended(leader: NodeId, entries: readonly Entry[]): SafetyViolation | undefined {
-    if (!needsNewerProgram(entries)) return undefined;
+    if (!needsCurrentVersion(entries)) return undefined;
     const ids = Array.from({ length: this.servers }, (_, id) => id);
     const silent = ids.filter((id) => id !== leader && !this.reported.has(`${id} ${leader}`));
     if (silent.length === 0) return undefined;
     return new SafetyViolation(
       'the level waits for all servers',
-      `server ${leader} raises it without a word from server ${silent.join(', ')}`,
+      `server ${leader} raises the feature level before server ${listed(silent)} reported support for it`,
     );
   }
 }

@@ -7,8 +7,8 @@ import { reasons } from '../../../lab/playground/reasons.js';
 import { Script } from '../../../lab/playground/script.js';
 import { StoryRun } from '../../../lab/playground/storyRun.js';
 import { tour } from '../../../lab/playground/tour.js';
-import { verdictOn } from '../../../lab/playground/verdict.js';
-import { lineAt, linesOf, TURN } from '../../../lab/playground/narration.js';
+import { healthOf } from '../../../lab/playground/health.js';
+import { lineAt, linesOf, KEY_EVENT } from '../../../lab/playground/narration.js';
 
 /** Five servers, of which server 0 leads. */
 function led(): Script {
@@ -17,7 +17,7 @@ function led(): Script {
 
 const said = ({ world }: Script): string | undefined => lineAt(world, false)?.text;
 
-describe('the voice of the page', () => {
+describe('the narration of the page', () => {
   for (const mode of ['paper', 'shipped'] as const) {
     it(`has a new sentence for every step, forwards and back (${mode})`, () => {
       const model = new PageModel(() => undefined);
@@ -39,7 +39,7 @@ describe('the voice of the page', () => {
     });
   }
 
-  it('gives the votes as the reason for a leader, and lights the voters', () => {
+  it('gives the votes as the reason for a leader, and highlights the voters', () => {
     const { world } = new Script(new History(FREE_PLAY)).elect(0);
     const line = lineAt(world, true);
     expect(line?.text).to.match(
@@ -49,22 +49,22 @@ describe('the voice of the page', () => {
     expect(line?.reason).to.equal(reasons.elected);
   });
 
-  it('says many changes of one moment in one sentence', () => {
+  it('summarizes simultaneous changes in one sentence', () => {
     expect(said(led().divide(0, 1))).to.equal('Servers 0 and 1 are cut off from servers 2, 3 and 4.');
     expect(said(led().cutOff(3))).to.equal('Server 3 is cut off from servers 0, 1, 2 and 4.');
     expect(said(led().stop(4, 2))).to.equal('Servers 2 and 4 are stopped: only the disk stays.');
   });
 
-  it('tells the tour as its screens do: three elections, and writes that their leaders commit', () => {
+  it('narrates the tour as its screens describe it: three elections, and writes that their leaders commit', () => {
     const history = new History(tour.setup);
     const run = new StoryRun(tour);
     while (!run.isEnded) {
       if (!run.isWaiting) history.next();
       expect(run.showStep(history)).to.equal(true);
     }
-    const turns = linesOf(history.world.happenings, 3).filter(({ weight }) => weight >= TURN);
+    const turns = linesOf(history.world.events, 3).filter(({ weight }) => weight >= KEY_EVENT);
     const of = (kind: string): (number | undefined)[] =>
-      turns.filter(({ happening }) => happening?.kind === kind).map(({ servers }) => servers[0]);
+      turns.filter(({ event }) => event?.kind === kind).map(({ servers }) => servers[0]);
     expect(of('campaign')).to.deep.equal([0, 1, 2]);
     expect(of('elected')).to.deep.equal([0, 1, 2]);
     expect(of('commit')).to.deep.equal([0, 2]);
@@ -90,7 +90,7 @@ describe('the voice of the page', () => {
       expect(existsSync(new URL(`../../../${file}`, import.meta.url)), file).to.equal(true);
   });
 
-  it('lets a film hurry while nothing travels, and wait at a turning point', () => {
+  it('speeds a film up while no message is in flight, and waits at a key event', () => {
     const script = new Script(new History(FREE_PLAY)).wait(100);
     const idle = paceOf(script.world);
     expect(readingMs(script.world, true)).to.equal(0);
@@ -100,9 +100,9 @@ describe('the voice of the page', () => {
   });
 });
 
-describe('the verdict above the picture', () => {
+describe('the health status above the picture', () => {
   const verdict = ({ world }: Script): string => {
-    const { word, text } = verdictOn(world.views(), (from, to) => world.isCut(from, to));
+    const { word, text } = healthOf(world.views(), (from, to) => world.isCut(from, to));
     return `${word}: ${text}`;
   };
 
@@ -113,7 +113,7 @@ describe('the verdict above the picture', () => {
     );
   });
 
-  it('promises no election where no majority is in touch', () => {
+  it('promises no election where no majority is connected', () => {
     expect(verdict(led().divide(0, 1).cutOff(2))).to.equal(
       'no majority: 5 of 5 run, but no 3 of them are in touch: heal links',
     );
@@ -121,7 +121,7 @@ describe('the verdict above the picture', () => {
 });
 
 describe('“Next election” in a healthy cluster', () => {
-  it('stays where it is, and leaves no future behind', () => {
+  it('stays where it is, and does not extend the run', () => {
     const model = new PageModel(() => undefined);
     model.toElection();
     const { position } = model.world;
