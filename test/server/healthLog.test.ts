@@ -54,7 +54,7 @@ class HealthBench {
       port: 1,
       label: '',
     }));
-    const { node, front, disk, diskLimit } = this;
+    const { node, listener, disk, diskLimit } = this;
     const log = pino({}, { write });
     this.health = new HealthLog({ log, node, servers, electionMaxMs, lookup, listener, disk, diskLimit });
   }

@@ -7,7 +7,7 @@ import { bugCount, unexpressed } from '../../../lab/mutations/data/unexpressed.j
 import { mutate, OutdatedMutation, type Mutation } from '../../../lab/mutations/mutation.js';
 import { report } from '../../../lab/mutations/report.js';
 import { isKilled, runMutations, type RunOptions } from '../../../lab/mutations/runner.js';
-import type { Suite, Verdict } from '../../../lab/mutations/suites.js';
+import type { Suite, SuiteResult } from '../../../lab/mutations/suites.js';
 import { readSource } from '../../../lab/mutations/workspace.js';
 
 describe('mutations', () => {
@@ -39,7 +39,7 @@ describe('the mutation runner', function () {
     source: 'source',
     edits: [{ file, find, replace }],
   });
-  const verdictOf = (verdict: Verdict, name = 'suite'): Suite => ({
+  const verdictOf = (verdict: SuiteResult, name = 'suite'): Suite => ({
     name,
     run: () => Promise.resolve(verdict),
   });
@@ -85,7 +85,7 @@ describe('the mutation runner', function () {
 
   it('shows the suites one mutation at a time', async () => {
     const seen: string[] = [];
-    const run = (directory: string): Promise<Verdict> => {
+    const run = (directory: string): Promise<SuiteResult> => {
       seen.push(...(readFileSync(join(directory, file), 'utf8').match(/mutant\d/g) ?? []));
       return Promise.resolve({ kind: 'passed' });
     };
