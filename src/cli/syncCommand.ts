@@ -23,8 +23,8 @@ import { EXIT, CommandError, parseDuration, readCluster } from './command.js';
 import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
-/** Exit codes of a sync, besides those of all commands. */
-const SYNC_EXIT = { safetyCheck: 4, conflicts: 5, incomplete: 6, interrupted: 130 } as const;
+/** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */
+const SYNC_EXIT = { brake: 4, conflicts: 5, incomplete: 6, interrupted: 130 } as const;
 
 /** A block travels in one request of at most 8 MiB. */
 const BLOCK_SIZE_MAX = 8 * 1024 * 1024;
@@ -150,7 +150,7 @@ const watchClock = {
 async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
   const { server, flags } = args;
   const firstCode = await syncAndReport(folder, args, stopper);
-  if (firstCode === SYNC_EXIT.safetyCheck || firstCode === SYNC_EXIT.interrupted) return firstCode;
+  if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const servers = await serversFor(server, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
@@ -166,7 +166,7 @@ async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper)
   let cancelRetry = (): void => undefined;
   try {
     let exitCode = firstCode;
-    while (exitCode !== SYNC_EXIT.safetyCheck && !stopper.isStopping) {
+    while (exitCode !== SYNC_EXIT.brake && !stopper.isStopping) {
       const isTime = await stopper.whileIdle(
         () => schedule.stop(),
         () => schedule.next(),
@@ -177,7 +177,7 @@ async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper)
       cancelRetry();
       if (exitCode === EXIT.failure) cancelRetry = watchClock.after(RETRY_MS, () => schedule.changedThere());
     }
-    return exitCode === SYNC_EXIT.safetyCheck ? exitCode : SYNC_EXIT.interrupted;
+    return exitCode === SYNC_EXIT.brake ? exitCode : SYNC_EXIT.interrupted;
   } finally {
     cancelRetry();
     ended.abort();
@@ -256,7 +256,7 @@ function exitCodeOf(
   { failedChecks, isStopped, left, operations }: SyncResult,
   { dryRun }: SyncFlags,
 ): number {
-  if (failedChecks.length > 0) return SYNC_EXIT.safetyCheck;
+  if (failedChecks.length > 0) return SYNC_EXIT.brake;
   if (isStopped) return SYNC_EXIT.interrupted;
   if (left.length > 0) return SYNC_EXIT.incomplete;
   const hasConflict = dryRun !== true && operations.some(({ kind }) => kind === 'conflict');

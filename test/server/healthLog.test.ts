@@ -31,7 +31,7 @@ function spaceWith(freeMib: number): DiskReading {
 /** A healthy follower, whose parts the test changes. */
 class HealthBench {
   readonly node = { status: statusWith({ leader: 1 }) };
-  readonly front = { connectionCounts: { max: 234, refused: 0 } };
+  readonly listener = { connectionCounts: { max: 234, refused: 0 } };
   readonly disk = { directory: 'data', space: spaceWith(5_000) as DiskReading | null, isGone: false };
   readonly diskLimit = { refusals: { count: 0, reason: '' } };
   readonly unknownHosts = new Set<string>();
@@ -136,7 +136,7 @@ describe('server: the log of conditions', () => {
   it('has one warning for each outage in which connections or writes are refused', () => {
     const server = new HealthBench();
     const refuse = (): string[] => {
-      server.front.connectionCounts.refused += 50;
+      server.listener.connectionCounts.refused += 50;
       server.diskLimit.refusals = { count: server.diskLimit.refusals.count + 1, reason: 'no room' };
       return server.after(20);
     };
