@@ -45,7 +45,7 @@ export function Chaos(): JSX.Element {
         void load();
       }}
     >
-      <summary>Let the chaos monkey loose</summary>
+      <summary>Run the chaos monkey</summary>
       <p class="muted">
         Clients write files of their own while a scenario crashes and cuts off servers. At its end all faults
         are healed, and the client history is checked.

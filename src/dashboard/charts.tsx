@@ -203,7 +203,7 @@ export function Figures(): JSX.Element {
       <Figure
         name="Calls that wait"
         value={whole(calls)}
-        note={calls === 0 ? 'nobody is kept waiting' : oldest}
+        note={calls === 0 ? 'no call is waiting' : oldest}
         isBad={calls > 0 && leader.value === null}
       />
       <Figure name="Files" value={state === null ? '–' : whole(state.files)} />

@@ -69,7 +69,7 @@ function Costs(): JSX.Element | null {
     <p>
       {`${viewers} at server ${told.self}, which asks the others ${told.asksPerSecond.toFixed(1)} times a second for all of them together.`}{' '}
       <a href="/metrics">Metrics</a>, <a href="/admin/status">status as JSON</a>,{' '}
-      <a href="/">all that lives here</a>.
+      <a href="/">all pages of this server</a>.
     </p>
   );
 }

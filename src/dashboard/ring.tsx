@@ -229,7 +229,7 @@ function SimulatorButton(): JSX.Element {
       </div>
       <p class={now.kind === 'failed' ? 'outcome error' : 'outcome'} role="status">
         {now.kind === 'asking' && 'asking the servers, one after another, for the ends of their logs …'}
-        {now.kind === 'failed' && `the logs could not be taken: ${now.text}`}
+        {now.kind === 'failed' && `the logs could not be fetched: ${now.text}`}
         {now.kind === 'ready' && (
           <>
             taken: <a href={now.link}>this state in the simulator</a>

@@ -199,7 +199,7 @@ describe('the dashboard in a browser', function () {
   });
 
   it('starts the chaos monkey, shows its progress, and offers its report when it is stopped', async () => {
-    await page.getByText('Let the chaos monkey loose').click();
+    await page.getByText('Run the chaos monkey').click();
     await page.getByLabel('Scenario').selectOption('rolling-leaders');
     // It must not end by itself before it is called back.
     await page.getByLabel('Seconds').selectOption('300');

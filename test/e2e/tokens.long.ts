@@ -135,7 +135,7 @@ describe('a cluster that gets tokens while it runs', function () {
       );
       await page.getByRole('button', { name: 'restore server 1' }).click();
       await page.getByText(/^healthy: /).waitFor();
-      await page.getByText('Let the chaos monkey loose').click();
+      await page.getByText('Run the chaos monkey').click();
       await page.getByLabel('Scenario').selectOption('rolling-leaders');
       await page.getByLabel('Seconds').selectOption('300');
       await page.locator('.chaos').getByRole('button', { name: 'Start' }).click();

@@ -224,7 +224,7 @@ describe('dashboard: what is served under /ui/', () => {
     expect(service.node.isCrashed).to.equal(false);
   });
 
-  it('lets the chaos monkey loose by a button of its own page alone, and has its report', async () => {
+  it('starts the chaos monkey only from its own page, and serves the report', async () => {
     expect((await fetch(`${at}/ui/chaos.html`)).status).to.equal(404);
     const list = (await (await fetch(`${at}/ui/chaos`)).json()) as ChaosScenario[];
     expect(list.map(({ name }) => name)).to.deep.equal(['random', 'one-way']);
