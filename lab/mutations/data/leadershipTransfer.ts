@@ -17,7 +17,7 @@ const rows: Readonly<Record<string, readonly [string, string, file: string, find
       'this.elapsed < 0',
     ],
     ho02: [
-      'held writes are lost when the leader leads on',
+      'held writes are lost when the transfer is aborted',
       ours,
       handOver,
       '    for (const proposal of this.held) leader.propose(proposal);\n',
