@@ -114,7 +114,11 @@ export const slowness: readonly Scenario[] = [
       await world.advanceBetween(0, 300);
       const small = world.propose(leader);
       await world.answers([large, small], 10_000);
-      await world.until('all servers apply it', () => world.appliedBy(large) === world.ids.length, 10_000);
+      await world.until(
+        'all servers apply the value',
+        () => world.appliedBy(large) === world.ids.length,
+        10_000,
+      );
       world.expect((await world.leader()) === leader, 'the leader stays');
       world.expect(world.termOf(leader) === term, 'the term stays');
     },

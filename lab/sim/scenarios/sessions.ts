@@ -79,7 +79,7 @@ export const sessions: readonly Scenario[] = [
         const leader = await world.leader();
         const write = append(world, client, sequence);
         world.send(write, leader, { isHeard: false });
-        await world.until('it is committed', () => world.indexOf(write) > 0);
+        await world.until('the write is committed', () => world.indexOf(write) > 0);
         const first = world.indexOf(write);
         lose(world, leader);
         const retry = await sendUntilDone(world, write);
@@ -124,8 +124,8 @@ export const sessions: readonly Scenario[] = [
       world.cut(leader);
       const write = append(world, client, 2);
       const lost = world.send(write, leader);
-      await world.until('the old leader holds it', () => world.holds(leader, write));
-      await world.until('it is replaced', () => (world.presentLeader() ?? leader) !== leader);
+      await world.until('the old leader holds the entry', () => world.holds(leader, write));
+      await world.until('the leader is replaced', () => (world.presentLeader() ?? leader) !== leader);
       await sendUntilDone(world, write);
       world.rejoin(leader);
       await world.until('the first attempt is answered', () => lost.answer !== null);
@@ -141,7 +141,7 @@ export const sessions: readonly Scenario[] = [
       const request = { clientId: await openSession(world), sequence: 1 };
       const write = world.write({ kind: 'update', file: 'f', version: 1, content: 'f1' }, request);
       world.send(write, await world.leader(), { isHeard: false });
-      await world.until('it is committed', () => world.indexOf(write) > 0);
+      await world.until('the write is committed', () => world.indexOf(write) > 0);
       if (world.random.chance(0.5)) restart(world, ...world.ids);
       const retry = await sendUntilDone(world, write);
       world.expect(retry.answer === 'applied', 'the retry has the first result', String(retry.answer));
@@ -187,11 +187,14 @@ export const sessions: readonly Scenario[] = [
       const next = append(world, client, 3);
       await sendUntilDone(world, next);
       world.resume(slow);
-      await world.until('the old one is answered', () => delayed.answer !== null);
-      world.expect(delayed.answer === 'stale', 'it is stale', String(delayed.answer));
+      await world.until('the old request is answered', () => delayed.answer !== null);
+      world.expect(delayed.answer === 'stale', 'the old request is stale', String(delayed.answer));
       await expectOnceEverywhere(world, next, itemOf(client, 3));
       for (const id of world.ids)
-        world.expect(!JSON.stringify(world.held(id, KEY)).includes(itemOf(client, 2)), 'it does nothing');
+        world.expect(
+          !JSON.stringify(world.held(id, KEY)).includes(itemOf(client, 2)),
+          'the old request has no effect',
+        );
     },
   },
   {
@@ -204,17 +207,17 @@ export const sessions: readonly Scenario[] = [
       world.cut(away);
       const write = append(world, client, 2);
       const first = world.send(write, await world.leader(), { isHeard: false });
-      await world.until('it is answered', () => first.answer !== null);
+      await world.until('the write is answered', () => first.answer !== null);
       for (let count = world.random.between(25, 40); count > 0; count -= 1) await world.commit();
       const before = world.installed;
       world.rejoin(away);
       const last = await world.commit(world.ids.length);
       world.expect(world.installed > before, 'a snapshot was installed');
       restart(world, ...world.some(world.random.between(1, world.ids.length)), away);
-      await world.until('all are back', () => world.appliedBy(last) === world.ids.length);
+      await world.until('all servers have caught up', () => world.appliedBy(last) === world.ids.length);
       const retry = world.send(write, away, { route: 'routed' });
       await world.until('the retry is answered', () => retry.answer !== null);
-      world.expect(retry.answer === 'applied', 'it has the first result', String(retry.answer));
+      world.expect(retry.answer === 'applied', 'the retry has the first result', String(retry.answer));
       await expectOnceEverywhere(world, write, itemOf(client, 2));
     },
   },
@@ -265,7 +268,7 @@ export const sessions: readonly Scenario[] = [
           await sendUntilDone(world, append(world, client, sequence));
         const write = append(world, client, last);
         const first = world.send(write, await world.leader(), { isHeard: false });
-        await world.until('it is done', () => first.answer === 'applied');
+        await world.until('the write is applied', () => first.answer === 'applied');
         await openSession(world);
         const retry = await sendUntilDone(world, write);
         world.expect(retry.answer === 'sessionExpired', 'nobody knows', String(retry.answer));

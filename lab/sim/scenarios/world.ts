@@ -312,7 +312,7 @@ export class ScenarioWorld {
       const isLost = (): boolean => call.outcome !== null || this.presentLeader() !== call.server;
       await this.waitFor(isLost, TIMEOUT_MS, 5);
       if (!succeeded(call)) continue;
-      await this.until(`${holders} servers apply it`, () => this.appliedBy(call) >= holders);
+      await this.until(`${holders} servers apply the command`, () => this.appliedBy(call) >= holders);
       return call;
     }
     throw new SafetyViolation('a command is committed where there is a majority', `not in ${TIMEOUT_MS} ms`);
