@@ -1,199 +1,15 @@
 import type { Entry, NodeId } from '../../src/raft/types.js';
-import {
-  SINGLE,
-  type ChangeResult,
-  type CommandResult,
-  type JsonValue,
-  type RequestId,
-} from '../../src/protocol/command.js';
-import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
+import type { CommandResult } from '../../src/protocol/command.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { isAsReference, Reference, sorted } from './reference.js';
 import { contentOf, isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';
 import { SafetyViolation } from './safety.js';
-
-/** The effect of one entry. */
-interface Effect {
-  readonly result: CommandResult;
-  /** Whether it changed a file or a key. */
-  readonly isEffective: boolean;
-}
-
-interface Session {
-  /** Index of the entry that opened it, the name that its client chose, or the name of a single request. */
-  readonly id: string;
-  /**
-   * The last request: its sequence number, its whole command (the product keeps only a fingerprint), and its result.
-   */
-  readonly sequence: number;
-  readonly text: string;
-  readonly result: ChangeResult;
-}
-
-type Maintenance = Extract<Command, { readonly type: 'raiseLevel' | 'dateDeletions' | 'forgetFiles' }>;
-
-const TOMBSTONES = ['["0"]', '[0]', '"0"', '0'];
-
-const NOTHING_DONE: Effect = { result: 'none', isEffective: false };
-
-/**
- * A reference implementation of the state machine, as simple as possible: no snapshots, no shared lists, and sessions
- * in one array with the least recently used first. The product is compared with it after every entry.
- */
-export class Reference {
-  readonly files = new Map<string, { readonly version: number; readonly hashList: unknown }>();
-  readonly keys = new Map<string, JsonValue>();
-  epoch = 0;
-  level = 0;
-  /** The time by which each deleted file was deleted, once the log has told it. */
-  readonly deletedBy = new Map<string, number>();
-  /** The last versions of the files whose tombstones were purged. */
-  readonly forgotten: number[] = [];
-  sessions: readonly Session[] = [];
-  /** Requests with a name of their own. */
-  singles: readonly Session[] = [];
-
-  constructor(private readonly sessionsMax: number) {}
-
-  apply(entry: Entry): Effect {
-    const { index, kind, command: text } = entry;
-    const command = kind === 'command' ? decodeCommand(text) : undefined;
-    if (command === undefined) return NOTHING_DONE;
-    if (command.type === 'openSession') {
-      const id = `${index}${command.salt ?? ''}`;
-      this.keep({ id, sequence: 0, text: '', result: 'none' });
-      return { result: `opened:${id}`, isEffective: false };
-    }
-    if (command.type === 'raiseEpoch') return { result: this.raise(command.epoch), isEffective: false };
-    if (command.type === 'raiseLevel' || command.type === 'dateDeletions' || command.type === 'forgetFiles')
-      return { result: this.maintain(command), isEffective: false };
-    return command.request === undefined ? this.run(command) : this.once(command, command.request, entry);
-  }
-
-  private raise(epoch: number): ChangeResult {
-    if (epoch !== this.epoch + 1) return 'refused';
-    this.epoch += 1;
-    return 'applied';
-  }
-
-  private maintain(command: Maintenance): ChangeResult {
-    if (command.type === 'raiseLevel') {
-      if (command.level <= this.level) return 'refused';
-      this.level = command.level;
-      return 'applied';
-    }
-    if (this.level < 1) return 'refused';
-    if (command.type === 'dateDeletions') {
-      for (const [name, { hashList }] of this.files)
-        if (TOMBSTONES.includes(JSON.stringify(hashList)) && !this.deletedBy.has(name))
-          this.deletedBy.set(name, command.atMs);
-      return 'applied';
-    }
-    const due = [...this.deletedBy].filter(
-      ([name, ms]) => command.names.includes(name) && ms <= command.deletedByMs,
-    );
-    for (const [name] of due) {
-      this.forgotten.push(this.files.get(name)?.version ?? 0);
-      this.files.delete(name);
-      this.deletedBy.delete(name);
-    }
-    return due.length === 0 ? 'missing' : 'applied';
-  }
-
-  private once(
-    command: KeyValueChange,
-    { clientId: id, sequence, opens }: RequestId,
-    { command: text, index }: Entry,
-  ): Effect {
-    const isSingle = sequence === SINGLE;
-    const known = (isSingle ? this.singles : this.sessions).find((each) => each.id === id);
-    const isYoung = typeof opens === 'number' && opens < index && index <= opens + this.sessionsMax;
-    const isNew = isSingle || opens === true || isYoung;
-    if (known === undefined && !isNew) return { result: 'sessionExpired', isEffective: false };
-    if (known !== undefined && known.sequence > sequence) return { result: 'stale', isEffective: false };
-    const isRetry = known?.sequence === sequence;
-    if (isRetry && known.text !== text) return { result: 'reused', isEffective: false };
-    const effect = isRetry ? { result: known.result, isEffective: false } : this.run(command);
-    const session = { id, sequence, text, result: effect.result };
-    if (isSingle) this.singles = this.withLast(this.singles, session);
-    else this.keep(session);
-    return effect;
-  }
-
-  private keep(session: Session): void {
-    this.sessions = this.withLast(this.sessions, session);
-  }
-
-  /** The sessions, with this one as the most recently used. */
-  private withLast(sessions: readonly Session[], session: Session): readonly Session[] {
-    const all = [...sessions.filter(({ id }) => id !== session.id), session];
-    return all.slice(Math.max(0, all.length - this.sessionsMax));
-  }
-
-  private run(command: KeyValueChange): Effect & { readonly result: ChangeResult } {
-    const result = this.change(command);
-    return { result, isEffective: result === 'applied' };
-  }
-
-  private change(command: KeyValueChange): ChangeResult {
-    switch (command.type) {
-      case 'updateFile': {
-        const { name, version, hashList, epoch = this.epoch } = command;
-        if (epoch !== this.epoch) return 'epochMoved';
-        if (version !== (this.files.get(name)?.version ?? 0) + 1) return 'refused';
-        this.files.set(name, { version, hashList });
-        this.deletedBy.delete(name);
-        return 'applied';
-      }
-      case 'kvPut':
-        this.keys.set(command.key, command.value);
-        return 'applied';
-      case 'kvAppend': {
-        const before = this.keys.get(command.key) ?? [];
-        if (!Array.isArray(before)) return 'notAList';
-        this.keys.set(command.key, [...(before as readonly JsonValue[]), ...command.items]);
-        return 'applied';
-      }
-      case 'kvDelete':
-        return this.keys.delete(command.key) ? 'applied' : 'missing';
-    }
-  }
-}
 
 /** Everything in a state machine as one text. Its records come in no particular order, so they are sorted. */
 export function contentsOf(state: ServiceState): string {
   const text = state.snapshot(Number.POSITIVE_INFINITY).next().value ?? '[]';
   return sorted(JSON.parse(text) as unknown[]);
-}
-
-/** Whether files, keys, epoch and level are those of the reference, and the same number of sessions is known. */
-export function isAsReference(state: ServiceState, reference: Reference): boolean {
-  const { files, keys, sessions, epoch, level } = state;
-  const wantedFiles = [...reference.files].map(([name, { version, hashList }]) => [
-    name,
-    version,
-    hashList,
-    reference.deletedBy.get(name),
-  ]);
-  const heldFiles = files
-    .list()
-    .map(([name, { version, hashList, deletion }]) => [name, version, hashList, deletion?.byMs]);
-  return (
-    sessions.size === reference.sessions.length + reference.singles.length &&
-    epoch.current === reference.epoch &&
-    level.current === reference.level &&
-    files.forgotten.forgotten === reference.forgotten.length &&
-    files.forgotten.version === Math.max(0, ...reference.forgotten) &&
-    sorted(heldFiles) === sorted(wantedFiles) &&
-    sorted(keys.list()) === sorted([...reference.keys])
-  );
-}
-
-function sorted(items: readonly unknown[]): string {
-  return items
-    .map((item) => JSON.stringify(item))
-    .sort()
-    .join('\n');
 }
 
 /**
@@ -299,6 +115,9 @@ function markOfCommand(text: string): string | undefined {
     case 'raiseLevel':
     case 'dateDeletions':
     case 'forgetFiles':
+    case 'transact':
+    case 'expireKeys':
+    case 'beginTimeline':
     case undefined:
       return undefined;
   }

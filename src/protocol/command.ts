@@ -8,7 +8,7 @@
 export const LEVEL = 1;
 
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
-const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)\}/;
+const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
 
 /** The minimum feature level needed to store this command, or the snapshot that starts with this chunk. */
 export function levelIn(text: string): number {
@@ -80,7 +80,13 @@ export type ChangeResult = (typeof changeResults)[number];
 /** The session that a command has opened, by its id. */
 type OpenedSession = `opened:${string}`;
 
-export type CommandResult = ChangeResult | OpenedSession;
+/** The revision of a transaction that took effect, or the position of the first step whose condition failed. */
+export type TransactionResult = `applied:${number}` | `conflict:${number}`;
+
+/** The result of a command that may have a request id. A session stores it, and returns it for a retry. */
+export type RequestResult = ChangeResult | TransactionResult;
+
+export type CommandResult = RequestResult | OpenedSession;
 
 const changeResults = [
   'applied',
@@ -95,13 +101,14 @@ const changeResults = [
   'none',
 ] as const;
 
-export function isChangeResult(value: unknown): value is ChangeResult {
-  return (changeResults as readonly unknown[]).includes(value);
+export function isRequestResult(value: unknown): value is RequestResult {
+  if ((changeResults as readonly unknown[]).includes(value)) return true;
+  return typeof value === 'string' && /^(?:applied|conflict):\d{1,16}$/.test(value);
 }
 
 export function isCommandResult(value: unknown): value is CommandResult {
   // An index of up to 16 digits, and up to 20 digits of salt.
-  return isChangeResult(value) || (typeof value === 'string' && /^opened:[1-9]\d{0,35}$/.test(value));
+  return isRequestResult(value) || (typeof value === 'string' && /^opened:[1-9]\d{0,35}$/.test(value));
 }
 
 /** The result of the command that opened this session. */
@@ -111,7 +118,7 @@ export function openedSession(sessionId: string): OpenedSession {
 
 /** Id of the session that was opened, undefined for any other result. */
 export function sessionIn(result: CommandResult): string | undefined {
-  return isChangeResult(result) ? undefined : result.slice('opened:'.length);
+  return isRequestResult(result) ? undefined : result.slice('opened:'.length);
 }
 
 /** The salt of session ids in clusters that no client outlives. */

@@ -7,7 +7,7 @@ const collected = 'src/server/blocks/collectedStore.ts';
 const shared = 'src/server/blocks/collectedStore.ts';
 const cluster = 'src/server/blocks/clusterBlocks.ts';
 const state = 'src/server/stateMachine/commandTable.ts';
-const epoch = 'src/server/stateMachine/fileMetadata.ts';
+const epoch = 'src/server/stateMachine/collectionEpoch.ts';
 const referenced = 'src/server/api/collections.ts';
 
 /** Stores of blocks, their placement, and their garbage collection. */

@@ -18,6 +18,7 @@ import { nodes } from './nodes.js';
 import { readsAndClients } from './reads.js';
 import { replies } from './replies.js';
 import { replication } from './replication.js';
+import { revisionMutations } from './revisions.js';
 import { sessionMutations } from './sessions.js';
 import { snapshotMutations } from './snapshots.js';
 import { syncMutations } from './sync.js';
@@ -49,5 +50,6 @@ export const allMutations: readonly Mutation[] = [
   ...syncMutations,
   ...healthMutations,
   ...levelMutations,
+  ...revisionMutations,
   ...contractMutations,
 ];

@@ -95,8 +95,8 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a snapshot has dates that came after it',
     files,
-    'deletion === undefined || deletion === undated',
-    'deletion?.byMs === undefined',
+    'deletion === undated ? undefined : deletion?.byMs',
+    'deletion?.byMs',
   ],
   [
     'an update after forgetting lands at the wrong place of the list',

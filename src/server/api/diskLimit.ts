@@ -168,5 +168,5 @@ function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
 function freesSpace(command: string, growth: number): boolean {
   if (growth > 0 || command.length > DELETE_CHARS_MAX) return false;
   const decoded = decodeCommand(command);
-  return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth) ?? false);
+  return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);
 }

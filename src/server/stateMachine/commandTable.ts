@@ -1,5 +1,5 @@
 // The commands of the state machine. To add one, declare its type and its definition, and list it in `definitions`
-// below. lab/sim/effects.ts implements each effect a second time, and the simulator compares the two.
+// below. lab/sim/reference.ts implements each effect a second time, and the simulator compares the two.
 import {
   NO_SALT,
   openedSession,
@@ -8,12 +8,24 @@ import {
   type HashList,
   type JsonValue,
   type RequestId,
+  type RequestResult,
 } from '../../protocol/command.js';
-import type { CollectionEpoch, FileMetadata } from './fileMetadata.js';
+import type { CollectionEpoch } from './collectionEpoch.js';
+import type { FileMetadata } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import type { ClusterLevel } from './level.js';
+import { isRevision, REVISIONS_LEVEL, type Revisions } from './revisions.js';
 import type { Sessions } from './sessions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
+import {
+  applySteps,
+  areSteps,
+  changesFile,
+  growthOfSteps,
+  isWrite,
+  writtenStep,
+  type Step,
+} from './transaction.js';
 
 /** The parts of the replicated state. */
 interface CommandTarget {
@@ -22,6 +34,7 @@ interface CommandTarget {
   readonly sessions: Sessions;
   readonly epoch: CollectionEpoch;
   readonly level: ClusterLevel;
+  readonly revisions: Revisions;
   filesChanged(): void;
 }
 
@@ -50,7 +63,7 @@ interface Definition<C extends { readonly type: string }, Result = ChangeResult>
    * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
    * commands that they need. @default never
    */
-  readonly freesSpace?: (growth: number) => boolean;
+  readonly freesSpace?: (growth: number, command: C) => boolean;
   /** The member that may be megabytes long. It is measured in slices before the command is applied. */
   readonly longValue?: (command: C) => JsonValue;
   /**
@@ -203,15 +216,22 @@ const raiseEpoch: Definition<RaiseEpoch> = {
 interface RaiseLevel {
   readonly type: 'raiseLevel';
   readonly level: number;
+  /** For a restored cluster, from level 2 on: the minimum revision of this entry. */
+  readonly atLeast?: number;
   readonly request?: never;
 }
 
 const raiseLevel: Definition<RaiseLevel> = {
   type: 'raiseLevel',
-  write: ({ type, level }) => ({ type, level }),
-  isValid: ({ request, level }) => request === undefined && Number.isSafeInteger(level),
+  write: ({ type, level, atLeast }) => (atLeast === undefined ? { type, level } : { type, level, atLeast }),
+  isValid: ({ request, level, atLeast }) =>
+    request === undefined && Number.isSafeInteger(level) && (atLeast === undefined || isRevision(atLeast)),
   label: ({ level }) => `level ${level}`,
-  apply: (state, { level }) => state.level.raise(level),
+  apply: (state, { level, atLeast }) => {
+    const result = state.level.raise(level);
+    if (result === 'applied' && level >= REVISIONS_LEVEL) state.revisions.enable(atLeast);
+    return result;
+  },
   growth: () => 0,
   freesSpace: () => true,
 };
@@ -263,6 +283,91 @@ const forgetFiles: Definition<ForgetFiles> = {
   freesSpace: () => true,
 };
 
+/** Performs all steps under one revision, or none if a condition fails. */
+interface Transact extends Change {
+  readonly type: 'transact';
+  readonly steps: readonly Step[];
+  /** As in {@link UpdateFile}. */
+  readonly epoch?: number | undefined;
+}
+
+const transact: Definition<Transact, RequestResult> = {
+  type: 'transact',
+  needsLevel: REVISIONS_LEVEL,
+  write: ({ type, steps, epoch }) => ({
+    type,
+    steps: steps.map(writtenStep),
+    ...(epoch === undefined ? {} : { epoch }),
+  }),
+  isValid: ({ steps, epoch }) => areSteps(steps) && (epoch === undefined || Number.isSafeInteger(epoch)),
+  label: ({ steps }) => `transact ${steps.length}`,
+  apply: (state, { steps, epoch }) => {
+    if (epoch !== undefined && epoch !== state.epoch.current) return 'epochMoved';
+    const changesFiles = steps.some((step) => changesFile(state, step));
+    const result = applySteps(state, steps);
+    if (changesFiles && result.startsWith('applied')) state.filesChanged();
+    return result;
+  },
+  growth: (state, { steps }) => growthOfSteps(state, steps),
+  freesSpace: (_growth, { steps }) => !steps.some(isWrite),
+  longValue: ({ steps }) => steps as unknown as JsonValue,
+};
+
+/**
+ * Removes keys whose time to live has passed on the leader. Each key is paired with the `renewedAt` that the leader
+ * saw, so that the entry cannot remove a key that was renewed or overwritten in the meantime.
+ */
+interface ExpireKeys {
+  readonly type: 'expireKeys';
+  readonly keys: readonly (readonly [key: string, renewedAt: number])[];
+  readonly request?: never;
+}
+
+const expireKeys: Definition<ExpireKeys> = {
+  type: 'expireKeys',
+  needsLevel: REVISIONS_LEVEL,
+  write: ({ type, keys }) => ({ type, keys }),
+  isValid: ({ request, keys }) =>
+    request === undefined &&
+    Array.isArray(keys) &&
+    keys.every((pair) => Array.isArray(pair) && typeof pair[0] === 'string' && isRevision(pair[1])),
+  label: ({ keys }) => `expire ${keys.length}`,
+  apply: ({ keys }, command) => {
+    const expired = expiredKeys(keys, command);
+    for (const key of expired) keys.delete({ key });
+    return expired.length === 0 ? 'missing' : 'applied';
+  },
+  growth: ({ keys }, command) => expiredKeys(keys, command).reduce((sum, key) => sum - keys.bytesAt(key), 0),
+  freesSpace: () => true,
+};
+
+function expiredKeys(keys: KeyValue, command: ExpireKeys): string[] {
+  const pairs = command.keys.filter(([key, renewedAt]) => keys.wasRenewedAt(key, renewedAt));
+  return [...new Set(pairs.map(([key]) => key))];
+}
+
+/** Opens the timeline that cursors refer to; see {@link Revisions}. Refused while a timeline is open. */
+interface BeginTimeline {
+  readonly type: 'beginTimeline';
+  /** Random, from the proposing process. */
+  readonly id: string;
+  /** For a restored cluster: the minimum revision of this entry. All earlier timelines are dropped. */
+  readonly atLeast?: number;
+  readonly request?: never;
+}
+
+const beginTimeline: Definition<BeginTimeline> = {
+  type: 'beginTimeline',
+  needsLevel: REVISIONS_LEVEL,
+  write: ({ type, id, atLeast }) => (atLeast === undefined ? { type, id } : { type, id, atLeast }),
+  isValid: ({ request, id, atLeast }) =>
+    request === undefined && typeof id === 'string' && (atLeast === undefined || isRevision(atLeast)),
+  label: () => 'timeline',
+  apply: ({ revisions }, { id, atLeast }) => revisions.beginTimeline(id, atLeast),
+  growth: () => 0,
+  freesSpace: () => true,
+};
+
 const definitions = [
   updateFile,
   putKey,
@@ -273,6 +378,9 @@ const definitions = [
   raiseLevel,
   dateDeletions,
   forgetFiles,
+  transact,
+  expireKeys,
+  beginTimeline,
 ] as const;
 
 /** A command in the log. */
@@ -286,7 +394,7 @@ export const commandTable: ReadonlyMap<unknown, (typeof definitions)[number]> = 
   definitions.map((definition) => [definition.type, definition]),
 );
 
-type DefinitionOf<C extends Command> = Definition<C, C extends OpenSession ? CommandResult : ChangeResult>;
+type DefinitionOf<C extends Command> = Definition<C, C extends OpenSession ? CommandResult : RequestResult>;
 
 export function definitionOf<C extends Command>(command: C): DefinitionOf<C> {
   // The compiler cannot see that each definition is listed under the type of its own commands.

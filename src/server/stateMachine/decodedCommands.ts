@@ -101,7 +101,7 @@ const PRIME = 0x01000193;
  * A 32-bit non-cryptographic hash (FNV-1a over UTF-16 code units).
  * @param before the fingerprint of the preceding part of the text
  */
-function fingerprint(text: string, before = OFFSET_BASIS): number {
+export function fingerprint(text: string, before = OFFSET_BASIS): number {
   let hash = before | 0;
   for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), PRIME);
   return hash >>> 0;

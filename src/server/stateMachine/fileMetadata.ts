@@ -1,9 +1,11 @@
 import type { ChangeResult, HashList } from '../../protocol/command.js';
+import type { ChangeTracker, Revised } from './changeIndex.js';
+import { isRevision } from './revisions.js';
 import { bytesOfRecord, bytesOfValue, SizedMap } from './sizes.js';
 import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
 
 /** The record of a file. Never changed in place: an update makes a new record. */
-export interface FileRecord {
+export interface FileRecord extends Revised {
   readonly version: number;
   readonly hashList: HashList;
   /** Present only for a deleted file. */
@@ -19,13 +21,20 @@ interface DeletionDate {
 /** A tombstone. Its timestamp is not part of its value: clients see only a version and a hash list. */
 class DeletedFile implements FileRecord {
   readonly #deletion: DeletionDate;
+  readonly #revision: number | undefined;
 
   constructor(
     readonly version: number,
     readonly hashList: HashList,
     deletion: DeletionDate,
+    revision: number | undefined,
   ) {
     this.#deletion = deletion;
+    this.#revision = revision;
+  }
+
+  get revision(): number | undefined {
+    return this.#revision;
   }
 
   get deletion(): DeletionDate {
@@ -64,7 +73,8 @@ export type FileList = readonly NamedRecord[];
  * A deleted file has its client's tombstone as its hash list. It stays in the map and keeps its version until it is
  * purged ("forgotten"); after that it behaves like a file never written.
  *
- * Snapshot records are `[name, version, hashList]`, followed by the tombstone's timestamp if it has one.
+ * Snapshot records are `[name, version, hashList]`, followed by the tombstone's timestamp if it has one. A record with
+ * a revision of its own is `[name, version, hashList, timestamp or null, revision]`.
  */
 export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   private files = new SizedMap<FileRecord>(bytesOfFile);
@@ -78,6 +88,8 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   private undated: DeletionDate | undefined;
   private lost = NOTHING_FORGOTTEN;
 
+  constructor(private readonly tracker?: ChangeTracker) {}
+
   /** The number of files, including tombstones that have not been purged. */
   get size(): number {
     return this.files.size;
@@ -88,6 +100,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return this.files.bytes;
   }
 
+  /** The share of a file in {@link bytes}; 0 when there is none. */
+  bytesAt(name: string): number {
+    return this.files.bytesAt(name);
+  }
+
   /** By how much the update would change {@link bytes} if it were applied now. */
   growthBy({ name, version, hashList }: FileUpdate): number {
     return bytesOfFile(name, { version, hashList }) - this.files.bytesAt(name);
@@ -95,12 +112,18 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
 
   update({ name, version, hashList }: FileUpdate): ChangeResult {
     if (version !== this.versionOf(name) + 1) return 'refused';
+    const revision = this.tracker?.revision;
     const record = isTombstone(hashList)
-      ? new DeletedFile(version, hashList, (this.undated ??= { byMs: undefined }))
-      : { version, hashList };
+      ? new DeletedFile(version, hashList, (this.undated ??= { byMs: undefined }), revision)
+      : liveFile(version, hashList, revision);
+    this.track(name, true);
     this.files.set(name, record);
     this.updateList(name, record);
     return 'applied';
+  }
+
+  private track(name: string, exists: boolean): void {
+    if (this.tracker?.revision !== undefined) this.tracker.changing(name, this.files.get(name), exists);
   }
 
   private updateList(name: string, record: FileRecord): void {
@@ -157,6 +180,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
       if (!this.wasDeletedBy(name, deletedByMs)) continue;
       const version = Math.max(this.lost.version, this.versionOf(name));
       this.lost = { forgotten: this.lost.forgotten + 1, version };
+      this.track(name, false);
       this.files.delete(name);
       this.listed = undefined;
     }
@@ -192,11 +216,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     // Captured now, because these tombstones may be timestamped while the records are being read.
     const { undated } = this;
     return chained([
-      recordsFrom(this.files.freeze(), (name, { version, hashList, deletion }) => [
-        deletion === undefined || deletion === undated
-          ? [name, version, hashList]
-          : [name, version, hashList, deletion.byMs],
-      ]),
+      recordsFrom(this.files.freeze(), (name, { version, hashList, deletion, revision }) => {
+        const byMs = deletion === undated ? undefined : deletion?.byMs;
+        if (revision !== undefined) return [[name, version, hashList, byMs ?? null, revision]];
+        return [byMs === undefined ? [name, version, hashList] : [name, version, hashList, byMs]];
+      }),
       (this.lost.forgotten === 0 ? [] : [this.lost]).values(),
     ]);
   }
@@ -220,6 +244,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   }
 }
 
+/** A record without a revision has no property for it, which saves memory. */
+function liveFile(version: number, hashList: HashList, revision: number | undefined): FileRecord {
+  return revision === undefined ? { version, hashList } : { version, hashList, revision };
+}
+
 function bytesOfFile(name: string, { hashList }: FileRecord): number {
   return bytesOfRecord(name, bytesOfValue(hashList));
 }
@@ -236,65 +265,23 @@ function addRecord(
   dates: Map<number | undefined, DeletionDate>,
   record: readonly unknown[],
 ): void {
-  const [name, version, hashList, time] = record;
+  const [name, version, hashList, time, revision] = record;
   const isFile =
     typeof name === 'string' &&
     Number.isSafeInteger(version) &&
     hashList !== undefined &&
     hashList !== null &&
-    (time === undefined || Number.isSafeInteger(time)) &&
+    (time === undefined || Number.isSafeInteger(time) || (time === null && revision !== undefined)) &&
+    (revision === undefined || isRevision(revision)) &&
     files.get(name) === undefined;
   if (!isFile) throw new SnapshotError('a record of the snapshot is not a valid file, or is a duplicate');
-  const file = { version: version as number, hashList: hashList as HashList };
+  const file = liveFile(version as number, hashList as HashList, revision);
   if (!isTombstone(file.hashList)) {
     files.set(name, file);
     return;
   }
-  const byMs = time as number | undefined;
+  const byMs = (time ?? undefined) as number | undefined;
   const deletion = dates.get(byMs) ?? { byMs };
   dates.set(byMs, deletion);
-  files.set(name, new DeletedFile(file.version, file.hashList, deletion));
-}
-
-/** The snapshot record of the epoch; omitted while the epoch is 0. */
-export interface EpochRecord {
-  readonly epoch: number;
-}
-
-/**
- * Counts block garbage collections. A client reads the epoch before it asks which blocks are stored, and sends it with
- * the update that refers to them. If a collection has begun a new epoch since, the update is rejected, because the
- * blocks may be gone.
- */
-export class CollectionEpoch implements StatePart<EpochRecord> {
-  private epoch = 0;
-
-  get current(): number {
-    return this.epoch;
-  }
-
-  raise(epoch: number): ChangeResult {
-    if (epoch !== this.epoch + 1) return 'refused';
-    this.epoch = epoch;
-    return 'applied';
-  }
-
-  records(): Iterator<unknown> {
-    const records: EpochRecord[] = this.epoch === 0 ? [] : [{ epoch: this.epoch }];
-    return records.values();
-  }
-
-  load(): PartLoader<EpochRecord> {
-    let loaded: number | undefined;
-    return {
-      add: ({ epoch }) => {
-        if (!Number.isSafeInteger(epoch) || epoch < 1 || loaded !== undefined)
-          throw new SnapshotError('a record of the snapshot is not a valid epoch, or is a duplicate');
-        loaded = epoch;
-      },
-      install: () => {
-        this.epoch = loaded ?? 0;
-      },
-    };
-  }
+  files.set(name, new DeletedFile(file.version, file.hashList, deletion, revision));
 }

@@ -1,5 +1,7 @@
 import { isShort } from '../../wire/slices/values.js';
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
+import type { ChangeTracker, Revised } from './changeIndex.js';
+import { isRevision } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue, charsOf, charsOfItem, SizedMap } from './sizes.js';
 import { SortedKeys, type KeyQuery } from './sortedKeys.js';
 import { recordsFrom, type PartLoader, type StatePart, SnapshotError } from './stateMachine.js';
@@ -26,11 +28,32 @@ interface List {
 /** A list whose JSON is longer than this is copied once and shared by its readers. */
 const SHARED_CHARS = 64 * 1024;
 
-type StoredValue = { readonly list: List } | { readonly value: JsonValue; readonly bytes: number };
+/** The state holds no time: each server measures `ttlMs` from when it learned of the revision `renewedAt`. */
+interface Expiry {
+  readonly ttlMs: number;
+  /** The revision of the entry that wrote the key with a time to live, or last renewed it. */
+  readonly renewedAt: number;
+}
+
+/** What is stored about a key besides its value. */
+interface KeyMetadata extends Revised {
+  readonly expiry?: Expiry | undefined;
+}
+
+type StoredValue = KeyMetadata &
+  ({ readonly list: List } | { readonly value: JsonValue; readonly bytes: number });
+
+/** A key with its value and, if the key has them, its revision, its time to live and `renewedAt`. */
+interface FirstRecord {
+  readonly k: string;
+  readonly v: JsonValue;
+  readonly r?: number;
+  readonly ttl?: number;
+  readonly at?: number;
+}
 
 /** A record of a snapshot: a key with its value, or more items of the list in the record before. */
-export type KeyRecord =
-  { readonly k: string; readonly v: JsonValue } | { readonly more: readonly JsonValue[] };
+export type KeyRecord = FirstRecord | { readonly more: readonly JsonValue[] };
 
 /** The values by their keys, and the keys in order. */
 class Keys extends SizedMap<StoredValue> {
@@ -57,6 +80,8 @@ class Keys extends SizedMap<StoredValue> {
 export class KeyValue implements StatePart<KeyRecord> {
   private keys = new Keys();
 
+  constructor(private readonly tracker?: ChangeTracker) {}
+
   get size(): number {
     return this.keys.size;
   }
@@ -70,6 +95,11 @@ export class KeyValue implements StatePart<KeyRecord> {
   get(key: string): JsonValue | undefined {
     const stored = this.keys.get(key);
     return stored === undefined ? undefined : valueOf(stored);
+  }
+
+  /** The revision and the expiry of a key; undefined when there is no such key. */
+  recordOf(key: string): KeyMetadata | undefined {
+    return this.keys.get(key);
   }
 
   /** All keys, in order of the first write. Changes during the iteration may or may not be visible. */
@@ -86,22 +116,47 @@ export class KeyValue implements StatePart<KeyRecord> {
     return [...this.keys.entries()].map(([key, stored]) => [key, valueOf(stored)]);
   }
 
-  put({ key, value }: { readonly key: string; readonly value: JsonValue }): ChangeResult {
-    this.keys.set(key, storedOf(value));
+  /** @param ttlMs the time to live; without it, the key no longer expires */
+  put({ key, value }: { readonly key: string; readonly value: JsonValue }, ttlMs?: number): ChangeResult {
+    this.write(key, storedOf(value), ttlMs === undefined ? undefined : this.expiryFromNow(ttlMs));
     return 'applied';
   }
 
-  /** A missing key counts as an empty list. */
+  /** A missing key counts as an empty list. The key's expiry is kept, and not renewed. */
   append({ key, items }: { readonly key: string; readonly items: readonly JsonValue[] }): ChangeResult {
     const stored = this.keys.get(key) ?? storedOf([]);
     if (!('list' in stored)) return 'notAList';
     if (stored.list.chars + charsOf(items) > LIST_CHARS_MAX) return 'tooLarge';
-    this.keys.set(key, { list: extended(stored.list, items) });
+    this.write(key, { list: extended(stored.list, items) }, stored.expiry);
     return 'applied';
   }
 
   delete({ key }: { readonly key: string }): ChangeResult {
+    const before = this.tracker?.revision === undefined ? undefined : this.keys.get(key);
+    if (before !== undefined) this.tracker?.changing(key, before, false);
     return this.keys.delete(key) ? 'applied' : 'missing';
+  }
+
+  /** Restarts the time to live of a key that has one. This is not a change of the key, so its revision stays. */
+  renew(key: string): void {
+    const stored = this.keys.get(key);
+    if (stored?.expiry !== undefined)
+      this.keys.set(key, { ...stored, expiry: this.expiryFromNow(stored.expiry.ttlMs) });
+  }
+
+  /** Whether the key has a time to live, and was neither renewed nor overwritten after this revision. */
+  wasRenewedAt(key: string, revision: number): boolean {
+    return this.keys.get(key)?.expiry?.renewedAt === revision;
+  }
+
+  private write(key: string, stored: StoredValue, expiry: Expiry | undefined): void {
+    const revision = this.tracker?.revision;
+    if (revision !== undefined) this.tracker?.changing(key, this.keys.get(key), true);
+    this.keys.set(key, withMetadata(stored, revision, expiry));
+  }
+
+  private expiryFromNow(ttlMs: number): Expiry {
+    return { ttlMs, renewedAt: this.tracker?.revision ?? 0 };
   }
 
   /** The share of a key and its value in {@link bytes}; 0 when there is none. */
@@ -142,6 +197,20 @@ function storedOf(value: JsonValue): StoredValue {
     : { value, bytes };
 }
 
+/** A record has properties only for the metadata that it needs, which saves memory. */
+function withMetadata(
+  stored: StoredValue,
+  revision: number | undefined,
+  expiry: Expiry | undefined,
+): StoredValue {
+  if (revision === undefined) return stored;
+  const revised =
+    'list' in stored
+      ? { list: stored.list, revision }
+      : { value: stored.value, bytes: stored.bytes, revision };
+  return expiry === undefined ? revised : { ...revised, expiry };
+}
+
 function bytesOfStored(key: string, stored: StoredValue): number {
   return bytesOfRecord(key, 'list' in stored ? stored.list.bytes : stored.bytes);
 }
@@ -153,16 +222,27 @@ function extended({ items, chars, bytes }: List, more: readonly JsonValue[]): Li
 }
 
 function recordsOfKey(key: string, stored: StoredValue): Iterable<KeyRecord> {
-  return 'list' in stored ? recordsOfList(key, stored.list) : [{ k: key, v: stored.value }];
+  return 'list' in stored
+    ? recordsOfList(key, stored.list, stored)
+    : [firstRecord(key, stored.value, stored)];
+}
+
+function firstRecord(k: string, v: JsonValue, { revision: r, expiry }: KeyMetadata): FirstRecord {
+  if (r === undefined) return { k, v };
+  return expiry === undefined ? { k, v, r } : { k, v, r, ttl: expiry.ttlMs, at: expiry.renewedAt };
 }
 
 /** Generates the records lazily, because a list may have millions of items. */
-function* recordsOfList(key: string, { items, length }: List): Generator<KeyRecord, void, undefined> {
+function* recordsOfList(
+  key: string,
+  { items, length }: List,
+  metadata: KeyMetadata,
+): Generator<KeyRecord, void, undefined> {
   let from = 0;
   do {
     const to = endOfPart(items, from, length);
     const part = items.slice(from, to);
-    yield from === 0 ? { k: key, v: part } : { more: part };
+    yield from === 0 ? firstRecord(key, part, metadata) : { more: part };
     from = to;
   } while (from < length);
 }
@@ -187,13 +267,17 @@ function addRecord(
     const stored = lastKey === undefined ? undefined : keys.get(lastKey);
     if (lastKey === undefined || stored === undefined || !('list' in stored) || !Array.isArray(record.more))
       throw new SnapshotError('a record of the snapshot continues a list that is not there');
-    keys.set(lastKey, { list: extended(stored.list, record.more) });
+    keys.set(lastKey, { ...stored, list: extended(stored.list, record.more) });
     return lastKey;
   }
-  const { k: key, v: value } = record as { readonly k: unknown; readonly v?: JsonValue };
-  if (typeof key !== 'string' || value === undefined || keys.get(key) !== undefined)
+  const { k: key, v: value, r, ttl, at } = record as Partial<FirstRecord>;
+  const expiry =
+    isRevision(r) && isRevision(ttl) && isRevision(at) ? { ttlMs: ttl, renewedAt: at } : undefined;
+  const hasValidMetadata =
+    expiry !== undefined || (ttl === undefined && at === undefined && (r === undefined || isRevision(r)));
+  if (typeof key !== 'string' || value === undefined || !hasValidMetadata || keys.get(key) !== undefined)
     throw new SnapshotError('a record of the snapshot is not a valid key, or is a duplicate');
-  keys.set(key, storedOf(value));
+  keys.set(key, withMetadata(storedOf(value), r, expiry));
   return key;
 }
 

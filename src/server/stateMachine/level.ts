@@ -10,8 +10,14 @@ export interface LevelRecord {
 export class ClusterLevel implements StatePart<LevelRecord> {
   private level = 0;
 
-  /** @param raised called with the previous level */
-  constructor(private readonly raised: (from: number) => void) {}
+  /**
+   * @param raised called with the previous level
+   * @param levelMax the highest level that this server supports
+   */
+  constructor(
+    private readonly raised: (from: number) => void,
+    private readonly levelMax: number = LEVEL,
+  ) {}
 
   get current(): number {
     return this.level;
@@ -19,7 +25,7 @@ export class ClusterLevel implements StatePart<LevelRecord> {
 
   /** @throws NewerVersionError for a level that this version does not support */
   raise(level: number): ChangeResult {
-    if (level > LEVEL) throw new NewerVersionError(`an entry that begins level ${level}`);
+    if (level > this.levelMax) throw new NewerVersionError(`an entry that begins level ${level}`);
     const from = this.level;
     if (level <= from) return 'refused';
     this.level = level;
@@ -38,7 +44,7 @@ export class ClusterLevel implements StatePart<LevelRecord> {
       add: ({ level }) => {
         if (!Number.isSafeInteger(level) || level < 1 || loaded !== undefined)
           throw new SnapshotError('a record of the snapshot is not a valid feature level, or is a duplicate');
-        if (level > LEVEL) throw new NewerVersionError(`a snapshot of level ${level}`);
+        if (level > this.levelMax) throw new NewerVersionError(`a snapshot of level ${level}`);
         loaded = level;
       },
       install: () => {

@@ -3,29 +3,40 @@ import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
 import type { CommandResult, JsonValue } from '../../protocol/command.js';
+import { ChangeIndex, type NameSpace, type RemovedRecord } from './changeIndex.js';
+import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
-import { CollectionEpoch, type EpochRecord, FileMetadata, type Forgotten } from './fileMetadata.js';
+import { FileMetadata, type Forgotten } from './fileMetadata.js';
 import { KeyValue, type KeyRecord } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
+import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
 
+/** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
+export interface StateLimits {
+  /** The highest feature level that this server supports. */
+  readonly levelMax?: number;
+  readonly removedBytesMax?: number;
+  readonly timelinesMax?: number;
+}
+
 /**
- * The replicated state: files, keys, client sessions, the block garbage collection epoch, the feature level, and a
- * checksum of all results.
+ * The replicated state: files and keys with their revisions, client sessions, the block garbage collection epoch, the
+ * feature level, and a checksum of all results.
  */
 export class ServiceState implements StateMachine<CommandResult> {
-  readonly files = new FileMetadata();
-  readonly keys = new KeyValue();
+  readonly files: FileMetadata;
+  readonly keys: KeyValue;
+  readonly revisions: Revisions;
+  readonly changes: Readonly<Record<NameSpace, ChangeIndex>>;
   readonly sessions: Sessions;
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
-  readonly level = new ClusterLevel((from) => {
-    if (from === 0) this.results.restart();
-  });
+  readonly level: ClusterLevel;
   /** Called after the files have changed. */
   onFilesChanged: (() => void) | undefined;
   private readonly decoded = new DecodedCommands();
@@ -33,7 +44,16 @@ export class ServiceState implements StateMachine<CommandResult> {
   private filesAt = 0;
 
   /** @param sessionsMax sessions that are remembered; the same on all servers */
-  constructor(sessionsMax?: number) {
+  constructor(sessionsMax?: number, { levelMax, removedBytesMax, timelinesMax }: StateLimits = {}) {
+    this.level = new ClusterLevel((from) => {
+      if (from === 0) this.results.restart();
+    }, levelMax);
+    this.revisions = new Revisions(() => this.applied, timelinesMax);
+    const indexOf = (space: NameSpace): ChangeIndex =>
+      new ChangeIndex(space, () => this[space], this.revisions, removedBytesMax);
+    this.changes = { files: indexOf('files'), keys: indexOf('keys') };
+    this.files = new FileMetadata(this.changes.files);
+    this.keys = new KeyValue(this.changes.keys);
     this.sessions = new Sessions(sessionsMax);
   }
 
@@ -64,6 +84,7 @@ export class ServiceState implements StateMachine<CommandResult> {
 
   apply(entry: Entry): CommandResult {
     this.applied = entry.index;
+    this.revisions.enterTerm(entry.term);
     const result = this.effectOf(entry);
     this.results.add(entry.index, result);
     return result;
@@ -97,6 +118,9 @@ export class ServiceState implements StateMachine<CommandResult> {
       this.keys.records(),
       this.sessions.records(),
       this.epoch.records(),
+      this.revisions.records(),
+      this.changes.files.records(),
+      this.changes.keys.records(),
     ]);
     return new ChunkReader(records, chunkChars);
   }
@@ -108,6 +132,10 @@ export class ServiceState implements StateMachine<CommandResult> {
     const epoch = this.epoch.load();
     const level = this.level.load();
     const results = this.results.load();
+    const revisions = this.revisions.load();
+    const removed = { files: this.changes.files.load(), keys: this.changes.keys.load() };
+    const addRemoved = (record: RemovedRecord): void =>
+      (record.removed === 'files' ? removed.files : removed.keys).add(record);
     function* addInSlices(chunk: string): Sliced<void> {
       for (const record of yield* recordsOf(chunk)) {
         if (chunk.length > SLICE_CHARS && typeof record === 'object' && record !== null)
@@ -119,6 +147,8 @@ export class ServiceState implements StateMachine<CommandResult> {
         else if (hasOneOf(record, 'level')) level.add(record as LevelRecord);
         else if (hasOneOf(record, 'results')) results.add(record as ResultsRecord);
         else if (hasOneOf(record, 'forgotten')) files.add(record as Forgotten);
+        else if (hasOneOf(record, 'revisions')) revisions.add(record as RevisionsRecord);
+        else if (hasOneOf(record, 'removed')) addRemoved(record as RemovedRecord);
         else throw new NewerVersionError('a record of the snapshot');
       }
     }
@@ -132,6 +162,9 @@ export class ServiceState implements StateMachine<CommandResult> {
         epoch.install();
         level.install();
         results.install();
+        revisions.install();
+        removed.files.install();
+        removed.keys.install();
         this.applied = lastApplied;
         this.filesChanged();
       },

@@ -1,4 +1,4 @@
-import { isChangeResult, SINGLE, type ChangeResult, type RequestId } from '../../protocol/command.js';
+import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 
@@ -12,7 +12,7 @@ export const SESSIONS_MAX = 50_000;
 interface LastRequest {
   /** 0 for a session without a request so far, and for a single request. */
   readonly sequence: number;
-  readonly result: ChangeResult;
+  readonly result: RequestResult;
   /**
    * The fingerprint of the command, so that a request id that comes with a different command is not mistaken for a
    * retry.
@@ -22,7 +22,7 @@ interface LastRequest {
   readonly usedAt: number;
 }
 
-type RecordFields = readonly [string, number, ChangeResult, number, number];
+type RecordFields = readonly [string, number, RequestResult, number, number];
 
 /** A record of a snapshot: a session (`s`) or a single request (`n`), by its id or name. */
 export type SessionRecord = { readonly s: RecordFields } | { readonly n: RecordFields };
@@ -69,7 +69,7 @@ export class Sessions implements StatePart<SessionRecord> {
   }
 
   /** Executes `run` and returns its result, or returns the stored result if the request is a retry. */
-  once({ request, print, index }: NumberedRequest, run: () => ChangeResult): ChangeResult {
+  once({ request, print, index }: NumberedRequest, run: () => RequestResult): RequestResult {
     const { clientId, sequence } = request;
     const isSingle = sequence === SINGLE;
     const table = isSingle ? this.singles : this.opened;
@@ -136,7 +136,7 @@ function rememberedIn(fields: unknown): [string, LastRequest] {
   const [name, sequence, result, print, usedAt] = Array.isArray(fields) ? (fields as readonly unknown[]) : [];
   const isComplete =
     typeof name === 'string' &&
-    isChangeResult(result) &&
+    isRequestResult(result) &&
     [sequence, print, usedAt].every(Number.isSafeInteger);
   if (!isComplete) throw new SnapshotError('a record of the snapshot is not a valid session');
   return [name, { sequence: sequence as number, result, print: print as number, usedAt: usedAt as number }];

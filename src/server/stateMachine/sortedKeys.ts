@@ -1,4 +1,5 @@
 import type { KeyPage } from '../../protocol/command.js';
+import { SortedSet } from './sortedSet.js';
 
 /** Selects a page: at most `limit` keys that begin with `prefix` and sort after `after`. */
 export interface KeyQuery {
@@ -11,68 +12,39 @@ export interface KeyQuery {
 /** A page ends early once its keys total this many UTF-16 code units, because one key may take 4096 bytes. */
 const PAGE_CHARS = 256 * 1024;
 
-/** A longer run is split. Inserting a key shifts half a run on average, and a split shifts the list of runs. */
-const RUN_MAX = 512;
-
-/** A sorted set of keys. The cost of a page depends on its length, and hardly on the total number of keys. */
+/** A set of names in the order of their code points. */
 export class SortedKeys {
-  /** Non-empty sorted runs in ascending order. They hold keys in their {@link sortable} form. */
-  private readonly runs: string[][] = [];
+  /** The names in their {@link sortable} form. */
+  private readonly names = new SortedSet<string>((a, b) => a < b);
 
-  /** @param key must not be in the set */
   add(key: string): void {
-    const added = sortable(key);
-    const { place, run, at } = this.find(added);
-    if (this.runs.length === 0) this.runs.push(run);
-    run.splice(at, 0, added);
-    if (run.length > RUN_MAX) this.runs.splice(place + 1, 0, run.splice(RUN_MAX / 2));
+    this.names.add(sortable(key));
   }
 
-  /** @param key must be in the set */
   delete(key: string): void {
-    const { place, run, at } = this.find(sortable(key));
-    run.splice(at, 1);
-    if (run.length === 0) this.runs.splice(place, 1);
+    this.names.delete(sortable(key));
   }
 
-  page(query: KeyQuery): KeyPage {
-    const [prefix, after] = [sortable(query.prefix), sortable(query.after)];
+  page({ prefix, after, limit }: KeyQuery): KeyPage {
     const keys: string[] = [];
     let chars = 0;
-    for (const key of this.from(prefix > after ? prefix : after)) {
-      if (key === after) continue;
-      if (!key.startsWith(prefix)) break;
-      if (keys.length >= query.limit || chars >= PAGE_CHARS) return { keys, next: keys.at(-1) ?? null };
-      keys.push(original(key));
+    for (const key of this.after(prefix, after)) {
+      if (keys.length >= limit || chars >= PAGE_CHARS) return { keys, next: keys.at(-1) ?? null };
+      keys.push(key);
       chars += key.length;
     }
     return { keys, next: null };
   }
 
-  private *from(first: string): Generator<string, void, undefined> {
-    const { place, run, at } = this.find(first);
-    yield* run.slice(at);
-    for (let next = place + 1; next < this.runs.length; next += 1) yield* this.runs[next] ?? [];
+  /** The names with this prefix that sort after `last`, or all of them. The set must not change meanwhile. */
+  *after(prefix: string, last: string | undefined): Generator<string, void, undefined> {
+    const [start, skipped] = [sortable(prefix), last === undefined ? undefined : sortable(last)];
+    for (const key of this.names.from(skipped !== undefined && skipped > start ? skipped : start)) {
+      if (key === skipped) continue;
+      if (!key.startsWith(start)) return;
+      yield original(key);
+    }
   }
-
-  /** The position of the key, or where it would be inserted. */
-  private find(key: string): { place: number; run: string[]; at: number } {
-    const { runs } = this;
-    const place = firstOf(runs.length - 1, (index) => (runs[index]?.at(-1) ?? '') >= key);
-    const run = runs[place] ?? [];
-    return { place, run, at: firstOf(run.length, (index) => (run[index] ?? '') >= key) };
-  }
-}
-
-/** The first index below `end` from which the condition holds; `end` when there is none. */
-function firstOf(end: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, end];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 const HIGH_UNITS = /[\ud800-\uffff]/g;

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { Entry } from '../../../src/raft/types.js';
-import { contentsOf, isAsReference, Reference } from '../../../lab/sim/effects.js';
+import { contentsOf } from '../../../lab/sim/effects.js';
+import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { isExplainedBy, type PlacedOperation } from '../../../lab/sim/historyCheck.js';
 import { Prng } from '../../../lab/sim/prng.js';
 import { sessionIn, SINGLE, type CommandResult, type RequestId } from '../../../src/protocol/command.js';

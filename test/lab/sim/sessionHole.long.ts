@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import type { Plan } from '../../../lab/sim/plan.js';
-import { Reference } from '../../../lab/sim/effects.js';
+import { Reference } from '../../../lab/sim/reference.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
 import type { RequestId } from '../../../src/protocol/command.js';

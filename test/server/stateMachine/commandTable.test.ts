@@ -7,7 +7,7 @@ import {
   entryLabel,
 } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { isAsReference, Reference } from '../../../lab/sim/effects.js';
+import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 
 /** Each type as it appears in logs, and its label. Applied in this order, each takes effect. */
 const examples: Readonly<Record<Command['type'], readonly [text: string, label: string]>> = {
@@ -20,9 +20,12 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
     'l+=[1]',
   ],
   kvDelete: ['{"type":"kvDelete","key":"a"}', '-a'],
-  raiseLevel: ['{"type":"raiseLevel","level":1}', 'level 1'],
+  raiseLevel: ['{"type":"raiseLevel","level":2}', 'level 2'],
   dateDeletions: ['{"type":"dateDeletions","atMs":5}', 'date'],
   forgetFiles: ['{"type":"forgetFiles","deletedByMs":5,"names":["a","b"]}', 'forget 2'],
+  transact: ['{"type":"transact","steps":[{"key":"t","value":1,"ttl_ms":1000}],"epoch":1}', 'transact 1'],
+  expireKeys: ['{"type":"expireKeys","keys":[["t",10]]}', 'expire 1'],
+  beginTimeline: ['{"type":"beginTimeline","id":"x","atLeast":99}', 'timeline'],
 };
 
 describe('the table of commands', () => {
@@ -40,13 +43,13 @@ describe('the table of commands', () => {
   }
 
   it('gives each command the effect that the second implementation gives it, and the growth that it announced', () => {
-    const [state, reference] = [new ServiceState(), new Reference(100)];
+    const [state, reference] = [new ServiceState(100, { levelMax: 2 }), new Reference(100)];
     for (const [place, [command]] of Object.values(examples).entries()) {
       const entry = { index: place + 1, term: 1, kind: 'command', command } as const;
       const bytes = state.bytes + state.growthBy(command);
       const result = state.apply(entry);
       expect(result, command)
-        .to.match(/^applied$|^opened:/)
+        .to.match(/^applied|^opened:/)
         .and.to.equal(reference.apply(entry).result);
       expect(state.bytes, command).to.equal(bytes);
       expect(isAsReference(state, reference), command).to.equal(true);

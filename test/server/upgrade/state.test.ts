@@ -6,7 +6,7 @@ import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand, isNewerCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { NewerVersionError, SnapshotError } from '../../../src/server/stateMachine/stateMachine.js';
-import { isAsReference, Reference } from '../../../lab/sim/effects.js';
+import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 import { allOf, apply, install, put, remove } from '../stateMachine/serviceStates.js';
 
 const raise: Command = { type: 'raiseLevel', level: 1 };

@@ -1,0 +1,159 @@
+import { completed, type Sliced } from '../../wire/slices/sliced.js';
+import { changeOrder, RemovedNames, type NamedChange } from './removedNames.js';
+import { isRevision, type Revisions } from './revisions.js';
+import { SortedKeys } from './sortedKeys.js';
+import type { SortedSet } from './sortedSet.js';
+import { chained, recordsFrom, SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
+
+/** The size of the list of removed names: about 100,000 names. Must be the same on every server. */
+const REMOVED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** A few milliseconds of work among a million names. */
+const NAMES_PER_SLICE = 500;
+
+/** Files and keys have separate names, indexes and horizons, so that busy keys never invalidate a cursor on files. */
+export type NameSpace = 'files' | 'keys';
+
+/** A stored file or key. It has no revision of its own if it was written before revisions were enabled. */
+export interface Revised {
+  readonly revision?: number | undefined;
+}
+
+/** Receives the changes of the files, or of the keys. */
+export interface ChangeTracker {
+  /** The revision for a record that is written now; undefined while revisions are not enabled. */
+  readonly revision: number | undefined;
+  /** Called just before a name is written (`exists`) or removed, if {@link revision} is defined. */
+  changing(name: string, before: Revised | undefined, exists: boolean): void;
+}
+
+/** The files, or the keys. */
+interface Table {
+  /** Must also return the names that are added during the iteration, and skip those that are removed. */
+  names(): Iterator<string>;
+  recordOf(name: string): Revised | undefined;
+}
+
+/** A snapshot record: a removed name with its revision, or the horizon. */
+export type RemovedRecord =
+  | { readonly removed: NameSpace; readonly name: string; readonly r: number }
+  | { readonly removed: NameSpace; readonly horizon: number };
+
+interface Orders {
+  readonly byName: SortedKeys;
+  /** Omits the records without a revision of their own, which are older than every cursor. */
+  readonly byRevision: SortedSet<NamedChange>;
+  /** The names that have not been indexed yet. */
+  readonly pending: Iterator<string>;
+}
+
+/**
+ * The names of one name space in the two orders that listings and change feeds need, and its removed names.
+ *
+ * Only the removed names are replicated state. The orders are derived from the table, and are built when they are first
+ * needed. Raising the feature level and loading a snapshot therefore sort nothing, and a server that serves no listing
+ * pays neither time nor memory for the orders.
+ */
+export class ChangeIndex implements ChangeTracker, StatePart<RemovedRecord> {
+  private removed = new RemovedNames();
+  private orders: Orders | undefined;
+
+  constructor(
+    private readonly space: NameSpace,
+    private readonly table: () => Table,
+    private readonly revisions: Pick<Revisions, 'isEnabled' | 'current'>,
+    private readonly removedBytesMax = REMOVED_BYTES_MAX,
+  ) {}
+
+  get revision(): number | undefined {
+    return this.revisions.isEnabled ? this.revisions.current : undefined;
+  }
+
+  /** {@link changesAfter} is complete only for a revision that is not below this. */
+  get horizon(): number {
+    return this.removed.horizon;
+  }
+
+  changing(name: string, before: Revised | undefined, exists: boolean): void {
+    const { orders, removed } = this;
+    const revision = this.revisions.current;
+    if (before === undefined) removed.delete(name);
+    if (!exists) {
+      removed.add(name, revision);
+      removed.trim(this.removedBytesMax);
+    }
+    if (orders === undefined) return;
+    if (before?.revision !== undefined) orders.byRevision.delete({ name, revision: before.revision });
+    if (exists) orders.byRevision.add({ name, revision });
+    if (!exists) orders.byName.delete(name);
+    else if (before === undefined) orders.byName.add(name);
+  }
+
+  /**
+   * Builds the orders in slices, so that the two methods below are fast. Entries may be applied and snapshots installed
+   * between the slices. This is only an optimization: those methods finish whatever work remains.
+   */
+  *prepare(): Sliced<Orders> {
+    for (;;) {
+      const table = this.table();
+      this.orders ??= { byName: new SortedKeys(), byRevision: changeOrder(), pending: table.names() };
+      const { byName, byRevision, pending } = this.orders;
+      for (let count = 0; count < NAMES_PER_SLICE; count += 1) {
+        const next = pending.next();
+        if (next.done === true) return this.orders;
+        const [name, revision] = [next.value, table.recordOf(next.value)?.revision];
+        byName.add(name);
+        if (revision !== undefined) byRevision.add({ name, revision });
+      }
+      yield;
+    }
+  }
+
+  /** The existing names with this prefix that sort after `after`, in the order of their code points. */
+  namesAfter(prefix: string, after: string | undefined): Iterable<string> {
+    return completed(this.prepare()).byName.after(prefix, after);
+  }
+
+  /** The names whose last change, which may be their removal, is after this revision; in the order of revisions. */
+  *changesAfter(revision: number): Generator<NamedChange, void, undefined> {
+    const first = { name: '', revision: revision + 1 };
+    const removals = this.removed.order.from(first);
+    let removal = removals.next();
+    for (const write of completed(this.prepare()).byRevision.from(first)) {
+      for (; removal.done !== true && removal.value.revision <= write.revision; removal = removals.next())
+        yield removal.value;
+      yield write;
+    }
+    for (; removal.done !== true; removal = removals.next()) yield removal.value;
+  }
+
+  records(): Iterator<unknown> {
+    const { space, horizon } = this;
+    const horizons: RemovedRecord[] = horizon === 0 ? [] : [{ removed: space, horizon }];
+    return chained([
+      horizons.values(),
+      recordsFrom(this.removed.revisions.freeze(), (name, r): RemovedRecord[] => [
+        { removed: space, name, r },
+      ]),
+    ]);
+  }
+
+  load(): PartLoader<RemovedRecord> {
+    const removed = new RemovedNames();
+    return {
+      add: (record) => {
+        const { removed: space, name, r, horizon } = record as Readonly<Record<string, unknown>>;
+        const isNewName = typeof name === 'string' && removed.revisions.get(name) === undefined;
+        if (space === this.space && isNewName && isRevision(r)) removed.add(name, r);
+        else if (space === this.space && isRevision(horizon) && removed.horizon === 0)
+          removed.horizon = horizon;
+        else
+          throw new SnapshotError('a record of the snapshot is not a valid removed name, or is a duplicate');
+      },
+      install: () => {
+        this.removed = removed;
+        this.orders = undefined;
+      },
+    };
+  }
+}

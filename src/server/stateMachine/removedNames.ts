@@ -1,0 +1,51 @@
+import { CopyOnWriteMap } from './copyOnWriteMap.js';
+import { bytesOfRecord } from './sizes.js';
+import { SortedSet } from './sortedSet.js';
+
+/** A name, and the revision at which it last changed. */
+export interface NamedChange {
+  readonly name: string;
+  readonly revision: number;
+}
+
+/** An empty set of changes, ordered by revision and then by name. */
+export function changeOrder(): SortedSet<NamedChange> {
+  return new SortedSet((a, b) => a.revision < b.revision || (a.revision === b.revision && a.name < b.name));
+}
+
+/**
+ * The most recently removed names, so that a change feed can report their removal. The list is bounded, and does not
+ * count towards the size of the state, so a delete always frees space.
+ */
+export class RemovedNames {
+  readonly revisions = new CopyOnWriteMap<number>();
+  readonly order = changeOrder();
+  /** The highest revision that was dropped from the list. A reader that is further behind may have missed a removal. */
+  horizon = 0;
+  private bytes = 0;
+
+  /** @param name must not be in the list */
+  add(name: string, revision: number): void {
+    this.revisions.set(name, revision);
+    this.order.add({ name, revision });
+    this.bytes += bytesOfRecord(name, 0);
+  }
+
+  delete(name: string): void {
+    const revision = this.revisions.get(name);
+    if (revision === undefined) return;
+    this.revisions.delete(name);
+    this.order.delete({ name, revision });
+    this.bytes -= bytesOfRecord(name, 0);
+  }
+
+  /** Drops the oldest names until the list fits. The order does not depend on how this server received the names. */
+  trim(bytesMax: number): void {
+    while (this.bytes > bytesMax) {
+      const oldest = this.order.first;
+      if (oldest === undefined) return;
+      this.delete(oldest.name);
+      this.horizon = oldest.revision;
+    }
+  }
+}

@@ -1,0 +1,140 @@
+// The steps of a transaction: their validation, their conditions and their actions.
+import type { HashList, JsonValue, TransactionResult } from '../../protocol/command.js';
+import type { FileMetadata } from './fileMetadata.js';
+import type { KeyValue } from './keyValue.js';
+import { isRevision, type Revisions } from './revisions.js';
+import { bytesOfRecord, bytesOfValue } from './sizes.js';
+
+/** A step has at most one action. Without an action it only checks its condition. */
+interface BaseStep {
+  /** The condition: the name has this revision. 0 means that the name is absent, or is a deleted file. */
+  readonly ifRevision?: number;
+  /** Has no effect on a name that is absent or already deleted. */
+  readonly delete?: true;
+}
+
+interface FileStep extends BaseStep {
+  readonly file: string;
+  /** Writes the file, with the stored version plus 1. */
+  readonly hashlist?: HashList;
+  /** A second condition: the write produces this version. */
+  readonly version?: number;
+}
+
+interface KeyStep extends BaseStep {
+  readonly key: string;
+  readonly value?: JsonValue;
+  /** The time to live of the written value. */
+  readonly ttl_ms?: number;
+  /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
+  readonly renew?: true;
+}
+
+export type Step = FileStep | KeyStep;
+
+interface Store {
+  readonly files: FileMetadata;
+  readonly keys: KeyValue;
+  readonly revisions: Revisions;
+}
+
+const TOMBSTONE: HashList = ['0'];
+
+/** The members of each kind of step, in their order in the log. */
+const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete'];
+const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew'];
+
+/** The step as it is written to the log, so that equal steps have equal texts. */
+export function writtenStep(step: Step): Step {
+  const members = new Map<string, unknown>(Object.entries(step));
+  const names = ('file' in step ? FILE_MEMBERS : KEY_MEMBERS).filter(
+    (name) => members.get(name) !== undefined,
+  );
+  return Object.fromEntries(names.map((name) => [name, members.get(name)])) as unknown as Step;
+}
+
+/** Whether parsed JSON is a list of valid steps in which no name occurs twice. */
+export function areSteps(value: unknown): boolean {
+  if (!Array.isArray(value) || !value.every(isStep)) return false;
+  const names = value.map((step) => ('file' in step ? `f${step.file}` : `k${step.key}`));
+  return new Set(names).size === names.length;
+}
+
+function isStep(step: unknown): step is Step {
+  if (typeof step !== 'object' || step === null) return false;
+  const members = step as Readonly<Record<string, unknown>>;
+  const { file, key, ifRevision, hashlist, version, value, ttl_ms: ttlMs, delete: isDelete, renew } = members;
+  const allowed = 'file' in members ? FILE_MEMBERS : KEY_MEMBERS;
+  return (
+    Object.keys(members).every((name) => allowed.includes(name)) &&
+    typeof (file ?? key) === 'string' &&
+    [hashlist, value, isDelete, renew].filter((action) => action !== undefined).length <= 1 &&
+    (ifRevision === undefined || isRevision(ifRevision)) &&
+    hashlist !== null &&
+    (version === undefined || (hashlist !== undefined && Number.isSafeInteger(version))) &&
+    (ttlMs === undefined || (value !== undefined && Number.isSafeInteger(ttlMs) && Number(ttlMs) > 0)) &&
+    (isDelete === undefined || isDelete === true) &&
+    (renew === undefined || (renew === true && ifRevision !== undefined))
+  );
+}
+
+/** Checks all conditions, and then performs all actions under one revision. */
+export function applySteps(store: Store, steps: readonly Step[]): TransactionResult {
+  const failed = steps.findIndex((step) => !holds(store, step));
+  if (failed >= 0) return `conflict:${failed}`;
+  for (const step of steps) perform(store, step);
+  return `applied:${store.revisions.current}`;
+}
+
+/** By how many bytes the state would grow if all conditions held. */
+export function growthOfSteps(store: Store, steps: readonly Step[]): number {
+  return steps.reduce((sum, step) => sum + growthOf(store, step), 0);
+}
+
+/** Whether the step stores a hash list or a value, as opposed to deleting, renewing or checking. */
+export function isWrite(step: Step): boolean {
+  return ('file' in step ? step.hashlist : step.value) !== undefined;
+}
+
+/** Whether the step would change a file if it were performed now. */
+export function changesFile({ files }: Store, step: Step): boolean {
+  return 'file' in step && hashListAfter(files, step) !== undefined;
+}
+
+function holds({ files, keys, revisions }: Store, step: Step): boolean {
+  const isFile = 'file' in step;
+  if (isFile && step.version !== undefined && step.version !== files.versionOf(step.file) + 1) return false;
+  if (step.ifRevision === undefined) return true;
+  const record = isFile ? files.recordOf(step.file) : keys.recordOf(step.key);
+  if (step.ifRevision === 0) return isFile ? !isLive(files, step.file) : record === undefined;
+  return record !== undefined && revisions.of(record) === step.ifRevision;
+}
+
+function perform({ files, keys }: Store, step: Step): void {
+  if ('file' in step) {
+    const [name, hashList] = [step.file, hashListAfter(files, step)];
+    if (hashList !== undefined) files.update({ name, version: files.versionOf(name) + 1, hashList });
+  } else if (step.value !== undefined) keys.put({ key: step.key, value: step.value }, step.ttl_ms);
+  else if (step.delete === true) keys.delete(step);
+  else if (step.renew === true) keys.renew(step.key);
+}
+
+function growthOf({ files, keys }: Store, step: Step): number {
+  if ('file' in step) {
+    const hashList = hashListAfter(files, step);
+    return hashList === undefined ? 0 : files.growthBy({ name: step.file, version: 0, hashList });
+  }
+  if (step.value !== undefined)
+    return bytesOfRecord(step.key, bytesOfValue(step.value)) - keys.bytesAt(step.key);
+  return step.delete === true ? -keys.bytesAt(step.key) : 0;
+}
+
+/** The hash list that the step writes; undefined if it leaves the file unchanged. */
+function hashListAfter(files: FileMetadata, step: FileStep): HashList | undefined {
+  return step.delete === true && isLive(files, step.file) ? TOMBSTONE : step.hashlist;
+}
+
+function isLive(files: FileMetadata, name: string): boolean {
+  const record = files.recordOf(name);
+  return record !== undefined && record.deletion === undefined;
+}
