@@ -87,6 +87,15 @@ const levels = mochaSuite(
   ['test/server/upgrade'],
 );
 
+/** Revisions, change feeds and transactions in the state machine. */
+const revisions = mochaSuite(
+  'revisions',
+  ['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
+    (name) => `src/server/stateMachine/${name}`,
+  ),
+  ['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+);
+
 /** Data of earlier versions. */
 const migration = mochaSuite('migration', 'src/server/upgrade/leveldb/', ['test/server/upgrade/leveldb']);
 
@@ -114,7 +123,7 @@ export const explorer: Suite = {
 /** The suites in the order of their cost. @param seeds how many the simulator may spend */
 export function allSuites(seeds: number): Suite[] {
   return [
-    ...[core, parts, access, tls, blocks, backups, health, levels, migration, sync],
+    ...[core, parts, access, tls, blocks, backups, health, levels, revisions, migration, sync],
     simulator('simulator', ['lab/sim/main.ts', '--no-shrink', '--seeds', String(seeds)]),
     simulator('sync simulator', ['lab/sim/sync/main.ts', '--seed', '1', '--seeds', String(seeds)]),
     contract,
