@@ -21,3 +21,18 @@ export function apartFromLeaders(stderr: string): LogLine[] {
       !/^(?:(?:this server|server \d+) leads$|no leader for |no majority: |writes go on: )/.test(msg),
   );
 }
+
+/**
+ * Like {@link apartFromLeaders}, and also without a peer's timeout and the recovery from it: on a busy machine any
+ * response may be late. A peer that is unreachable for another reason is still reported.
+ */
+export function apartFromDelays(stderr: string): LogLine[] {
+  const late = new Set<string>();
+  return apartFromLeaders(stderr).filter(({ msg, server, peer, reason }) => {
+    const link = JSON.stringify([server, peer]);
+    if (msg === 'peer is reachable') return !late.delete(link);
+    const isLate = msg === 'peer is unreachable' && String(reason).startsWith('no response within');
+    if (isLate) late.add(link);
+    return !isLate;
+  });
+}

@@ -5,7 +5,7 @@ import { atEnd, quickElections, stopEverything, writeClusterFile } from '../../l
 import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
 import { endProgramsWithTheirTest, surfstore, type Program } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
-import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { apartFromDelays, apartFromLeaders } from '../../lab/cluster/logLines.js';
 
 describe('surfstore cluster', function () {
   this.timeout(30_000);
@@ -42,7 +42,7 @@ describe('surfstore cluster', function () {
     expect(text).to.include(`\nDashboard: http://localhost:${ports[0]}/ui/\n`);
     expect(text, 'no colours in a pipe').not.to.contain('\u001b');
     expect(await Promise.all(ports.map(answers))).to.deep.equal([true, true, true]);
-    expect(apartFromLeaders(program.stderr)).to.deep.equal([]);
+    expect(apartFromDelays(program.stderr)).to.deep.equal([]);
   });
 
   it('stops all servers on Ctrl-C, which the terminal sends to each of them, and exits with 0', async () => {

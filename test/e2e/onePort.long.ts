@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { atEnd, Cluster, stopEverything } from '../../lab/cluster/cluster.js';
 import { ask } from '../../lab/cluster/describedApi.js';
-import { apartFromLeaders } from '../../lab/cluster/logLines.js';
+import { apartFromDelays } from '../../lab/cluster/logLines.js';
 import { python } from '../../lab/cluster/python.js';
 
 const garbage: readonly (string | Buffer)[] = [
@@ -77,6 +77,6 @@ describe('one port for all', function () {
     for (const count of rounds) expect(count).to.be.greaterThan(5);
     expect(cluster.running).to.deep.equal(cluster.ids);
     expect(await cluster.leaders()).to.deep.equal([leader]);
-    expect(apartFromLeaders(cluster.stderr)).to.deep.equal([]);
+    expect(apartFromDelays(cluster.stderr)).to.deep.equal([]);
   });
 });

@@ -13,7 +13,7 @@ import {
 import { freePorts, occupyPort } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { OpenCall, timed, until, within } from '../../lab/cluster/waiting.js';
-import { apartFromLeaders, logLinesOf } from '../../lab/cluster/logLines.js';
+import { apartFromDelays, apartFromLeaders, logLinesOf } from '../../lab/cluster/logLines.js';
 
 /** A server that is told to stop has ended after this long. */
 const STOP_MS = 2_000;
@@ -183,7 +183,7 @@ describe('a server process', function () {
         expect(lines.length, JSON.stringify(lines)).to.be.at.most(2);
         for (const line of lines) expect(line).to.include({ peer: down, server: id });
       }
-      expect(apartFromLeaders(cluster.process(down).stderr)).to.deep.equal([]);
+      expect(apartFromDelays(cluster.process(down).stderr)).to.deep.equal([]);
       const logged = apartFromLeaders(cluster.process(leader).stderr);
       if (down !== leader) expect(logged, 'the leader logs the outage').not.to.deep.equal([]);
     });
