@@ -10,7 +10,7 @@ import {
 import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { Step } from '../../src/server/stateMachine/transaction.js';
+import type { Step } from '../../src/protocol/records.js';
 
 /** The effect of one entry. */
 interface Effect {

@@ -141,6 +141,7 @@ function remedyFor(kind: ErrorKind): Remedy {
     case 'blockStoreFull':
     case 'epochMoved':
     case 'levelTooLow':
+    case 'cursorRefused':
     case 'blockUnavailable':
     case 'notHandedOver':
     case 'notAllowed':

@@ -5,7 +5,7 @@
  * The feature level of this binary: the newest commands and records that it understands. A cluster uses the features of
  * a level only after a `raiseLevel` entry has enabled it. Binaries that report no level have level 0.
  */
-export const LEVEL = 1;
+export const LEVEL = 2;
 
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
 const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;

@@ -31,6 +31,7 @@ export const errorTable = {
   notHandedOver: { word: 'notHandedOver', code: 24, outcome: 'notDone' },
   notAllowed: { word: 'notAllowed', code: 25, outcome: 'notDone' },
   levelTooLow: { word: 'levelTooLow', code: 26, outcome: 'notDone' },
+  cursorRefused: { word: 'cursorRefused', code: 27, outcome: 'notDone' },
 } as const satisfies Record<string, { word: string; code: number; outcome: FailureOutcome }>;
 
 export type ErrorKind = keyof typeof errorTable;

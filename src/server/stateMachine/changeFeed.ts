@@ -1,8 +1,6 @@
 // Reads by revision: the records of given names, and the pages of a listing that continues as a change feed.
-import type { HashList, JsonValue } from '../../protocol/command.js';
-import type { NameSpace } from './changeIndex.js';
+import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
-import type { NamedChange } from './removedNames.js';
 import type { ServiceState } from './serviceState.js';
 
 /** A page ends at about this size, but holds at least one record of a listing, or one whole revision of a feed. */
@@ -11,14 +9,6 @@ const PAGE_BYTES = 1024 * 1024;
 /** A page also ends after this many changes under other prefixes, which bounds its work. It may then be empty. */
 const SKIPPED_MAX = 10_000;
 
-/** A file, which may be a tombstone; a key; or a name that does not exist. */
-export type NamedRecord = NamedChange &
-  (
-    | { readonly version: number; readonly hashlist: HashList }
-    | { readonly value: JsonValue; readonly ttl_ms?: number }
-    | { readonly removed: true }
-  );
-
 export interface ChangeQuery {
   readonly of: NameSpace;
   readonly prefix: string;
@@ -26,17 +16,6 @@ export interface ChangeQuery {
   readonly cursor?: string | undefined;
   /** The maximum number of records, unless a single revision has more. At least 1. */
   readonly limit: number;
-}
-
-/**
- * A reader applies the records in order. Whenever `more` is false, its copy then equals the store under the prefix at
- * `revision`. While `more` is true, the copy may mix different moments.
- */
-export interface ChangePage {
-  readonly records: readonly NamedRecord[];
-  readonly revision: number;
-  readonly cursor: string;
-  readonly more: boolean;
 }
 
 /** The current record of a name. A name that does not exist has revision 0. */

@@ -1,5 +1,6 @@
 import { completed, type Sliced } from '../../wire/slices/sliced.js';
-import { changeOrder, RemovedNames, type NamedChange } from './removedNames.js';
+import type { NamedChange, NameSpace } from '../../protocol/records.js';
+import { changeOrder, RemovedNames } from './removedNames.js';
 import { isRevision, type Revisions } from './revisions.js';
 import { SortedKeys } from './sortedKeys.js';
 import type { SortedSet } from './sortedSet.js';
@@ -10,9 +11,6 @@ const REMOVED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** A few milliseconds of work among a million names. */
 const NAMES_PER_SLICE = 500;
-
-/** Files and keys have separate names, indexes and horizons, so that busy keys never invalidate a cursor on files. */
-export type NameSpace = 'files' | 'keys';
 
 /** A stored file or key. It has no revision of its own if it was written before revisions were enabled. */
 export interface Revised {
@@ -35,7 +33,7 @@ interface Table {
 }
 
 /** A snapshot record: a removed name with its revision, or the horizon. */
-export type RemovedRecord =
+export type RemovalRecord =
   | { readonly removed: NameSpace; readonly name: string; readonly r: number }
   | { readonly removed: NameSpace; readonly horizon: number };
 
@@ -54,7 +52,7 @@ interface Orders {
  * needed. Raising the feature level and loading a snapshot therefore sort nothing, and a server that serves no listing
  * pays neither time nor memory for the orders.
  */
-export class ChangeIndex implements ChangeTracker, StatePart<RemovedRecord> {
+export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   private removed = new RemovedNames();
   private orders: Orders | undefined;
 
@@ -129,16 +127,16 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovedRecord> {
 
   records(): Iterator<unknown> {
     const { space, horizon } = this;
-    const horizons: RemovedRecord[] = horizon === 0 ? [] : [{ removed: space, horizon }];
+    const horizons: RemovalRecord[] = horizon === 0 ? [] : [{ removed: space, horizon }];
     return chained([
       horizons.values(),
-      recordsFrom(this.removed.revisions.freeze(), (name, r): RemovedRecord[] => [
+      recordsFrom(this.removed.revisions.freeze(), (name, r): RemovalRecord[] => [
         { removed: space, name, r },
       ]),
     ]);
   }
 
-  load(): PartLoader<RemovedRecord> {
+  load(): PartLoader<RemovalRecord> {
     const removed = new RemovedNames();
     return {
       add: (record) => {

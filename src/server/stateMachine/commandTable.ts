@@ -10,22 +10,15 @@ import {
   type RequestId,
   type RequestResult,
 } from '../../protocol/command.js';
+import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
 import type { CollectionEpoch } from './collectionEpoch.js';
 import type { FileMetadata } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import type { ClusterLevel } from './level.js';
-import { isRevision, REVISIONS_LEVEL, type Revisions } from './revisions.js';
+import { isRevision, type Revisions } from './revisions.js';
 import type { Sessions } from './sessions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
-import {
-  applySteps,
-  areSteps,
-  changesFile,
-  growthOfSteps,
-  isWrite,
-  writtenStep,
-  type Step,
-} from './transaction.js';
+import { applySteps, areSteps, changesFile, growthOfSteps, isWrite, writtenStep } from './transaction.js';
 
 /** The parts of the replicated state. */
 interface CommandTarget {

@@ -1,12 +1,7 @@
+import type { NamedChange } from '../../protocol/records.js';
 import { CopyOnWriteMap } from './copyOnWriteMap.js';
 import { bytesOfRecord } from './sizes.js';
 import { SortedSet } from './sortedSet.js';
-
-/** A name, and the revision at which it last changed. */
-export interface NamedChange {
-  readonly name: string;
-  readonly revision: number;
-}
 
 /** An empty set of changes, ordered by revision and then by name. */
 export function changeOrder(): SortedSet<NamedChange> {

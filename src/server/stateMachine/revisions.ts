@@ -1,9 +1,6 @@
 import type { ChangeResult } from '../../protocol/command.js';
 import { SnapshotError, type PartLoader, type StatePart } from './stateMachine.js';
 
-/** The feature level from which files and keys have revisions. */
-export const REVISIONS_LEVEL = 2;
-
 /** The number of timelines that are remembered. Must be the same on every server. */
 const TIMELINES_MAX = 1_000;
 
@@ -27,7 +24,7 @@ interface Numbering {
   readonly timelines: readonly Timeline[];
 }
 
-/** The snapshot record; omitted below {@link REVISIONS_LEVEL}. */
+/** The snapshot record; omitted while revisions are not enabled. */
 export interface RevisionsRecord {
   readonly revisions: Numbering;
 }

@@ -3,7 +3,8 @@ import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
 import type { CommandResult, JsonValue } from '../../protocol/command.js';
-import { ChangeIndex, type NameSpace, type RemovedRecord } from './changeIndex.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
@@ -134,7 +135,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const results = this.results.load();
     const revisions = this.revisions.load();
     const removed = { files: this.changes.files.load(), keys: this.changes.keys.load() };
-    const addRemoved = (record: RemovedRecord): void =>
+    const addRemoved = (record: RemovalRecord): void =>
       (record.removed === 'files' ? removed.files : removed.keys).add(record);
     function* addInSlices(chunk: string): Sliced<void> {
       for (const record of yield* recordsOf(chunk)) {
@@ -148,7 +149,7 @@ export class ServiceState implements StateMachine<CommandResult> {
         else if (hasOneOf(record, 'results')) results.add(record as ResultsRecord);
         else if (hasOneOf(record, 'forgotten')) files.add(record as Forgotten);
         else if (hasOneOf(record, 'revisions')) revisions.add(record as RevisionsRecord);
-        else if (hasOneOf(record, 'removed')) addRemoved(record as RemovedRecord);
+        else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
         else throw new NewerVersionError('a record of the snapshot');
       }
     }

@@ -1,36 +1,10 @@
 // The steps of a transaction: their validation, their conditions and their actions.
-import type { HashList, JsonValue, TransactionResult } from '../../protocol/command.js';
+import type { HashList, TransactionResult } from '../../protocol/command.js';
+import type { FileStep, Step } from '../../protocol/records.js';
 import type { FileMetadata } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
 import { isRevision, type Revisions } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from './sizes.js';
-
-/** A step has at most one action. Without an action it only checks its condition. */
-interface BaseStep {
-  /** The condition: the name has this revision. 0 means that the name is absent, or is a deleted file. */
-  readonly ifRevision?: number;
-  /** Has no effect on a name that is absent or already deleted. */
-  readonly delete?: true;
-}
-
-interface FileStep extends BaseStep {
-  readonly file: string;
-  /** Writes the file, with the stored version plus 1. */
-  readonly hashlist?: HashList;
-  /** A second condition: the write produces this version. */
-  readonly version?: number;
-}
-
-interface KeyStep extends BaseStep {
-  readonly key: string;
-  readonly value?: JsonValue;
-  /** The time to live of the written value. */
-  readonly ttl_ms?: number;
-  /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
-  readonly renew?: true;
-}
-
-export type Step = FileStep | KeyStep;
 
 interface Store {
   readonly files: FileMetadata;

@@ -37,6 +37,7 @@ const contract: Readonly<Record<string, readonly [code: number, word: string, ou
   notHandedOver: [24, 'notHandedOver', 'notDone'],
   notAllowed: [25, 'notAllowed', 'notDone'],
   levelTooLow: [26, 'levelTooLow', 'notDone'],
+  cursorRefused: [27, 'cursorRefused', 'notDone'],
 };
 
 const kinds = Object.keys(errorTable) as ErrorKind[];

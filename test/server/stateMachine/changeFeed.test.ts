@@ -1,12 +1,7 @@
 import { expect } from 'chai';
+import type { ChangePage, NamedRecord } from '../../../src/protocol/records.js';
 import fc from 'fast-check';
-import {
-  changePage,
-  recordOf,
-  type ChangePage,
-  type ChangeQuery,
-  type NamedRecord,
-} from '../../../src/server/stateMachine/changeFeed.js';
+import { changePage, recordOf, type ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { CursorError } from '../../../src/server/stateMachine/cursor.js';

@@ -3,7 +3,7 @@ import { SINGLE, type HashList } from '../../../src/protocol/command.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState, type StateLimits } from '../../../src/server/stateMachine/serviceState.js';
 import { bytesOfRecord } from '../../../src/server/stateMachine/sizes.js';
-import type { Step } from '../../../src/server/stateMachine/transaction.js';
+import type { Step } from '../../../src/protocol/records.js';
 import { allOf, append, apply, install, put, remove } from './serviceStates.js';
 
 export const enableRevisions: Command = { type: 'raiseLevel', level: 2 };

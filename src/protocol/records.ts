@@ -1,0 +1,90 @@
+// The arguments and results of `getrecords`, `getchanges` and `transact`, in their JSON form.
+import type { HashList, JsonValue } from './command.js';
+
+/** The feature level from which files and keys have revisions. */
+export const REVISIONS_LEVEL = 2;
+
+/** The maximum number of steps in a transaction, and of names in `getrecords`. */
+export const STEPS_MAX = 1_000;
+
+/** The range of a key's time to live. The upper limit is low because a restart of the leader begins the time again. */
+export const TTL_MS_MIN = 1_000;
+export const TTL_MS_MAX = 24 * 60 * 60 * 1000;
+
+/** Files and keys have separate names, indexes and horizons, so that busy keys never invalidate a cursor on files. */
+export type NameSpace = 'files' | 'keys';
+
+/** A name, and the revision of its last change. */
+export interface NamedChange {
+  readonly name: string;
+  readonly revision: number;
+}
+
+/** A file. A deleted file is a tombstone, whose hash list is `["0"]` unless the deleting client chose another form. */
+export interface FileRecord extends NamedChange {
+  readonly version: number;
+  readonly hashlist: HashList;
+}
+
+export interface KeyRecord extends NamedChange {
+  readonly value: JsonValue;
+  /** The time to live that the key was written with, not the time that is left. */
+  readonly ttl_ms?: number;
+}
+
+/** A name that does not exist. `getrecords` gives it revision 0, and `getchanges` the revision of its removal. */
+export interface RemovedRecord extends NamedChange {
+  readonly removed: true;
+}
+
+export type NamedRecord = FileRecord | KeyRecord | RemovedRecord;
+
+/** The result of `getrecords`: a record for each name, in the order of the request, all as of `revision`. */
+export interface Records {
+  readonly revision: number;
+  readonly files: readonly (FileRecord | RemovedRecord)[];
+  readonly keys: readonly (KeyRecord | RemovedRecord)[];
+}
+
+/**
+ * The result of `getchanges`. A reader applies the records in order. Whenever `more` is false, its copy then equals the
+ * store under the prefix at `revision`. While `more` is true, the copy may mix different moments.
+ */
+export interface ChangePage<R extends NamedRecord = NamedRecord> {
+  readonly records: readonly R[];
+  readonly revision: number;
+  readonly cursor: string;
+  readonly more: boolean;
+}
+
+/** A step has at most one action. Without an action it only checks its condition. */
+interface BaseStep {
+  /** The condition: the name has this revision. 0 means that the name is absent, or is a deleted file. */
+  readonly ifRevision?: number;
+  /** Has no effect on a name that is absent or already deleted. */
+  readonly delete?: true;
+}
+
+export interface FileStep extends BaseStep {
+  readonly file: string;
+  /** Writes the file, with the stored version plus 1. */
+  readonly hashlist?: HashList;
+  /** A second condition: the write produces this version. */
+  readonly version?: number;
+}
+
+export interface KeyStep extends BaseStep {
+  readonly key: string;
+  readonly value?: JsonValue;
+  /** The time to live of the written value. */
+  readonly ttl_ms?: number;
+  /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
+  readonly renew?: true;
+}
+
+export type Step = FileStep | KeyStep;
+
+/** The result of `transact`: the revision of all its changes, or the position of the first step whose condition failed. */
+export type TransactionOutcome =
+  | { readonly applied: true; readonly revision: number }
+  | { readonly applied: false; readonly failed: number };
