@@ -25,6 +25,8 @@ import {
   asTexts,
   asTrace,
   described,
+  isPlainObject,
+  jsonOf,
   requireCarried,
   type FileInfo,
   type ForgottenNames,
@@ -382,38 +384,4 @@ export class KeyValueClient {
     const json = jsonOf(value);
     await this.caller.write((request) => ({ type, key, json, request }), options);
   }
-}
-
-/**
- * Serializes the value as JSON, without loss.
- *
- * @throws TypeError for a value with a part that JSON cannot carry
- */
-function jsonOf(value: Storable): string {
-  // JSON.stringify itself throws for cycles and bigints.
-  const json = JSON.stringify(value) as string | undefined;
-  requireJson(value, 'the value');
-  if (json === undefined) throw new TypeError('the value must be something that JSON can carry');
-  return json;
-}
-
-/** Rejects the values that JSON.stringify would silently omit or replace with null. */
-function requireJson(value: unknown, where: string): void {
-  if (value === null || typeof value === 'string' || typeof value === 'boolean') return;
-  if (typeof value === 'number' && Number.isFinite(value)) return;
-  if (Array.isArray(value)) {
-    for (let index = 0; index < value.length; index += 1) requireJson(value[index], `${where}[${index}]`);
-  } else if (isPlainObject(value)) {
-    for (const [name, member] of Object.entries(value))
-      requireJson(member, `${where}[${JSON.stringify(name)}]`);
-  } else {
-    throw new TypeError(`${where} must be something that JSON can carry, not ${described(value)}`);
-  }
-}
-
-/** An object of any realm whose prototype is null or has no prototype itself. */
-function isPlainObject(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null) return false;
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

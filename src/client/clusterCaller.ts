@@ -78,6 +78,25 @@ export class ClusterCaller<Call, Answer> {
   }
 
   /**
+   * The answer to a long poll, which any server may hold for `waitMs`; the deadline is extended by that time. A long
+   * poll does not count towards {@link OPERATIONS_AT_ONCE}, and is not abandoned in favor of the leader.
+   *
+   * @param callFor builds the call for the part of `waitMs` that is left
+   * @throws ClientError
+   */
+  poll(callFor: (waitMs: number) => Call, waitMs: number, options: OperationOptions): Promise<Answer> {
+    const endsAt = performance.now() + waitMs;
+    const deadlineMs = (options.deadlineMs ?? this.defaults.deadlineMs) + waitMs;
+    return this.operate('read', { ...options, deadlineMs }, (operation) =>
+      this.tryServers(operation, (server) => {
+        const call = callFor(Math.max(0, Math.round(endsAt - performance.now())));
+        const limits = { timeoutMs: operation.remainingMs(), headMs: this.attemptMs };
+        return this.carrier.attempt(server, call, { ...limits, signal: operation.signal });
+      }),
+    );
+  }
+
+  /**
    * The leader's answer to a call that takes effect once.
    *
    * @param callFor builds the call for a request id. The id is undefined for servers that offer no sessions; the call
@@ -215,6 +234,9 @@ export class ClusterCaller<Call, Answer> {
           (denials ??= new Denials(this.servers.length)).add(attempt.failure.error);
       }
       denials?.check(operation.outcome);
+      // A server of an earlier release lacks the call, and no other server has answered it.
+      for (const failure of failures?.values() ?? [])
+        if (failure.kind === 'levelTooLow') throw operation.refused(failure);
       if (failures !== undefined) this.list.followLeader(failures);
       await operation.pause();
     }

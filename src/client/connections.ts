@@ -1,6 +1,8 @@
 import { codeOf } from '../util/errors.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { errorKindOf, errorTable, type FailureOutcome } from '../protocol/errors.js';
+import { addressOf } from '../wire/net/connections.js';
+import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../protocol/errors.js';
+import { REVISIONS_LEVEL } from '../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import {
   FAULT_CODES,
@@ -177,6 +179,83 @@ function textOf(message: KeyValueMessage, timeoutMs: number): string {
   const id = 'request' in message ? message.request : undefined;
   const request = id === undefined ? '' : `"request":${JSON.stringify(id)},`;
   return `{"type":"${type}","payload":{"key":${JSON.stringify(key)}${value}},${request}${limits}}`;
+}
+
+/** A call of `/records`, `/feed` or `/transactions`. */
+export interface RecordCall {
+  readonly path: keyof typeof RESULT_MEMBERS;
+  /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
+  readonly members: string;
+  readonly request?: RequestId | undefined;
+  /** How long the server may wait for a change, in addition to the time limit of the attempt. */
+  readonly waitMs?: number;
+}
+
+/** A member that every result of a path has. */
+const RESULT_MEMBERS = { '/records': 'revision', '/feed': 'cursor', '/transactions': 'applied' } as const;
+
+/** The HTTP connections for calls that use revisions. Sessions are opened by a message. */
+export class RecordConnections implements Carrier<RecordCall | KeyValueMessage, MessageAnswer> {
+  private readonly messages: MessageConnections;
+
+  constructor(private readonly http: HttpClient) {
+    this.messages = new MessageConnections(http);
+  }
+
+  async attempt(
+    server: ServerInfo,
+    call: RecordCall | KeyValueMessage,
+    usual: AttemptLimits,
+  ): Promise<Attempt<MessageAnswer>> {
+    if (!('path' in call)) return this.messages.attempt(server, call, usual);
+    const { path, members, request, waitMs = 0 } = call;
+    const limits = limitsFor(members.length, usual);
+    const others = JSON.stringify({
+      request,
+      wait_ms: waitMs === 0 ? undefined : waitMs,
+      timeout_ms: serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs)),
+    });
+    const text = members === '' ? others : `{${members},${others.slice(1)}`;
+    const headMs = limits.headMs + waitMs;
+    let page: Page;
+    try {
+      page = await postJson(this.http, { ...server, path }, text, { ...limits, headMs });
+    } catch (error) {
+      if (!(error instanceof HttpError)) throw error;
+      return { failure: denialOf(error) ?? lostCall(error) };
+    }
+    if (page.status === 404) return { failure: missingPath(server, path) };
+    if (page.status !== 200) return { failure: failedCall(page) };
+    const result = parsed(page.text);
+    if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
+    return { value: result as MessageAnswer };
+  }
+
+  close(): void {
+    this.http.close();
+  }
+}
+
+/** A server of an earlier release. The other servers may have the path, so they are asked too. */
+function missingPath(server: ServerInfo, path: string): Failure {
+  const error = new ServiceError(
+    'levelTooLow',
+    `server ${server.id} at ${addressOf(server)} has no ${path}; upgrade all servers, and wait until the cluster has reached feature level ${REVISIONS_LEVEL}`,
+  );
+  return { ...serviceFailure(error.kind, error, 'notDone'), remedy: 'retry' };
+}
+
+/** The service's errors are plain text that begins with the error's word. */
+function failedCall(page: Page): Failure {
+  const error = new Error(page.text.trim());
+  const word = /^\w+(?=: )/.exec(error.message)?.[0];
+  const kind = word === undefined ? undefined : kindOfWord(word);
+  if (kind === undefined || kind === 'notAllowed') return failedPage(page);
+  // A word such as `isCrashed` does not say whether the call had been accepted.
+  const mayBeDone = Object.values(errorTable).some(
+    (each) => each.word === word && each.outcome === 'unknown',
+  );
+  return serviceFailure(kind, error, mayBeDone ? 'unknown' : 'notDone');
 }
 
 /** Slightly shorter than the client's timeout, because the server's error is more informative than a timeout. */

@@ -32,6 +32,27 @@ export class ClientError extends Error {
 }
 
 /**
+ * Whether a call of a `MetadataClient` failed because the cluster does not offer it: some server runs an earlier
+ * release, or the cluster has not reached feature level 2 yet.
+ */
+export function isUnsupported(error: unknown): boolean {
+  return isRefusedWith(error, 'levelTooLow');
+}
+
+/** Whether a cursor was refused because it is too old or from another history. Drop the copy, and list again. */
+export function isCursorRefused(error: unknown): boolean {
+  return isRefusedWith(error, 'cursorRefused');
+}
+
+function isRefusedWith(error: unknown, kind: ErrorKind): boolean {
+  return (
+    error instanceof ClientError &&
+    error.code === 'refused' &&
+    error.message.startsWith(`${errorTable[kind].word}: `)
+  );
+}
+
+/**
  * The remedy for a failure. `retry`: the same call again, here or elsewhere. `newSession`: the same call in another
  * session, if it was certainly not applied in this one. `none`: give up.
  */

@@ -5,7 +5,10 @@
 export { SurfStoreClient, type NamedUpdate, type SurfStoreClientOptions } from './client.js';
 export { KeyValueClient, type KeyValueClientOptions } from './client.js';
 export type { OperationOptions } from './operation.js';
-export { ClientError, type ClientErrorCode } from './errors.js';
+export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './metadataClient.js';
+export type { RecordOf, WatchBatch } from './feed.js';
+export type { Lock, LockOptions } from './lock.js';
+export { ClientError, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
 export type { ServerInfo } from './leaderFinder.js';
 export type {
   FileInfo,
@@ -16,4 +19,17 @@ export type {
   ServerStatus,
   TracedStep,
 } from './values.js';
-export type { JsonValue, KeyPage } from '../protocol/command.js';
+export type { HashList, JsonValue, KeyPage } from '../protocol/command.js';
+export type {
+  ChangePage,
+  FileRecord,
+  FileStep,
+  KeyRecord,
+  KeyStep,
+  NamedRecord,
+  NameSpace,
+  Records,
+  RemovedRecord,
+  Step,
+  TransactionOutcome,
+} from '../protocol/records.js';

@@ -120,7 +120,8 @@ export class ClientOperation {
     if (isLast) throw this.expired();
   }
 
-  private refused({ error, outcome }: Failure): ClientError {
+  /** The error for a failure that further attempts would only repeat. */
+  refused({ error, outcome }: Failure): ClientError {
     const isEarlier = this.mayBeDone && outcome === 'notDone';
     const message = isEarlier ? `${error.message}; an earlier attempt may have been done` : error.message;
     return new ClientError('refused', message, this.outcome, error);

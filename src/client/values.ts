@@ -132,6 +132,40 @@ function isScalar(value: unknown): boolean {
   );
 }
 
+/**
+ * Serializes the value as JSON, without loss.
+ *
+ * @throws TypeError for a value with a part that JSON cannot carry
+ */
+export function jsonOf(value: unknown, what = 'the value'): string {
+  // JSON.stringify itself throws for cycles and bigints.
+  const json = JSON.stringify(value) as string | undefined;
+  requireJson(value, what);
+  if (json === undefined) throw new TypeError(`${what} must be something that JSON can carry`);
+  return json;
+}
+
+/** Rejects the values that JSON.stringify would silently omit or replace with null. */
+function requireJson(value: unknown, where: string): void {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return;
+  if (typeof value === 'number' && Number.isFinite(value)) return;
+  if (Array.isArray(value)) {
+    for (let index = 0; index < value.length; index += 1) requireJson(value[index], `${where}[${index}]`);
+  } else if (isPlainObject(value)) {
+    for (const [name, member] of Object.entries(value))
+      requireJson(member, `${where}[${JSON.stringify(name)}]`);
+  } else {
+    throw new TypeError(`${where} must be something that JSON can carry, not ${described(value)}`);
+  }
+}
+
+/** An object of any realm whose prototype is null or has no prototype itself. */
+export function isPlainObject(value: unknown): value is object {
+  if (typeof value !== 'object' || value === null) return false;
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
 /** Names a value, or its kind, in an error. */
 export function described(value: unknown): string {
   if (typeof value === 'number' || typeof value === 'bigint' || value === undefined) return String(value);

@@ -1,0 +1,182 @@
+import type { ChangePage, NameSpace, Records, Step, TransactionOutcome } from '../protocol/records.js';
+import { ClusterCaller } from './clusterCaller.js';
+import {
+  RecordConnections,
+  sessionIdIn,
+  type KeyValueMessage,
+  type MessageAnswer,
+  type RecordCall,
+} from './connections.js';
+import { credentialsOf } from './credentials.js';
+import { ClientError } from './errors.js';
+import { batchesOf, followPages, type FollowedPage, type RecordOf, type WatchBatch } from './feed.js';
+import { acquireLock, type HeldLock, type Lock, type LockOptions } from './lock.js';
+import type { OperationOptions } from './operation.js';
+import type { ClusterClientOptions } from './options.js';
+import { described, isPlainObject, jsonOf } from './values.js';
+
+/** The options of a `MetadataClient`. */
+export type MetadataClientOptions = ClusterClientOptions;
+
+/** Selects a page of a listing or of its change feed. */
+export interface ChangeQuery<Of extends NameSpace = NameSpace> {
+  readonly of: Of;
+  /** Only names that begin with this. @default all names */
+  readonly prefix?: string | undefined;
+  /** The cursor of the previous page, which had the same `of` and `prefix`. Without a cursor, a listing begins. */
+  readonly cursor?: string | undefined;
+  /** At most this many records, from 1 to 10,000, unless a single revision has more. @default 1000 */
+  readonly limit?: number | undefined;
+  /** How long to wait if there is nothing to report, up to 600,000. The deadline is extended by it. @default 0 */
+  readonly waitMs?: number | undefined;
+}
+
+interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs'> {
+  /** Ends the iteration. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The wait of each long poll. A server that stops responding is abandoned after this time plus `attemptMs`. */
+const POLL_MS = 10_000;
+
+/**
+ * A client for the calls that use revisions: reads of several names, listings, change feeds, transactions and locks.
+ * It tries the servers in turn until the operation's deadline; a transaction takes effect only once, however often it is
+ * sent. Errors are {@link ClientError}s that say whether the outcome is known, and `isUnsupported` recognizes a cluster
+ * below feature level 2. A `TypeError` means that an argument cannot be serialized as JSON, or that a response did not
+ * come from this service.
+ *
+ * @example
+ *   ```ts
+ *   import { MetadataClient } from 'surfstore';
+ *   import { readClusterFile } from 'surfstore/cluster-file';
+ *
+ *   const client = new MetadataClient({ servers: readClusterFile('myconfig.txt').servers });
+ *   await client.transact([{ key: 'config/mode', ifRevision: 0, value: 'fast' }]); // { applied: true, revision: 7 }
+ *   for await (const { records } of client.watch({ of: 'keys', prefix: 'config/' })) console.log(records);
+ *   ```
+ */
+export class MetadataClient {
+  private readonly caller: ClusterCaller<RecordCall | KeyValueMessage, MessageAnswer>;
+  private readonly locks = new Set<HeldLock>();
+
+  constructor(options: MetadataClientOptions) {
+    const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
+    this.caller = new ClusterCaller<RecordCall | KeyValueMessage, MessageAnswer>(
+      options,
+      (http) => new RecordConnections(http),
+      opening,
+      credentialsOf(options),
+    );
+  }
+
+  /**
+   * The records of up to 1,000 files and keys, all as of one revision. Linearizable.
+   *
+   * @throws ClientError
+   */
+  async getRecords(
+    names: { readonly files?: readonly string[] | undefined; readonly keys?: readonly string[] | undefined },
+    options: OperationOptions = {},
+  ): Promise<Records> {
+    const members = membersOf(requireObject(names, "{ keys: ['a'] }"));
+    return (await this.caller.read({ path: '/records', members }, options)) as unknown as Records;
+  }
+
+  /**
+   * One page. The pages first list the prefix, and then give each name that has changed since the listing began.
+   * Linearizable.
+   *
+   * @throws ClientError, for which `isCursorRefused` is true if the caller must drop its copy and list again
+   */
+  async getChanges<Of extends NameSpace>(
+    query: ChangeQuery<Of>,
+    options: OperationOptions = {},
+  ): Promise<ChangePage<RecordOf<Of>>> {
+    const { waitMs = 0, ...others } = requireObject(query, "{ of: 'keys' }");
+    if (!Number.isInteger(waitMs) || waitMs < 0)
+      throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
+    const call = { path: '/feed', members: membersOf(others) } as const;
+    const page = await (waitMs === 0
+      ? this.caller.read(call, options)
+      : this.caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
+    return page as unknown as ChangePage<RecordOf<Of>>;
+  }
+
+  /**
+   * Applies all steps under one revision, or none if a condition fails. A member that is `undefined` is a TypeError, so
+   * that a condition is never dropped by mistake.
+   *
+   * @param epoch the epoch of block garbage collection, as for `updateFileNamed`
+   * @throws ClientError
+   */
+  async transact(
+    steps: readonly Step[],
+    { epoch, ...options }: OperationOptions & { readonly epoch?: number | undefined } = {},
+  ): Promise<TransactionOutcome> {
+    const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
+    const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
+    const outcome = await this.caller.write(
+      (request) => ({ path: '/transactions', members, request }),
+      options,
+    );
+    return outcome as TransactionOutcome;
+  }
+
+  /**
+   * Yields the whole prefix, or what has changed since the cursor, and then each change. It lists again when its cursor
+   * is refused, and waits through outages. It ends when the signal is aborted or the client is closed.
+   *
+   * @throws ClientError `refused` or `denied`
+   */
+  async *watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
+    try {
+      yield* batchesOf(this.follow(requireObject(query, "{ of: 'keys' }")));
+    } catch (error) {
+      if (!(error instanceof ClientError) || error.code !== 'aborted') throw error;
+    }
+  }
+
+  /**
+   * Acquires a lock, and renews it until it is released or lost. Waits for other holders, and through outages, until the
+   * signal is aborted. Waiters are not served in order.
+   *
+   * @throws ClientError `aborted`, `refused` or `denied`
+   */
+  async lock(key: string, options: LockOptions): Promise<Lock> {
+    const { signal } = requireObject(options, '{ ttlMs: 10000 }');
+    const pages = this.follow({ of: 'keys', prefix: key, signal });
+    return acquireLock({ transact: this.transact.bind(this), pages, held: this.locks }, key, options);
+  }
+
+  /**
+   * Ends all running and future operations with `aborted`, ends all watches, and closes the connections. Locks are no
+   * longer renewed, and their keys expire; release them first.
+   */
+  close(): void {
+    this.caller.close();
+    for (const lock of this.locks) lock.end('is lost: the client was closed');
+  }
+
+  private follow<Of extends NameSpace>({
+    signal,
+    ...query
+  }: WatchQuery<Of>): AsyncIterable<FollowedPage<RecordOf<Of>>> {
+    const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
+    return followPages(
+      (cursor, mayWait) => this.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
+      query.cursor,
+    );
+  }
+}
+
+/** @throws TypeError */
+function requireObject<T>(argument: T, example: string): T {
+  if (isPlainObject(argument)) return argument;
+  throw new TypeError(`the argument must be an object such as ${example}, not ${described(argument)}`);
+}
+
+/** Unknown members are sent too, so that the server refuses a misspelled one. */
+function membersOf(query: object): string {
+  return JSON.stringify(query).slice(1, -1);
+}

@@ -1,0 +1,244 @@
+import { once } from 'node:events';
+import { expect } from 'chai';
+import {
+  isCursorRefused,
+  isUnsupported,
+  MetadataClient,
+  type MetadataClientOptions,
+  type Step,
+  type WatchBatch,
+} from '../../src/client/index.js';
+import { clientErrorOf } from './cluster.js';
+import { MessageCluster, type MessageReply, type MessageScript } from './messageCluster.js';
+
+const applied = (revision: number): MessageReply => ({ json: { applied: true, revision } });
+const conflict: MessageReply = { json: { applied: false, failed: 0 } };
+const older: MessageReply = { page: 404, text: 'Not found.' };
+
+function fault(word: string, status = 503): MessageReply {
+  return { page: status, text: `${word}: by the script\n` };
+}
+
+/** A page at this revision, whose cursor is `cREVISION`. Each record is `NAME@REVISION`, or `-NAME@REVISION` if removed. */
+function page(revision: number, more: boolean, ...changes: string[]): MessageReply {
+  const records = changes.map((change) => {
+    const [, minus, name, at] = /^(-?)(.*)@(\d+)$/.exec(change) ?? [];
+    return { name, revision: Number(at), ...(minus === '-' ? { removed: true } : { value: 1 }) };
+  });
+  return { json: { records, revision, cursor: `c${revision}`, more } };
+}
+
+describe('the client for records, feeds and transactions', () => {
+  let cluster: MessageCluster;
+  let client: MetadataClient;
+
+  async function start(
+    scripts: MessageScript[],
+    options: Partial<MetadataClientOptions> = {},
+  ): Promise<void> {
+    cluster = await MessageCluster.of(...scripts);
+    client = new MetadataClient({ servers: cluster.servers, backoff: { minMs: 2, maxMs: 4 }, ...options });
+  }
+
+  /** One member of each body that the servers have received. */
+  function sent(member: string): unknown[] {
+    return cluster.messages.map((body) => (body as unknown as Record<string, unknown>)[member]);
+  }
+
+  afterEach(async () => {
+    client.close();
+    await cluster.close();
+  });
+
+  describe('a call', () => {
+    it('repeats a transaction on the next servers under one request id, and reuses the session', async () => {
+      await start(['hang up', fault('timedOut'), applied(7)]);
+      const steps = [{ key: 'k', ifRevision: 0, value: 1 }];
+      expect(await client.transact(steps, { epoch: 3 })).to.deep.equal({ applied: true, revision: 7 });
+      await client.transact(steps);
+      expect(cluster.heads[0]).to.equal('POST /transactions application/json');
+      expect(sent('request')).to.deep.equal([1, 1, 1, 2].map((sequence) => ({ clientId: 's1', sequence })));
+      expect(sent('steps')).to.deep.equal(Array(4).fill(steps));
+      expect(sent('epoch')).to.deep.equal([3, 3, 3, undefined]);
+    });
+
+    it('has an unknown outcome if a server crashed before the next one refused it', async () => {
+      await start([fault('isCrashed'), fault('sessionExpired', 409)]);
+      const error = await clientErrorOf(client.transact([{ key: 'k', value: 1 }]));
+      expect(error).to.include({ code: 'refused', outcome: 'unknown' });
+      expect(cluster.opened).to.have.length(1);
+    });
+
+    it('sends nothing if a condition is undefined, or an argument has the wrong type', async () => {
+      await start([applied(7)]);
+      const errors = await Promise.all(
+        [
+          client.transact([{ key: 'k', ifRevision: undefined, value: 1 } as unknown as Step]),
+          client.getRecords(['k'] as never),
+          client.getChanges({ of: 'keys', waitMs: NaN }),
+          client.lock('k', { ttlMs: 10 }),
+        ].map((call) => call.catch(String)),
+      );
+      expect(errors).to.deep.equal([
+        'TypeError: steps[0]["ifRevision"] must be something that JSON can carry, not undefined',
+        "TypeError: the argument must be an object such as { keys: ['a'] }, not an Array",
+        'TypeError: waitMs must be a whole number of milliseconds, not NaN',
+        'TypeError: ttlMs must be a whole number from 1000 to 86400000, not 10',
+      ]);
+      expect(cluster.messages).to.deep.equal([]);
+    });
+
+    for (const [what, scripts, asked] of [
+      ['is below level 2', [fault('levelTooLow'), older], [0]],
+      ['is mixed', [older, fault('levelTooLow'), older], [0, 1]],
+      ['is older, and has a server down', [older, 'absent', older], [0, 2]],
+    ] as const)
+      it(`is unsupported after at most one round if the cluster ${what}`, async () => {
+        await start([...scripts], { deadlineMs: Infinity });
+        const error = await clientErrorOf(client.getRecords({ keys: ['k'] }));
+        expect([isUnsupported(error), isCursorRefused(error), error.outcome]).to.deep.equal([
+          true,
+          false,
+          'notDone',
+        ]);
+        expect(cluster.asked).to.deep.equal(asked);
+      });
+
+    it('is answered although one server is older', async () => {
+      await start([older, page(5, false)]);
+      expect(await client.getChanges({ of: 'files' })).to.include({ cursor: 'c5' });
+    });
+
+    it('reports a refused cursor, and bad input, after one attempt', async () => {
+      await start([[fault('cursorRefused', 410), { page: 400, text: 'this is not a cursor' }], 'silence']);
+      const ask = (): Promise<unknown> => client.getChanges({ of: 'keys', cursor: 'c' });
+      expect(isCursorRefused(await clientErrorOf(ask()))).to.equal(true);
+      const error = await clientErrorOf(ask());
+      expect([error.code, isCursorRefused(error), isUnsupported(error)]).to.deep.equal([
+        'refused',
+        false,
+        false,
+      ]);
+      expect(error.message).to.include('this is not a cursor');
+    });
+
+    it('gives a long poll its wait, and the next server only what is left of it', async () => {
+      await start(['silence', page(5, false)], { attemptMs: 200 });
+      await client.getChanges({ of: 'keys', cursor: 'c4', waitMs: 100 });
+      expect(sent('wait_ms')[0]).to.be.within(1, 100);
+      expect(sent('wait_ms').at(-1)).to.equal(undefined);
+    });
+  });
+
+  describe('a watch', () => {
+    async function batches(count: number, cursor?: string): Promise<string[]> {
+      const texts: string[] = [];
+      const textOf = ({ records, cursor: next, isReset, isComplete }: WatchBatch): string =>
+        `${isReset ? 'reset ' : ''}[${records.map(({ name }) => name).join('')}] ${next}${isComplete ? '' : ' incomplete'}`;
+      for await (const batch of client.watch({ of: 'keys', cursor }))
+        if (texts.push(textOf(batch)) === count) break;
+      return texts;
+    }
+
+    it('yields complete copies, skips empty answers, and lists again after an outage and a refusal', async () => {
+      await start([
+        [
+          ...[page(3, true, 'a@1'), page(4, false, 'b@2'), page(5, false), page(6, false, '-a@6')],
+          ...[
+            page(7, true, 'x@7'),
+            'hang up',
+            fault('noLeader'),
+            fault('cursorRefused', 410),
+            page(2, false),
+          ],
+        ] as MessageReply[],
+      ]);
+      expect(await batches(3)).to.deep.equal(['reset [ab] c4', '[a] c6', 'reset [] c2']);
+      expect(sent('cursor')).to.deep.equal([undefined, 'c3', 'c4', 'c5', 'c6', 'c7', 'c7', 'c7', undefined]);
+      expect(
+        sent('wait_ms')
+          .map((ms) => (ms === undefined ? '-' : 'w'))
+          .join(''),
+      ).to.equal('--www----');
+    });
+
+    it('yields an incomplete copy after ten pages of new changes, but not within a long backlog', async () => {
+      const backlog = Array.from({ length: 12 }, (_, at) => page(100, true, `o@${at + 1}`));
+      const news = Array.from({ length: 10 }, (_, at) => page(102 + at, true, `n@${101 + at}`));
+      await start([[...backlog, ...news, page(112, false)]]);
+      expect(await batches(2, 'c0')).to.deep.equal([
+        `[${'o'.repeat(12)}${'n'.repeat(10)}] c111 incomplete`,
+        '[] c112',
+      ]);
+    });
+
+    it('ends on its signal, and when the client is closed', async () => {
+      await start(['silence']);
+      const controller = new AbortController();
+      const [first, second] = [controller.signal, undefined].map((signal) =>
+        client.watch({ of: 'files', signal }).next(),
+      );
+      controller.abort();
+      expect(await first).to.include({ done: true });
+      client.close();
+      expect(await second).to.include({ done: true });
+    });
+  });
+
+  describe('a lock', () => {
+    const write = [{ key: 'k', ifRevision: 0, value: null, ttl_ms: 60_000 }];
+
+    it('waits for the removal of its own key, acts on every page, and is released on its token', async () => {
+      await start([
+        [
+          conflict,
+          page(3, true, 'k@1'),
+          page(4, true, '-k2@4'),
+          page(5, true, '-k@5'),
+          applied(6),
+          applied(7),
+        ],
+      ]);
+      const lock = await client.lock('k', { ttlMs: 60_000 });
+      expect([lock.revision, lock.signal.aborted]).to.deep.equal([6, false]);
+      expect(await lock.release()).to.equal(true);
+      expect(lock.signal.aborted).to.equal(true);
+      const release = [{ key: 'k', ifRevision: 6, delete: true }];
+      expect(sent('steps')).to.deep.equal([write, undefined, undefined, undefined, write, release]);
+    });
+
+    it('is tried again if the key was removed before the listing, and is lost when the client is closed', async () => {
+      await start([[conflict, page(3, true, 'k2@1'), applied(4)]]);
+      const { signal } = await client.lock('k', { ttlMs: 60_000 });
+      client.close();
+      expect(String(signal.reason)).to.equal('Error: the lock "k" is lost: the client was closed');
+    });
+
+    it('is not granted by an answer that comes after its time, and is tried under a new request id', async () => {
+      await start([['silence', applied(4), conflict, applied(9)]], { attemptMs: 1_010 });
+      expect((await client.lock('k', { ttlMs: 1_000 })).revision).to.equal(9);
+      expect(cluster.messages.map(({ request }) => request?.sequence)).to.deep.equal([1, 1, 2, 3]);
+    });
+
+    it('is renewed, also after a refusal, and is lost when the condition of a renewal fails', async () => {
+      await start([[applied(4), { page: 400 }, applied(5), conflict]]);
+      const { signal } = await client.lock('k', { ttlMs: 1_500 });
+      await once(signal, 'abort');
+      expect(String(signal.reason)).to.include('its key has expired, or was changed');
+      expect(sent('steps').slice(1)).to.deep.equal(Array(3).fill([{ key: 'k', ifRevision: 4, renew: true }]));
+    });
+
+    it('is lost when no renewal is answered in time', async () => {
+      await start([[applied(4), 'silence']]);
+      const { signal } = await client.lock('k', { ttlMs: 1_000 });
+      await once(signal, 'abort');
+      expect(String(signal.reason)).to.include('it could not be renewed within 1000 ms');
+    });
+
+    it('stops waiting on its signal', async () => {
+      await start([[conflict, 'silence']]);
+      const waiting = client.lock('k', { ttlMs: 60_000, signal: AbortSignal.timeout(50) });
+      expect((await clientErrorOf(waiting)).code).to.equal('aborted');
+    });
+  });
+});
