@@ -13,7 +13,9 @@ import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js'
 import { systemCodeOf } from '../sync/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../sync/folder.js';
 import { ignoreRules } from '../sync/ignoreRules.js';
+import { MapCache } from '../sync/mapCache.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
+import { problemOfPrefix } from '../sync/prefix.js';
 import { TRANSFERS_AT_ONCE } from '../sync/round.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
@@ -38,6 +40,7 @@ interface SyncFlags {
   readonly dryRun?: boolean;
   readonly json?: boolean;
   readonly limit?: number;
+  readonly prefix?: string;
   readonly trashDays: number;
   readonly tree?: boolean;
   readonly verbose?: boolean;
@@ -49,6 +52,13 @@ interface SyncArguments {
   readonly server: string;
   readonly blockSize: number;
   readonly flags: SyncFlags;
+}
+
+/** A running command, and what its syncs share. */
+interface SyncJob extends SyncArguments {
+  readonly cache: MapCache;
+  /** The store of the last sync, if the next one may reuse it. */
+  kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
 }
 
 export function syncCommand(program: Command): void {
@@ -72,6 +82,7 @@ export function syncCommand(program: Command): void {
     .option('--limit <rate>', 'limit the transfer rate, such as 2MB/s', parseRate)
     .option('--trash-days <days>', 'keep replaced and deleted files for this many days', parseDays, 30)
     .option('--tree', 'sync subfolders, too: their files get names with / in the store')
+    .option('--prefix <subfolder>', 'sync only this subfolder of the store, such as photos/', parsePrefix)
     .option('--json', 'print the report as lines of JSON')
     .option('-v, --verbose', 'print a line for every file')
     .addOption(
@@ -93,9 +104,11 @@ async function run(path: string, args: SyncArguments): Promise<void> {
     // Read the file here only to print its warnings. Each sync of a watch reads it again.
     if (existsSync(args.server)) readCluster(args.server);
     const release = flags.dryRun === true ? undefined : await lockFolder(folder, () => stopper.lose());
+    const job: SyncJob = { ...args, cache: new MapCache(new NodeFileSystem(folder), flags.prefix ?? '') };
     try {
-      process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, args, stopper);
+      process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, job, stopper);
     } finally {
+      job.kept?.store.close();
       await release?.();
     }
   } catch (error) {
@@ -111,19 +124,19 @@ function reportFor({ json, verbose, dryRun }: SyncFlags): SyncReport {
 }
 
 /** One sync and its report; returns the exit code. */
-async function syncAndReport(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
+async function syncAndReport(folder: string, job: SyncJob, stopper: Stopper): Promise<number> {
   const { report } = stopper;
-  const result = await syncOnce(folder, args, stopper);
+  const result = await syncOnce(folder, job, stopper);
   for (const check of result.failedChecks) report.safetyCheck(check);
-  const exitCode = exitCodeOf(result, args.flags);
+  const exitCode = exitCodeOf(result, job.flags);
   if (result.failedChecks.length === 0) report.result(result, exitCode);
   return exitCode;
 }
 
 /** One sync of a watched folder. An error that ends it, such as an unreadable ignore file, does not end the watch. */
-async function syncOrReportError(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
+async function syncOrReportError(folder: string, job: SyncJob, stopper: Stopper): Promise<number> {
   try {
-    return await syncAndReport(folder, args, stopper);
+    return await syncAndReport(folder, job, stopper);
   } catch (error) {
     const isOfFile =
       error instanceof FolderError || error instanceof ConfigError || error instanceof CommandError;
@@ -147,16 +160,16 @@ const watchClock = {
 };
 
 /** Syncs after each change on either side, until the user stops it or a safety check fails. Returns the exit code. */
-async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper): Promise<number> {
-  const { server, flags } = args;
-  const firstCode = await syncAndReport(folder, args, stopper);
+async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promise<number> {
+  const { server, flags } = job;
+  const firstCode = await syncAndReport(folder, job, stopper);
   if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const servers = await serversFor(server, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
   );
   const ended = new AbortController();
-  const storeWatch = watchStore(servers, () => schedule.changedThere(), ended.signal);
+  const storeWatch = watchStore(servers, () => schedule.changedThere(), ended.signal, job.cache);
   const close = watchFolder(
     folder,
     flags.tree === true,
@@ -173,7 +186,7 @@ async function keepInSync(folder: string, args: SyncArguments, stopper: Stopper)
       );
       if (!isTime) break;
       stopper.report = quietWhenEqual(reportFor(flags));
-      exitCode = await syncOrReportError(folder, args, stopper);
+      exitCode = await syncOrReportError(folder, job, stopper);
       cancelRetry();
       if (exitCode === EXIT.failure) cancelRetry = watchClock.after(RETRY_MS, () => schedule.changedThere());
     }
@@ -195,11 +208,8 @@ function quietWhenEqual(report: SyncReport): SyncReport {
   };
 }
 
-async function syncOnce(
-  folder: string,
-  { server, blockSize, flags }: SyncArguments,
-  stopper: Stopper,
-): Promise<SyncResult> {
+async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise<SyncResult> {
+  const { server, blockSize, flags, cache } = job;
   const files = new NodeFileSystem(folder);
   const onWaiting = (reason: string | undefined): void => stopper.waiting(reason);
   const servers = await serversFor(server, files, stopper.signal, onWaiting);
@@ -209,11 +219,19 @@ async function syncOnce(
     (ms, signal) => sleep(ms, undefined, { signal }),
   );
   const newId = (): string => randomUUID();
-  const store = new ClusterStore({ servers, signal: stopper.signal, limiter, onWaiting, newId });
+  const addresses = addressesOf(servers).join();
+  if (job.kept?.addresses !== addresses) job.kept?.store.close();
+  const store =
+    job.kept?.addresses === addresses
+      ? job.kept.store
+      : new ClusterStore({ servers, signal: stopper.signal, limiter, cache, onWaiting, newId });
+  let isReusable = false;
   try {
-    return await syncFolder({
+    const result = await syncFolder({
       files,
       store,
+      cache,
+      prefix: flags.prefix,
       profile: flags.tree === true ? 'tree' : 'classic',
       blockSize,
       host: hostname(),
@@ -230,8 +248,12 @@ async function syncOnce(
       emit: (event) => (event.kind === 'note' ? stopper.noteOnce(event.text) : stopper.report.event(event)),
       isStopping: () => stopper.isStopping,
     });
+    // A new store asks the servers what they support. That costs more than one change, and reveals a higher level.
+    isReusable = store.hasFeed;
+    return result;
   } finally {
-    store.close();
+    job.kept = isReusable ? { store, addresses } : undefined;
+    if (!isReusable) store.close();
   }
 }
 
@@ -361,6 +383,12 @@ function parseBlockSize(text: string): number {
   if (!/^\d{1,9}$/.test(text) || size < 1 || size > BLOCK_SIZE_MAX)
     throw new InvalidArgumentError(`Write a whole number of bytes from 1 to ${BLOCK_SIZE_MAX}.`);
   return size;
+}
+
+function parsePrefix(text: string): string {
+  const problem = problemOfPrefix(text);
+  if (problem === undefined) return text;
+  throw new InvalidArgumentError(`Write a subfolder of the store, such as photos/ (${problem}).`);
 }
 
 function parseDays(text: string): number {

@@ -1,11 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Batches } from '../util/concurrency.js';
+import { codeOf } from '../util/errors.js';
+import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import {
   ClientError,
   type ForgottenNames,
+  isUnsupported,
   KeyValueClient,
+  MetadataClient,
   type NamedUpdate,
   type ServerInfo,
   SurfStoreClient,
@@ -21,6 +25,7 @@ import {
   HttpBlocks,
   type Limiter,
 } from './blockTransport.js';
+import type { MapCache } from './mapCache.js';
 import { isSame } from './plan.js';
 import {
   type FileUpdate,
@@ -38,6 +43,8 @@ interface ClusterStoreOptions {
   /** Aborted when the deadline passes or the user stops waiting. */
   readonly signal: AbortSignal;
   readonly limiter: Limiter;
+  /** Used while the cluster has a change feed. The map may then lack the files outside the cache's prefix. */
+  readonly cache: MapCache;
   /** Called with the reason when a call takes a long time, and with undefined when the wait is over. */
   readonly onWaiting: (reason: string | undefined) => void;
   readonly newId: () => string;
@@ -68,8 +75,13 @@ type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
 
 /** The `Store` of a real cluster. Calls are retried through elections and quorum loss until the signal is aborted. */
 export class ClusterStore implements Store {
+  /** Whether the cluster is known to have a change feed. */
+  hasFeed = false;
   private readonly client: SurfStoreClient;
   private readonly keys: KeyValueClient;
+  private readonly metadata: MetadataClient;
+  /** The purge counter after the last listing, which is also a counter from before the next one. */
+  private lastForgotten: ForgottenNames | undefined;
   private blocks: BlockTransport | undefined;
   /** Whether the servers run this implementation, which deduplicates requests by their ids. */
   private hasRequestIds: boolean | undefined;
@@ -89,23 +101,64 @@ export class ClusterStore implements Store {
     const { servers } = options;
     this.client = new SurfStoreClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
     this.keys = new KeyValueClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
+    this.metadata = new MetadataClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
   }
 
   close(): void {
     this.client.close();
     this.keys.close();
+    this.metadata.close();
     this.blocks?.close();
   }
 
   async readMap(): Promise<RemoteMap> {
-    const { signal } = this.options;
-    for (let before = await this.forgotten(); ;) {
-      const listing = await this.reportingWaits(() => this.client.getFileInfoMap({ signal }));
-      const forgotten = await this.forgotten();
+    for (let before = this.lastForgotten ?? (await this.forgotten()); ;) {
+      const map = await this.list();
+      const forgotten = (this.lastForgotten = await this.forgotten());
       // If the cluster purged tombstones during the listing, it is unknown whether the listing still has those names.
-      if (forgotten?.names === before?.names) return { ...remoteMapOf(listing), forgotten };
+      if (forgotten?.names === before?.names) return { ...map, forgotten };
       before = forgotten;
     }
+  }
+
+  /**
+   * Asking for the change feed raises the feature level of an in-memory cluster, which a test of the assignment does not
+   * expect of a client. So below that level the feed is asked for only with a prefix, or if the map is too large.
+   */
+  private async list(): Promise<RemoteMap> {
+    const isOurs = await this.supportsRequestIds();
+    const prefersFeed = isOurs && (this.hasFeed || this.options.cache.prefix !== '');
+    let map = prefersFeed ? await this.readFeed() : undefined;
+    if (map !== undefined) return map;
+    try {
+      return await this.readWhole();
+    } catch (error) {
+      if (!isOurs || !isTooLarge(error)) throw error;
+      map = prefersFeed ? undefined : await this.readFeed();
+      if (map !== undefined) return map;
+      const advice = `or upgrade the cluster to feature level ${REVISIONS_LEVEL}, which lists files in pages`;
+      throw new ClientError('refused', `${error.message}; ${advice}`, 'notDone', error);
+    }
+  }
+
+  private async readWhole(): Promise<RemoteMap> {
+    const { signal } = this.options;
+    return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap({ signal })));
+  }
+
+  /** Undefined if the cluster has no change feed. */
+  private async readFeed(): Promise<RemoteMap | undefined> {
+    const { cache, signal } = this.options;
+    const query = { of: 'files', prefix: cache.prefix } as const;
+    const map = await cache
+      .read({
+        page: (cursor) =>
+          this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, { signal })),
+        whole: () => this.readWhole().catch(undefinedIf(isTooLarge)),
+      })
+      .catch(undefinedIf(isUnsupported));
+    this.hasFeed = map !== undefined;
+    return map;
   }
 
   /** The cluster's tombstone purge counter. Undefined for other implementations and for releases that never purge. */
@@ -199,7 +252,10 @@ export class ClusterStore implements Store {
 
   private async supportsRequestIds(): Promise<boolean> {
     this.hasRequestIds ??= await this.reportingWaits(() =>
-      this.firstAnswer((id, limits) => this.client.status(id, limits)),
+      this.firstAnswer(async (id, limits) => {
+        const { clusterLevel = 0 } = await this.client.status(id, limits);
+        this.hasFeed = clusterLevel >= REVISIONS_LEVEL;
+      }),
     );
     return this.hasRequestIds;
   }
@@ -293,6 +349,21 @@ export class ClusterStore implements Store {
     const deadlineMs = this.transfers > 0 ? STATUS_MAX_MS : this.statusMs;
     return (await askWhyWaiting(this.client, this.options.servers, deadlineMs)) ?? this.blocks?.trouble;
   }
+}
+
+/** Whether an answer exceeded the client's limit. */
+function isTooLarge(error: unknown): error is ClientError {
+  return (
+    error instanceof ClientError && error.cause instanceof Error && codeOf(error.cause.cause) === 'EMSGSIZE'
+  );
+}
+
+/** A rejection handler that rethrows all other errors. */
+function undefinedIf(isExpected: (error: unknown) => boolean): (error: unknown) => undefined {
+  return (error) => {
+    if (!isExpected(error)) throw error;
+    return undefined;
+  };
 }
 
 function doubled(statusMs: number): number {

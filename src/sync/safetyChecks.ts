@@ -26,6 +26,8 @@ interface Circumstances {
   readonly baseProblem?: string | undefined;
   /** The folder is not the one that was here last time. */
   readonly isOtherFolder?: boolean;
+  /** The prefix of the last sync and this one's; undefined stands for the whole store. */
+  readonly prefixes?: { readonly last: string | undefined; readonly now: string | undefined };
   /** The folder has files that are in no tree, because their names are refused or they are being changed. */
   readonly hasOtherFiles?: boolean;
   /** The cluster of the last sync and this one's, when both are known. */
@@ -40,7 +42,7 @@ const DELETIONS_FREE = 10;
  * replaced. Overriding any of them makes the client discard its base; see {@link usableBase}.
  */
 export function checksBeforePlan(trees: Trees, circumstances: Circumstances): SafetyCheck[] {
-  const { baseProblem, isOtherFolder, hasOtherFiles, clusters } = circumstances;
+  const { baseProblem, isOtherFolder, hasOtherFiles, clusters, prefixes } = circumstances;
   const failedChecks: SafetyCheck[] = [];
   const add = (kind: SafetyCheckKind, reason: string): void => void failedChecks.push({ kind, reason });
   if (baseProblem !== undefined)
@@ -52,6 +54,13 @@ export function checksBeforePlan(trees: Trees, circumstances: Circumstances): Sa
     );
   if (clusters !== undefined && clusters.last !== clusters.now)
     add('other-cluster', 'this is another cluster than the one of the last sync, or it has lost everything');
+  if (prefixes !== undefined && prefixes.last !== prefixes.now) {
+    const how = (prefix?: string): string =>
+      prefix === undefined ? 'without --prefix' : `with --prefix ${JSON.stringify(prefix)}`;
+    add('other-folder', `the folder was last synced ${how(prefixes.last)}, and now ${how(prefixes.now)}`);
+    // The base describes other files, so comparing it with either side would only mislead.
+    return failedChecks;
+  }
   const known = liveFiles(trees.base);
   if (known.length > 0 && trees.local.size === 0 && hasOtherFiles !== true)
     add('empty-folder', `the folder is empty, and had ${counted(known.length, 'file')} at the last sync`);

@@ -46,6 +46,8 @@ interface Header {
   /** The folder's own id. */
   readonly id: string;
   readonly profile: Profile;
+  /** The subfolder of the store that the base describes; undefined for the whole store. */
+  readonly prefix?: string | undefined;
   readonly cluster: string | undefined;
   /** Addresses of all servers, so that any one of them is enough next time. */
   readonly servers: readonly string[];
@@ -67,7 +69,11 @@ interface Origin {
 const BASE_FILE = `${OWN_FOLDER}/base`;
 const MARKER_FILE = `${OWN_FOLDER}/id`;
 const GIT_IGNORE_FILE = `${OWN_FOLDER}/.gitignore`;
-const FORMAT = 1;
+
+/** Releases without `--prefix` refuse format 2. They would compare such a base with the wrong files. */
+function formatOf({ prefix }: Header): number {
+  return prefix === undefined ? 1 : 2;
+}
 
 interface Line {
   readonly format?: number;
@@ -296,7 +302,7 @@ export class SyncState {
   }
 
   private async rewrite(): Promise<void> {
-    const lines: Line[] = [{ format: FORMAT, header: this.current }];
+    const lines: Line[] = [{ format: formatOf(this.current), header: this.current }];
     for (const [name, entry] of this.base) lines.push({ name, entry });
     for (const [name, attributes] of this.attributes) lines.push({ name, attributes });
     for (const [name, intent] of this.intents) lines.push({ name, intent });
@@ -344,7 +350,7 @@ export class SyncState {
       const parsed = parsedLine(line);
       if (parsed === undefined) return `line ${index + 1} of ${BASE_FILE} is damaged`;
       if (index === 0) {
-        if (parsed.format !== FORMAT || parsed.header === undefined)
+        if (parsed.header === undefined || parsed.format !== formatOf(parsed.header))
           return `${BASE_FILE} has no header of this version of the client`;
         this.current = parsed.header;
       } else this.take(parsed);

@@ -3,7 +3,7 @@ import { keyFrom } from '../protocol/blocks.js';
 import type { Content, RemoteFile } from './plan.js';
 
 /** A hash list that means nothing to this client: some other program wrote it. */
-interface ForeignFile {
+export interface ForeignFile {
   readonly version: number;
   readonly reason: string;
 }
@@ -46,7 +46,7 @@ export type UpdateResult = 'applied' | 'refused' | 'epochMoved' | { readonly rea
  * rejects only when another attempt cannot help or the deadline has passed.
  */
 export interface Store {
-  /** Linearizable. */
+  /** Linearizable. The result is valid until the next call. */
   readMap(): Promise<RemoteMap>;
   update(update: FileUpdate): Promise<UpdateResult>;
   storedBlocks(hashes: readonly string[]): Promise<StoredBlocks>;
@@ -93,12 +93,19 @@ export function contentIn(hashList: unknown): Content | null | { readonly reason
 export function remoteMapOf(
   listing: Iterable<readonly [name: string, file: { readonly version: number; readonly hashList: unknown }]>,
 ): RemoteMap {
-  const files = new Map<string, RemoteFile>();
-  const foreign = new Map<string, ForeignFile>();
-  for (const [name, { version, hashList }] of listing) {
-    const content = contentIn(hashList);
-    if (content !== null && 'reason' in content) foreign.set(name, { version, reason: content.reason });
-    else files.set(name, { version, content });
-  }
-  return { files, foreign };
+  const map = { files: new Map<string, RemoteFile>(), foreign: new Map<string, ForeignFile>() };
+  for (const [name, { version, hashList }] of listing) addFile(map, name, version, hashList);
+  return map;
+}
+
+/** Interprets a hash list, and adds the file to a map that does not have its name. */
+export function addFile(
+  { files, foreign }: { readonly files: Map<string, RemoteFile>; readonly foreign: Map<string, ForeignFile> },
+  name: string,
+  version: number,
+  hashList: unknown,
+): void {
+  const content = contentIn(hashList);
+  if (content !== null && 'reason' in content) foreign.set(name, { version, reason: content.reason });
+  else files.set(name, { version, content });
 }

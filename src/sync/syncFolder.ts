@@ -16,6 +16,7 @@ import { followIgnoreRules } from './ignoredPaths.js';
 import type { IgnoreRules } from './ignoreRules.js';
 import { IncomingRules } from './incomingRules.js';
 import { IndexFile } from './indexFile.js';
+import { CACHE_FILE, type MapCache } from './mapCache.js';
 import {
   checkNames,
   treesOf,
@@ -35,6 +36,7 @@ import {
   type SyncOperation,
   type Trees,
 } from './plan.js';
+import { storeUnder } from './prefix.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
 import { Spellings } from './spellings.js';
 import { SyncState } from './state.js';
@@ -45,6 +47,10 @@ import { Trash } from './trash.js';
 export interface SyncOptions extends IgnoreRules {
   readonly files: FileSystem;
   readonly store: Store;
+  /** The folder stands for the names that begin with this, which ends with a slash. @default the whole store */
+  readonly prefix?: string | undefined;
+  /** The cache through which `store` reads the map. It is saved when the base is. */
+  readonly cache?: MapCache | undefined;
   readonly profile: Profile;
   readonly blockSize: number;
   /** The name of this machine, for conflict copies. */
@@ -94,7 +100,8 @@ const ROUNDS_MAX = 10;
  * @throws when the store fails, the folder cannot be listed, or the base cannot be read or created
  */
 export async function syncFolder(options: SyncOptions): Promise<SyncResult> {
-  const sync = new Sync(options);
+  const { prefix, store } = options;
+  const sync = new Sync(prefix === undefined ? options : { ...options, store: storeUnder(prefix, store) });
   try {
     return await sync.run();
   } finally {
@@ -192,17 +199,22 @@ class Sync {
 
   /** Keeps all that was recorded, however the sync ended. On a full disk, the appended lines have to suffice. */
   async end(): Promise<void> {
-    if (!this.options.isDryRun && this.state !== undefined) await unlessRefused(this.state.save());
+    if (this.options.isDryRun || this.state === undefined) return;
+    await unlessRefused(this.state.save());
+    await this.options.cache?.save();
   }
 
   /** Loads the base and completes the pending updates of an earlier sync. @returns the failed safety checks, if any */
   private async begin(): Promise<Session | SafetyCheck[]> {
-    const { files, store, profile, registry, allowed, isDryRun, servers, newId, nowMs } = this.options;
-    const fresh = { id: newId(), profile, cluster: undefined, servers: [] };
+    const { files, store, profile, prefix, registry, allowed, isDryRun, servers, newId, nowMs } =
+      this.options;
+    const fresh = { id: newId(), profile, prefix, cluster: undefined, servers: [] };
     const { state, marker, problem } = await SyncState.load(files, fresh);
     const last = await registry?.lookUp();
     const cluster = await store.clusterId(false);
-    const view = marker === undefined ? await this.firstLook(state) : await this.look(state);
+    // A client of the course knows no prefix, so its index describes other files.
+    const view =
+      marker === undefined && prefix === undefined ? await this.firstLook(state) : await this.look(state);
     this.index.know(view.map.files.keys());
     const { header } = state;
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
@@ -211,6 +223,7 @@ class Sync {
     const failedChecks = checksBeforePlan(trees, {
       baseProblem: problem,
       isOtherFolder: last !== undefined && last !== marker,
+      prefixes: { last: header.prefix, now: prefix },
       hasOtherFiles:
         view.scan.skipped.some(({ reason }) => reason === BUSY) ||
         [...view.scan.files.keys()].some((name) => problemOfName(name, profile) === undefined),
@@ -238,10 +251,11 @@ class Sync {
       [...trees.remote].flatMap(([name, { content }]) => (isMissing(name, content) ? [name] : [])),
     );
     const named = cluster ?? (await store.clusterId(true));
-    state.setHeader({ cluster: named, servers });
+    state.setHeader({ cluster: named, servers, prefix });
     await state.settleIn().catch(async (error: unknown) => {
       if (!['ENOSPC', 'EDQUOT'].includes(systemCodeOf(error))) throw error;
-      // Partial downloads may be what fills the disk.
+      // Partial downloads, or the cache, may be what fills the disk.
+      await unlessRefused(files.remove(CACHE_FILE));
       await this.temporaries.clearPartials();
       await state.settleIn();
     });
@@ -423,14 +437,15 @@ class Sync {
 
   /** Prunes the trash, saves the base, and updates the course's index file. */
   private async finish({ state, trash }: Session): Promise<LeftFile[]> {
-    const { profile, trashDays, isDryRun } = this.options;
+    const { profile, prefix, trashDays, isDryRun } = this.options;
     const left = isDryRun ? [] : await trash.prune(trashDays);
     try {
       if (!isDryRun) await state.save();
     } catch (error) {
       left.push({ name: OWN_FOLDER, reason: reasonOf('the record of this sync cannot be finished', error) });
     }
-    return [...left, ...(await this.index.update(state.base, profile === 'classic' && !isDryRun))];
+    const hasIndex = profile === 'classic' && prefix === undefined;
+    return [...left, ...(await this.index.update(state.base, hasIndex && !isDryRun))];
   }
 
   private failures(left: readonly LeftFile[]): LeftFile[] {

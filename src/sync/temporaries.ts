@@ -8,6 +8,7 @@ import {
   unlessRefused,
   writeFile,
   type FileSystem,
+  type FreeSpace,
   type NewAttributes,
   type NewFile,
 } from './fileSystem.js';
@@ -100,8 +101,7 @@ export class Temporaries {
     const needs = async (bytes: number): Promise<void> => {
       const space = await files.space(path);
       if (space === undefined) return;
-      const reserve = Math.min(space.totalBytes * RESERVE_SHARE, RESERVE_BYTES_MAX);
-      if (this.promisedBytes + bytes > space.freeBytes - reserve)
+      if (this.promisedBytes + bytes > space.freeBytes - reserveOf(space))
         throw systemError('ENOSPC', `no room for ${bytes} bytes`);
       promised += bytes;
       this.promisedBytes += bytes;
@@ -221,4 +221,9 @@ function partialName(target: string): string {
 
 function pathIn(folder: string, name: string): string {
   return folder === '' ? name : `${folder}/${name}`;
+}
+
+/** The disk space that the client leaves free. */
+export function reserveOf({ totalBytes }: FreeSpace): number {
+  return Math.min(totalBytes * RESERVE_SHARE, RESERVE_BYTES_MAX);
 }

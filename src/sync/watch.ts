@@ -3,10 +3,11 @@ import { basename, relative, resolve, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
-import type { ServerInfo } from '../client/index.js';
+import { MetadataClient, type ServerInfo } from '../client/index.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { messageOf } from '../util/errors.js';
+import type { MapCache } from './mapCache.js';
 import { INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
 
 /** When a watched folder is synced again; times in milliseconds. */
@@ -183,17 +184,32 @@ const QUESTION_MS = 40_000;
 /** The pause between two polls that are answered immediately. */
 const PAUSE_MS = 1_000;
 
-/** Calls back after each change in the store, until the signal is aborted. Any server reports changes. */
+/** How long a server holds a long poll of the change feed. */
+const FEED_WAIT_MS = 30_000;
+
+/**
+ * Calls back after each change in the store, until the signal is aborted. Any server reports changes. The watch follows
+ * the change feed from where a sync has last read it, and polls `/changes` while no sync has left a usable cursor.
+ */
 export async function watchStore(
   servers: readonly ServerInfo[],
   onChanged: () => void,
   signal: AbortSignal,
+  cache?: Pick<MapCache, 'prefix' | 'lastRead'>,
 ): Promise<void> {
   const isOver = (): boolean => signal.aborted;
   const client = new HttpClient({ credentials: credentialsOf() });
   signal.addEventListener('abort', () => client.close(), { once: true });
   let since = 0;
+  let followed: string | undefined;
   for (let at = 0; !isOver();) {
+    if (cache?.lastRead !== undefined && cache.lastRead !== followed) {
+      followed = cache.lastRead;
+      await followFeed(servers, { prefix: cache.prefix, cursor: followed }, onChanged, signal);
+      // A refusal may hide changes, and only a sync can get a new cursor.
+      if (isOver()) return;
+      onChanged();
+    }
     const server = servers[at % servers.length];
     if (server === undefined) return;
     const news = await askForChanges(client, server, since);
@@ -208,6 +224,31 @@ export async function watchStore(
     at += 1;
     await sleep(news === 'silent' ? PAUSE_MS : POLL_MS, undefined, { signal }).catch(() => undefined);
     if (news === 'unknown') onChanged();
+  }
+}
+
+/** Calls back after each page with changes. Returns when the signal is aborted, or the servers refuse the call. */
+async function followFeed(
+  servers: readonly ServerInfo[],
+  { prefix, cursor }: { readonly prefix: string; readonly cursor: string },
+  onChanged: () => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const client = new MetadataClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
+  // The sync may have read changes after it had made its last plan.
+  onChanged();
+  try {
+    for (;;) {
+      const page = await client.getChanges({ of: 'files', prefix, cursor, waitMs: FEED_WAIT_MS }, { signal });
+      ({ cursor } = page);
+      if (page.records.length === 0) continue;
+      onChanged();
+      if (!page.more) await sleep(PAUSE_MS, undefined, { signal });
+    }
+  } catch {
+    // The next sync meets the same error, and reports it.
+  } finally {
+    client.close();
   }
 }
 

@@ -5,6 +5,7 @@ import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { ClusterStore } from '../../src/sync/clusterStore.js';
 import { hashOf } from '../../src/sync/fileSystem.js';
 import { Limiter } from '../../src/sync/blockTransport.js';
+import { MapCache } from '../../src/sync/mapCache.js';
 import type { UpdateResult } from '../../src/sync/store.js';
 import {
   handleXmlRpc,
@@ -14,6 +15,7 @@ import {
   type XmlRpcValue,
 } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
 
 /** A server of the course: one file map, its blocks, and none of the calls that only ours have. */
@@ -58,6 +60,7 @@ function optionsFor(port: number): ConstructorParameters<typeof ClusterStore>[0]
       () => 0,
       () => Promise.resolve(),
     ),
+    cache: new MapCache(new MemoryFileSystem(() => 0), ''),
     onWaiting: () => undefined,
     newId: () => 'an id',
   };

@@ -19,6 +19,7 @@ export const syncFaultKinds = [
   'hiddenEdits',
   'ignoreRules',
   'interruptedDownloads',
+  'lostCaches',
 ] as const;
 
 export type SyncFault = (typeof syncFaultKinds)[number];

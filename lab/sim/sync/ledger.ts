@@ -7,6 +7,9 @@ import { hashOf } from '../../../src/sync/fileSystem.js';
 import { foldedName, type Content } from '../../../src/sync/plan.js';
 import { contentIn, hashListOf } from '../../../src/sync/store.js';
 
+/** The hash list of the files that another program writes outside the folders' prefix. */
+export const OUTSIDE = 'outside';
+
 /** The parts of the world that the rules are about, and that the ledger has to inspect itself. */
 interface WorldView {
   /** Everything that is committed, in order. */
@@ -14,6 +17,8 @@ interface WorldView {
   /** Whether the disk of some server has the block. */
   readonly isStored: (hash: string) => boolean;
   readonly blockSizes: readonly number[];
+  /** The prefix of all folders. The ledger uses names without it. */
+  readonly prefix: string;
 }
 
 /** Counts for the summary. */
@@ -70,7 +75,12 @@ export class Ledger {
 
   /** The map after the last entry that is known to be committed. */
   get files(): ReturnType<ServiceState['files']['list']> {
-    return this.frontier.files.list();
+    const { prefix } = this.watched;
+    return this.frontier.files
+      .list()
+      .flatMap(([name, file]) =>
+        name.startsWith(prefix) ? [[name.slice(prefix.length), file] as const] : [],
+      );
   }
 
   /** Looks at what was committed since the last look. */
@@ -191,11 +201,13 @@ export class Ledger {
 
   private take(entry: Entry): void {
     const command = entry.kind === 'command' ? decodeCommand(entry.command) : undefined;
-    if (command?.type !== 'updateFile') {
+    if (command?.type !== 'updateFile' || command.hashList === OUTSIDE) {
       this.frontier.apply(entry);
       return;
     }
     const { name, version, hashList, request } = command;
+    const { prefix } = this.watched;
+    if (!name.startsWith(prefix)) this.fail('a client writes only under its prefix', name);
     const id = request?.clientId ?? '';
     const first = this.results.get(id);
     const before = this.frontier.files.versionOf(name);
@@ -210,7 +222,7 @@ export class Ledger {
     this.results.set(id, result);
     if (result !== 'applied') return;
     this.counts.updates += 1;
-    this.versions.set(`${version} ${name}`, JSON.stringify(hashList));
+    this.versions.set(`${version} ${name.slice(prefix.length)}`, JSON.stringify(hashList));
     const content = contentIn(hashList);
     if (content === null || 'reason' in content) return;
     for (const hash of hashListOf(content))

@@ -2,6 +2,7 @@ import type { Prng } from '../prng.js';
 import type { Trace } from '../trace.js';
 import { systemCodeOf } from '../../../src/sync/fileSystem.js';
 import { INDEX_FILE, isAttributesEntry, type LeftFile, type Profile } from '../../../src/sync/names.js';
+import { CACHE_FILE, MapCache } from '../../../src/sync/mapCache.js';
 import type { SyncOperation } from '../../../src/sync/plan.js';
 import { syncFolder, type SyncResult } from '../../../src/sync/syncFolder.js';
 import { Drive } from './drive.js';
@@ -39,12 +40,16 @@ export interface ClientCounts {
   ignoredDeletions: number;
   /** Syncs whose deadline has passed during a download. */
   deadlines: number;
+  /** Syncs that have read the map through the change feed. */
+  cachedSyncs: number;
+  lostCaches: number;
 }
 
 interface ClientWorld extends StoreWorld {
   readonly trace: Trace;
   readonly names: UserNames;
   readonly profile: Profile;
+  readonly prefix: string;
   readonly attributes: AttributeLedger;
   readonly counts: ClientCounts;
 }
@@ -60,6 +65,9 @@ export class SimClient {
   private readonly lost = new Set<string>();
   private clientProcess: ClientProcess | undefined;
   private starts = 0;
+  /** The cache of the map in a watch, and an earlier text of its file. */
+  private cache: MapCache | undefined;
+  private staleCache = '';
   private isChaos = true;
   /** When the last sync began. */
   private beganMs = 0;
@@ -155,9 +163,28 @@ export class SimClient {
       if (!this.isChaos) return;
       if (this.world.names.faultKinds.includes('brokenCopies') && this.random.chance(0.1)) this.breakCopy();
       if (this.world.names.faultKinds.includes('ignoreRules')) this.changeRules();
+      if (this.world.names.faultKinds.includes('lostCaches')) this.damageCache();
       this.onEnd = () => this.thenSync();
       this.begin(this.random.chance(this.plan.dryRuns));
     });
+  }
+
+  private damageCache(): void {
+    const { random, folder } = this;
+    if (!folder.has(CACHE_FILE) || random.chance(0.5)) return;
+    const text = folder.textOf(CACHE_FILE);
+    const at = random.between(0, text.length);
+    const [what, damaged] = random.pick([
+      ['lost', undefined],
+      ['torn', text.slice(0, at)],
+      ['corrupt', text.replace(/",(\d+),\[/, '",1$1,[')],
+      ['stale', this.staleCache],
+    ] as const);
+    this.staleCache = text;
+    if (damaged === undefined) folder.delete(CACHE_FILE);
+    else folder.write(CACHE_FILE, damaged);
+    this.world.counts.lostCaches += 1;
+    this.note('mishap', `the cache is ${what}`);
   }
 
   private changeRules(): void {
@@ -228,11 +255,17 @@ export class SimClient {
     let hasPlan = false;
     this.note('begin', isDryRun ? 'dry run' : name);
     folder.onStep = (step) => clientProcess.step(step);
-    const store = new SimStore(clientProcess, world, random.fork(1_000_000 + this.starts));
+    const ofStore = random.fork(1_000_000 + this.starts);
+    // A watch keeps its cache in memory from one sync to the next.
+    const cache = (ofStore.chance(0.5) ? this.cache : undefined) ?? new MapCache(folder, world.prefix);
+    this.cache = undefined;
+    const store = new SimStore(clientProcess, world, ofStore, cache);
     if (isInterrupted && killedInDownload === undefined) giveUpAfter(store, random.between(1, 6));
     syncFolder({
       files: folder,
       store,
+      cache,
+      prefix: world.prefix === '' ? undefined : world.prefix,
       profile: world.profile,
       blockSize: plan.blockSize,
       host: plan.host,
@@ -251,7 +284,7 @@ export class SimClient {
       },
       isStopping: () => false,
     }).then(
-      (result) => this.ended(clientProcess, isDryRun, result),
+      (result) => this.ended(clientProcess, isDryRun, result, cache),
       (error: unknown) => this.failed(clientProcess, error, hasPlan),
     );
   }
@@ -280,10 +313,12 @@ export class SimClient {
       ledger.checkConflict(this.id, name, operation.content);
   }
 
-  private ended(clientProcess: ClientProcess, isDryRun: boolean, result: SyncResult): void {
+  private ended(clientProcess: ClientProcess, isDryRun: boolean, result: SyncResult, cache: MapCache): void {
     if (this.clientProcess !== clientProcess) return;
     const { counts, ledger } = this.world;
     this.clientProcess = undefined;
+    this.cache = cache;
+    if (cache.lastRead !== undefined) counts.cachedSyncs += 1;
     counts.steps += clientProcess.steps;
     if (isDryRun) counts.dryRuns += 1;
     else {

@@ -1,5 +1,13 @@
+import { isDeepStrictEqual } from 'node:util';
+import { ClientError, type ChangePage, type RecordOf } from '../../../src/client/index.js';
 import { SINGLE } from '../../../src/protocol/command.js';
-import { encodeAppend, encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
+import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
+import type { MapCache } from '../../../src/sync/mapCache.js';
+import {
+  encodeAppend,
+  encodeCommand,
+  encodeUpdateFile,
+} from '../../../src/server/stateMachine/commandText.js';
 import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import type { Prng } from '../prng.js';
 import type { VirtualTime } from '../simHost.js';
@@ -45,16 +53,53 @@ export class SimStore implements Store {
     private readonly clientProcess: ClientProcess,
     private readonly world: StoreWorld,
     private readonly random: Prng,
+    private readonly cache: MapCache,
   ) {
     this.leader = random.between(0, world.servers - 1);
     this.blockServer = random.between(0, world.servers - 1);
   }
 
   async readMap(): Promise<RemoteMap> {
-    const list = await this.onLeader('readMap', ({ node, state }) =>
-      then(node.read(), () => state.files.list()),
+    const { cache, world } = this;
+    const now = await this.onLeader('readMap', ({ node, state }) =>
+      then(node.read(), () => (state.revisions.isEnabled ? undefined : state.files.list())),
     );
-    return remoteMapOf(list);
+    if (now !== undefined) return remoteMapOf(now);
+    let truth: RemoteMap | undefined;
+    const map = await cache.read({
+      page: async (cursor) => {
+        const { page, list } = await this.readPage(cursor);
+        truth = remoteMapOf(list.filter(([name]) => name.startsWith(cache.prefix)));
+        return page;
+      },
+      whole: () => Promise.resolve(undefined),
+    });
+    if (!isDeepStrictEqual(map, truth))
+      world.ledger.fail(
+        'the cached map equals the store',
+        JSON.stringify([[...map.files], [...(truth?.files ?? [])]]),
+      );
+    return map;
+  }
+
+  /** A short page, and all files at the same moment. A server may refuse any cursor, as it does after a long absence. */
+  private async readPage(
+    cursor: string | undefined,
+  ): Promise<{ page: ChangePage<RecordOf<'files'>>; list: Ledger['files'] }> {
+    const { random, cache, clientProcess } = this;
+    if (cursor !== undefined && random.chance(0.02))
+      throw new ClientError('refused', 'cursorRefused: by chance', 'notDone');
+    const query = { of: 'files', prefix: cache.prefix, cursor, limit: random.pick([1, 3, 1_000]) } as const;
+    for (;;) {
+      const { page, list } = await this.onLeader(
+        `page ${cursor === undefined ? 'first' : 'next'}`,
+        ({ node, state }) =>
+          then(node.read(), () => ({ page: changePage(state, query), list: state.files.list() })),
+      );
+      if (page !== undefined) return { page: page as ChangePage<RecordOf<'files'>>, list };
+      const command = encodeCommand({ type: 'beginTimeline', id: clientProcess.newId() });
+      await this.onLeader('begin timeline', ({ node }) => node.propose(command));
+    }
   }
 
   async update({ name, version, content, request, epoch }: FileUpdate): Promise<UpdateResult> {

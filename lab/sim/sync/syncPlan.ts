@@ -34,6 +34,8 @@ export interface SyncPlan {
   readonly cluster: Plan;
   /** Whether the folders have subfolders, permissions and times that travel. */
   readonly profile: Profile;
+  /** The subfolder of the store that all folders sync; empty for the whole store. */
+  readonly prefix: string;
   readonly faultKinds: readonly SyncFault[];
   readonly wire: WireBehaviour;
   readonly blocks: BlocksBehaviour;
@@ -55,6 +57,7 @@ const PROFILE_FORK = 42;
 const SHARED_FORK = 43;
 const FAULTS_FORK = 44;
 const DRIVES_FORK = 45;
+const FEED_FORK = 46;
 
 /** Generates a cluster as the simulator does, with folders in place of its clients. */
 export function generateSyncPlan(
@@ -90,9 +93,13 @@ export function generateSyncPlan(
     dryRuns: 0.05,
     drive: generateDrive(drives, id, faultKinds, profile),
   });
+  const feed = new Prng(seed).fork(FEED_FORK);
+  // Clients read the whole map until the feature level has risen, and the change feed from then on.
+  const levels = feed.chance(0.8) ? { levels: { older: [], afterMs: feed.pick([0, 0, 3_000]) } } : {};
   return {
-    cluster: { ...cluster, sessionsMax: SESSIONS_PLENTY, clients: [] },
+    cluster: { ...cluster, ...levels, sessionsMax: SESSIONS_PLENTY, clients: [] },
     profile,
+    prefix: feed.pick(['', '', 'photos/']),
     faultKinds,
     wire: {
       lost: isBadWire ? 0.02 : 0,

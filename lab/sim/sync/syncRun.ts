@@ -1,4 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
+import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
 import { contentIn } from '../../../src/sync/store.js';
 import { Prng } from '../prng.js';
@@ -11,7 +12,7 @@ import { isAttributesEntry, type LeftFile } from '../../../src/sync/names.js';
 import { DAY_MS } from '../../../src/sync/trashClock.js';
 import { AttributeLedger } from './attributeLedger.js';
 import { Collector } from './collector.js';
-import { Ledger, type LedgerCounts } from './ledger.js';
+import { Ledger, OUTSIDE, type LedgerCounts } from './ledger.js';
 import { SimBlocks } from './simBlocks.js';
 import type { SimFolder } from './simFolder.js';
 import { SimClient, type ClientCounts } from './simClient.js';
@@ -42,6 +43,8 @@ const PASSES_MAX = 6;
 /** Between two of them, if clocks have jumped: long enough for a client to trust its clock. */
 const PASS_MS = 2 * 3_600_000;
 const COLLECTIONS_MAX = 5;
+/** The pause between two writes outside the prefix. */
+const OUTSIDE_MS = 500;
 
 /** Runs a plan: first with faults, then without, and finally everything is checked. */
 export async function runSyncPlan(
@@ -87,6 +90,8 @@ class SyncRun {
     brokenCopies: 0,
     ignoredDeletions: 0,
     deadlines: 0,
+    cachedSyncs: 0,
+    lostCaches: 0,
   };
   private isChaos = true;
   /** How often users had to rename files whose names collided. */
@@ -105,6 +110,7 @@ class SyncRun {
     this.blocks = new SimBlocks(this.cluster, time, random.fork(BLOCKS_FORK), plan.blocks);
     this.ledger = new Ledger({
       committed: () => this.cluster.safety.committedEntries,
+      prefix: plan.prefix,
       isStored: (hash) => this.blocks.isStored(hash),
       blockSizes: [...new Set(plan.folders.map(({ blockSize }) => blockSize))],
     });
@@ -118,6 +124,7 @@ class SyncRun {
       servers: servers.length,
       attributes: this.attributes,
       profile: plan.profile,
+      prefix: plan.prefix,
       names: namesFor(plan),
       counts: this.clientCounts,
     };
@@ -166,6 +173,7 @@ class SyncRun {
     for (const client of this.clients) client.start();
     for (const collector of this.collectors) collector.start();
     if (this.plan.lossMaxMs !== null) this.thenLose(this.plan.lossMaxMs);
+    if (this.plan.prefix !== '') this.thenWriteOutside(0);
     await this.advance(this.plan.cluster.chaosMs);
   }
 
@@ -352,6 +360,20 @@ class SyncRun {
       if (!this.isChaos) return;
       void this.blocks.loseCopy();
       this.thenLose(maxMs);
+    });
+  }
+
+  /** Another program writes names beside the prefix. A client that saw them would report their hash lists. */
+  private thenWriteOutside(count: number): void {
+    const { time, plan, cluster } = this;
+    time.after(OUTSIDE_MS, () => {
+      if (!this.isChaos) return;
+      const name = `${[plan.prefix.slice(0, -1), 'a/'][count % 2] ?? ''}${count}`;
+      const command = encodeUpdateFile(name, 1, OUTSIDE);
+      void this.wire.ask(new SimHost(time, 1), count % cluster.servers.length, ({ node }) =>
+        node.propose(command),
+      );
+      this.thenWriteOutside(count + 1);
     });
   }
 
