@@ -41,6 +41,23 @@ export class WriteInDoubtError extends ServiceError {
   }
 }
 
+/**
+ * The same error with the outcome `notDone`, for a preparatory write: only that write may still take effect, not the
+ * call that needed it.
+ */
+export function asNotDone(error: ServiceError, consequence: string): ServiceError {
+  const { kind, outcome, explanation, leader } = error;
+  const notDone = outcome === 'notDone' ? kind : (kindsNotDone[kind] ?? 'noLeader');
+  const reason = error instanceof WriteInDoubtError ? error.reason : explanation;
+  return new ServiceError(notDone, `${consequence}: ${reason}`, leader);
+}
+
+const kindsNotDone: Partial<Record<ErrorKind, ErrorKind>> = {
+  crashedWhileWaiting: 'crashed',
+  failedWhileWaiting: 'failed',
+  stoppedWhileWaiting: 'stopped',
+};
+
 /** The retry delay after a leader refused or did not respond; a change of leader ends it early. */
 const RETRY_MS = 50;
 
@@ -358,5 +375,5 @@ function openKindOf({ kind }: ServiceError): ErrorKind {
 
 /** Whether a retry would fail in the same way. */
 function isFinal({ kind }: ServiceError): boolean {
-  return kind === 'overloaded';
+  return kind === 'overloaded' || kind === 'levelTooLow';
 }

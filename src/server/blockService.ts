@@ -17,6 +17,7 @@ import type { AlertConditions } from './health/sample.js';
 import { RetriedCheck } from './health/retriedCheck.js';
 import type { BlockMetrics } from './metrics/serverMetrics.js';
 import type { Replica } from './replica.js';
+import type { ChangeWaiters } from './revisions/changeWaiters.js';
 import type { ServerSetup } from './setup.js';
 import { storageErrorOf } from './storage/storage.js';
 
@@ -42,6 +43,7 @@ export async function openBlockService(
   replica: Replica,
   peers: readonly BlockPeer[],
   metrics: BlockMetrics,
+  waiters: ChangeWaiters,
 ): Promise<BlockService> {
   const { server, log } = setup;
   const { node, router, state } = replica;
@@ -85,14 +87,14 @@ export async function openBlockService(
   if (!own.isShared) backfill.start();
   const changes = new Changes(
     state,
+    waiters,
     () => node.requireRunning(),
     (timeoutMs) => router.read(timeoutMs),
   );
-  replica.onChange(() => changes.reconsider());
   metrics.watch(
     () => own.usage(),
     () => state.epoch.current,
-    () => changes.waiting,
+    () => waiters.size,
     () => backfill.missing,
   );
   return {

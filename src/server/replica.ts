@@ -149,7 +149,7 @@ export function buildReplica(
   return {
     ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
     raiseIfDue: () => node.raiseIfDue(),
-    proposals: new Proposals(state, options.bodyBytesMax),
+    proposals: new Proposals(state, options.bodyBytesMax, options.names),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
     status: statusSource(setup, stored, { node, levels }, receiver, peers),

@@ -15,6 +15,9 @@ import { KeyValueHttp } from './api/keyValueHttp.js';
 import { KeyValueService } from './api/keyValueService.js';
 import { FaultTranslator } from './api/method.js';
 import { MetricsPage, probePages } from './api/pages.js';
+import { RevisionHttp } from './api/revisionHttp.js';
+import { revisionMethods } from './api/revisionMethods.js';
+import { buildRevisionService } from './api/revisionService.js';
 import type { Apis } from './api/apis.js';
 import { surfstoreMethods } from './api/surfstoreMethods.js';
 import { XmlRpcApi } from './api/xmlrpcApi.js';
@@ -46,7 +49,10 @@ export async function buildServices(
   const { options, log } = setup;
   const { router, status } = replica;
   const { bodyBytesMax } = options;
-  const blockService = await openBlockService(setup, replica, peers.blockStores, metrics.blocks);
+  const keys = buildKeyValueService(replica);
+  const { revisions, waiters, expiry } = buildRevisionService(replica, keys, options.names);
+  metrics.watchRevisions(replica.state);
+  const blockService = await openBlockService(setup, replica, peers.blockStores, metrics.blocks, waiters);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes);
@@ -59,7 +65,6 @@ export async function buildServices(
     concerns,
     checkRestart,
   });
-  const keys = buildKeyValueService(replica);
   const messages = new JsonMessages({ service: keys, router, servers: status.servers, bodyBytesMax, access });
   const methods = surfstoreMethods(
     replica,
@@ -67,7 +72,11 @@ export async function buildServices(
     options,
     peerMethods(replica, dashboard, peers.reached),
   );
-  const xmlrpc = new XmlRpcApi(methods, new FaultTranslator(status.servers), access);
+  const xmlrpc = new XmlRpcApi(
+    [...methods, ...revisionMethods(revisions)],
+    new FaultTranslator(status.servers),
+    access,
+  );
   const apis: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
@@ -81,7 +90,8 @@ export async function buildServices(
       options.tlsOnly ? 'https' : 'http',
     ),
     routes: [
-      new KeyValueHttp(keys, bodyBytesMax),
+      new KeyValueHttp(keys, revisions, bodyBytesMax),
+      new RevisionHttp(revisions, bodyBytesMax),
       messages,
       ...blockService.routes,
       new AdminStatus(status, (peer) => peers.leaderCalls.pingPeer(peer)),
@@ -98,6 +108,7 @@ export async function buildServices(
   const close = (): void => {
     control?.close();
     restart.close();
+    expiry.close();
     blockService.close();
     dashboard.close();
   };

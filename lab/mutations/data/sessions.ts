@@ -596,8 +596,9 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/api/keyValueService.ts',
-        find: 'throw error instanceof ServiceError ? asNotDone(error) : error;',
-        replace: 'throw error instanceof ServiceError && error.code === 0 ? asNotDone(error) : error;',
+        find: "throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;",
+        replace:
+          "throw error instanceof ServiceError && error.code === 0 ? asNotDone(error, 'no session was opened') : error;",
       },
     ],
   },

@@ -37,6 +37,8 @@ export interface Route {
   readonly needs: RequestLevels;
   /** @param path the path without the query, as it was sent: its percent signs are not decoded */
   matches(path: string): boolean;
+  /** Whether writes to this path evaluate `If-Match` and `If-None-Match`. Other conditional writes are refused. */
+  evaluatesConditions?(path: string): boolean;
   /** Whether the request claims to come from another server, which requires the `peer` permission. */
   claimsPeer?(call: HttpCall): boolean;
   /** Answers the request, now or later. Must not throw; errors of the connection are handled elsewhere. */

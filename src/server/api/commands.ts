@@ -55,7 +55,7 @@ const CLIENT_ID_CHARS_MAX = 256;
 
 /** The default and the maximum for the time that a call may take. */
 export const TIMEOUT_MS = 10_000;
-const TIMEOUT_MS_MAX = 600_000;
+export const TIMEOUT_MS_MAX = 600_000;
 
 /** The default and the maximum for the number of keys in a page. */
 const PAGE_KEYS = 1_000;
@@ -106,17 +106,27 @@ export function checkKeyQuery({
     throw new InputError(
       `keys are listed by prefix, after and limit, not by ${JSON.stringify(unknown.slice(0, 40))}`,
     );
-  const count = limit ?? PAGE_KEYS;
-  if (typeof count !== 'number' || !Number.isInteger(count) || count < 1 || count > PAGE_KEYS_MAX)
-    throw new InputError(`limit must be a whole number from 1 to ${PAGE_KEYS_MAX}`);
   return {
     prefix: checkBound('prefix', prefix ?? ''),
     after: checkBound('after', after ?? ''),
-    limit: count,
+    limit: checkPageLimit(limit),
   };
 }
 
-function checkBound(name: string, text: unknown): string {
+/** The number of names in a page; null counts as omitted. @throws InputError */
+export function checkPageLimit(limit: unknown): number {
+  return checkRange('limit', limit ?? PAGE_KEYS, 1, PAGE_KEYS_MAX);
+}
+
+/** @throws InputError */
+export function checkRange(name: string, value: unknown, least: number, most: number): number {
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < least || value > most)
+    throw new InputError(`${name} must be a whole number from ${least} to ${most}`);
+  return value;
+}
+
+/** A prefix, or a position in the order of names. @throws InputError */
+export function checkBound(name: string, text: unknown): string {
   if (typeof text === 'string' && Buffer.byteLength(text) <= KEY_BYTES_MAX && text.isWellFormed())
     return text;
   throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
@@ -155,10 +165,7 @@ function checkSequence(sequence: unknown): number {
 
 /** @throws InputError */
 export function checkTimeout(timeoutMs: unknown): number {
-  const isTimeout = Number.isSafeInteger(timeoutMs) && (timeoutMs as number) >= 1;
-  if (!isTimeout || (timeoutMs as number) > TIMEOUT_MS_MAX)
-    throw new InputError(`timeout_ms must be a whole number from 1 to ${TIMEOUT_MS_MAX}`);
-  return timeoutMs as number;
+  return checkRange('timeout_ms', timeoutMs, 1, TIMEOUT_MS_MAX);
 }
 
 /** One pass that allocates nothing: a value may have millions of parts. @throws InputError */

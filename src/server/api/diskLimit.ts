@@ -18,14 +18,16 @@ const SESSION_BYTES = 100;
 const ENTRY_BYTES = 64;
 /** Worst-case snapshot bytes per byte in memory: JSON writes a zero byte as `\u0000`. */
 const EXPANSION_MAX = 6;
-/** The longest possible delete command, with the longest key and client name. */
+/** The longest possible delete command, with the longest key and client name. A transaction may delete many names. */
 const DELETE_CHARS_MAX = 32_768;
+const TRANSACTION = '{"type":"transact"';
 
 interface DiskLimitParts {
   readonly server: number;
   readonly disk: Pick<DiskWatch, 'space' | 'announcedBytes' | 'announce'>;
   readonly state: {
     readonly bytes: number;
+    readonly removedBytes: number;
     readonly sessions: { readonly size: number };
     growthBy(command: string): number;
   };
@@ -142,7 +144,7 @@ export class DiskLimit {
 
   private get contentBytes(): number {
     const { state } = this.parts;
-    return state.bytes + SESSION_BYTES * state.sessions.size;
+    return state.bytes + state.removedBytes + SESSION_BYTES * state.sessions.size;
   }
 
   /** The headroom left after the next snapshot, once `logBytes` more are in the log. */
@@ -166,7 +168,7 @@ function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
 
 /** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
 function freesSpace(command: string, growth: number): boolean {
-  if (growth > 0 || command.length > DELETE_CHARS_MAX) return false;
+  if (growth > 0 || (command.length > DELETE_CHARS_MAX && !command.startsWith(TRANSACTION))) return false;
   const decoded = decodeCommand(command);
   return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);
 }

@@ -1,11 +1,15 @@
 import { isUtf8 } from 'node:buffer';
+import type { OutgoingHttpHeaders } from 'node:http';
 import { bytesOf } from '../../wire/http/body.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices, whenReady } from '../../wire/http/inSlices.js';
 import { mediaTypeOf, tooMuchUnread } from '../../wire/http/message.js';
 import { textOfUtf8 } from '../../wire/http/utf8.js';
 import type { RequestId } from '../../protocol/command.js';
-import { requestIdFromHeader } from './commands.js';
+import { ServiceError, type ErrorKind } from '../../protocol/errors.js';
+import { parseJson } from '../../wire/slices/parseJson.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import { InputError, notJson, requestIdFromHeader, TooLargeError } from './commands.js';
 
 const JSON_TYPE = 'application/json';
 const BYTE_ORDER_MARK = '\ufeff';
@@ -34,6 +38,43 @@ export function readJson(call: HttpCall, bytesMax: number, done: (text: string) 
   });
 }
 
+/**
+ * Parses a body that must be a JSON object.
+ * @param example a valid body, for the error message
+ * @throws InputError
+ */
+export function* jsonObjectOf(text: string, example: string): Sliced<Readonly<Record<string, unknown>>> {
+  let body: unknown;
+  try {
+    body = yield* parseJson(text);
+  } catch (error) {
+    throw new InputError(notJson('the body', text, error));
+  }
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw new InputError(`the body must be an object such as ${example}`);
+  return body as Readonly<Record<string, unknown>>;
+}
+
+/** The errors for which the same request would fail again. All others are 503, which means that a retry may help. */
+const STATUSES: Partial<Record<ErrorKind, number>> = {
+  staleRequest: 409,
+  sessionExpired: 409,
+  epochMoved: 409,
+  cursorRefused: 410,
+  requestReused: 422,
+};
+
+/** Answers a failed call on keys or records with its status and one line of text. */
+export function answerFailure(call: HttpCall, error: unknown): void {
+  if (error instanceof TooLargeError) call.text(413, error.message);
+  else if (error instanceof InputError) call.text(400, error.message);
+  else if (error instanceof ServiceError) call.text(STATUSES[error.kind] ?? 503, error.message);
+  else {
+    call.internalError(error);
+    call.text(500, 'internal error: the server could not answer this request');
+  }
+}
+
 /** Answers with JSON. */
 export function sendJson(call: HttpCall, status: number, value: unknown): void {
   call.send(status, JSON_TYPE, `${JSON.stringify(value)}\n`);
@@ -44,9 +85,10 @@ export function sendJsonPieces(
   call: HttpCall,
   status: number,
   pieces: readonly (string | Uint8Array)[],
+  headers?: OutgoingHttpHeaders,
 ): void {
-  if (isShortText(pieces)) call.send(status, JSON_TYPE, pieces.join(''));
-  else if (!call.sendPieces(status, JSON_TYPE, pieces.map(bytesOf)))
+  if (isShortText(pieces)) call.send(status, JSON_TYPE, pieces.join(''), headers);
+  else if (!call.sendPieces(status, JSON_TYPE, pieces.map(bytesOf), false, headers))
     call.text(503, `overloaded: ${tooMuchUnread}`);
 }
 

@@ -1,20 +1,12 @@
+import type { OutgoingHttpHeaders } from 'node:http';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
-import { ServiceError } from '../../protocol/errors.js';
-import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import type { JsonValue } from '../../protocol/command.js';
-import { readJson, requestIdOf, sendJson, sendJsonPieces } from './jsonCall.js';
-import {
-  checkKey,
-  checkKeyQuery,
-  checkTimeout,
-  InputError,
-  notJson,
-  TIMEOUT_MS,
-  TooLargeError,
-} from './commands.js';
+import type { KeyStep } from '../../protocol/records.js';
+import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendJson, sendJsonPieces } from './jsonCall.js';
+import { checkKey, checkKeyQuery, checkTimeout, InputError, TIMEOUT_MS } from './commands.js';
 import type { KeyValueService, WaitOptions, WriteLimits } from './keyValueService.js';
+import type { RevisionService } from './revisionService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';
 import type { Route } from './apis.js';
 
@@ -46,6 +38,7 @@ export class KeyValueHttp implements Route {
 
   constructor(
     private readonly service: KeyValueService,
+    private readonly revisions: Pick<RevisionService, 'revisionOfKey' | 'run'>,
     private readonly bodyBytesMax: number,
   ) {}
 
@@ -53,8 +46,12 @@ export class KeyValueHttp implements Route {
     return path.startsWith(PREFIX) || path === LIST || path === SESSIONS;
   }
 
+  evaluatesConditions(path: string): boolean {
+    return path.startsWith(PREFIX);
+  }
+
   handle(call: HttpCall): void {
-    const fail = (error: unknown): void => this.fail(call, error);
+    const fail = (error: unknown): void => answerFailure(call, error);
     const { method, url = '' } = call.request;
     const [path, query] = splitOnce(url, '?');
     call.begin('keys', METHODS.has(method) ? String(method) : 'unknown');
@@ -77,13 +74,20 @@ export class KeyValueHttp implements Route {
   private async get(call: HttpCall): Promise<void> {
     const { key, query } = targetOf(call);
     const limits = limitsOf(call, query);
-    const value = isLocal(query) ? this.service.getLocal(key) : await this.service.get(key, limits);
+    if (!isLocal(query)) await this.service.confirm(limits);
+    const value = this.service.getLocal(key);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {
+      const revision = this.revisions.revisionOfKey(key);
+      const headers = revision === undefined ? undefined : entityTag(revision);
       const rendered = this.shared.of(value);
       const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
-      if (isListOfStrings) sendJsonPieces(call, 200, [...json, '\n']);
-      else call.text(400, 'The value under this key is not a list of strings; read it with a JSON message.');
+      if (isListOfStrings) sendJsonPieces(call, 200, [...json, '\n'], headers);
+      else
+        call.text(
+          400,
+          'The value under this key is not a list of strings; read it with POST /records or a JSON message.',
+        );
     }
   }
 
@@ -107,6 +111,13 @@ export class KeyValueHttp implements Route {
     const limits = writeLimitsOf(call, query);
     const change = inSlices(changeOf(text));
     const { type, strings } = change instanceof Promise ? await change : change;
+    const ifRevision = conditionOf(call);
+    if (ifRevision !== undefined) {
+      if (type === 'APPEND')
+        throw new InputError('an APPEND cannot be conditional; read the list, and PUT it with If-Match');
+      await this.writeIf(call, { key, ifRevision, value: strings }, limits);
+      return;
+    }
     if (type === 'PUT') await this.service.put(key, strings, limits);
     else await this.service.append(key, strings, limits);
     call.nothing();
@@ -115,18 +126,21 @@ export class KeyValueHttp implements Route {
   private async delete(call: HttpCall): Promise<void> {
     const { key, query } = targetOf(call);
     const limits = writeLimitsOf(call, query);
-    if (await this.service.delete(key, limits)) call.nothing();
+    const ifRevision = conditionOf(call);
+    if (ifRevision !== undefined) await this.writeIf(call, { key, ifRevision, delete: true }, limits);
+    else if (await this.service.delete(key, limits)) call.nothing();
     else call.text(404, NO_SUCH_KEY);
   }
 
-  private fail(call: HttpCall, error: unknown): void {
-    if (error instanceof TooLargeError) call.text(413, error.message);
-    else if (error instanceof InputError) call.text(400, error.message);
-    else if (error instanceof ServiceError) call.text(statusOf(error), error.message);
-    else {
-      call.internalError(error);
-      call.text(500, 'internal error: the server could not answer this request');
-    }
+  /** A conditional write is a transaction of one step. */
+  private async writeIf(call: HttpCall, step: KeyStep, limits: WriteLimits): Promise<void> {
+    const outcome = await this.revisions.run([step], undefined, limits);
+    const isCreation = step.ifRevision === 0;
+    if (!outcome.applied)
+      call.text(412, `The key ${isCreation ? 'exists' : 'does not have this revision'}; nothing was done.`);
+    else if (step.delete === undefined) call.nothing(entityTag(outcome.revision));
+    else if (isCreation) call.text(404, NO_SUCH_KEY);
+    else call.nothing();
   }
 }
 
@@ -183,7 +197,7 @@ function isLocal(query: URLSearchParams): boolean {
 
 /** @throws InputError */
 function* changeOf(text: string): Sliced<Change> {
-  const { type, value } = yield* fieldsOf(text);
+  const { type, value } = yield* jsonObjectOf(text, '{"type": "PUT", "value": ["cat", "dog"]}');
   const wanted = typeof type === 'string' ? type.toUpperCase() : '';
   if (wanted === 'PUT') {
     if (!isListOfStrings(value)) throw new InputError('the value of a PUT must be a list of strings');
@@ -198,20 +212,22 @@ function* changeOf(text: string): Sliced<Change> {
   throw new InputError('type must be "PUT" or "APPEND"');
 }
 
-function* fieldsOf(text: string): Sliced<{ readonly type?: unknown; readonly value?: JsonValue }> {
-  let body: unknown;
-  try {
-    body = yield* parseJson(text);
-  } catch (error) {
-    throw new InputError(notJson('the body', text, error));
-  }
-  if (typeof body !== 'object' || body === null || Array.isArray(body))
-    throw new InputError('the body must be an object such as {"type": "PUT", "value": ["cat", "dog"]}');
-  return body;
+/**
+ * The revision that a conditional write requires; 0 for a key that must not exist.
+ * @throws InputError
+ */
+function conditionOf({ request: { headers } }: HttpCall): number | undefined {
+  const { 'if-match': match, 'if-none-match': noneMatch } = headers;
+  if (match === undefined && noneMatch === undefined) return undefined;
+  if (match === undefined && noneMatch === '*') return 0;
+  const revision = Number(/^"([1-9]\d*)"$/.exec(match ?? '')?.[1]);
+  if (noneMatch === undefined && Number.isSafeInteger(revision)) return revision;
+  throw new InputError(
+    'a conditional write has either If-Match with the ETag of the key, such as "12" with its quotes, or ' +
+      'If-None-Match: *; nothing was done',
+  );
 }
 
-/** 503 means that a retry may help; for the other statuses it does not. */
-function statusOf({ kind }: ServiceError): number {
-  if (kind === 'requestReused') return 422;
-  return kind === 'staleRequest' || kind === 'sessionExpired' ? 409 : 503;
+function entityTag(revision: number): OutgoingHttpHeaders {
+  return { ETag: `"${revision}"` };
 }

@@ -1,15 +1,16 @@
 import type { Caller } from '../../wire/http/httpCall.js';
 import { whenReady } from '../../wire/http/inSlices.js';
 import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
-import { ServiceError, type ErrorKind } from '../../protocol/errors.js';
+import { ServiceError } from '../../protocol/errors.js';
 import {
-  WriteInDoubtError,
+  asNotDone,
   type LeaderRouter,
   type RoutedResult,
   type WhenElsewhere,
 } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
+import type { Step, TransactionOutcome } from '../../protocol/records.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
@@ -51,7 +52,7 @@ export interface WriteLimits extends WaitOptions {
 
 type RoutedCommand = RoutedResult<CommandResult>;
 
-/** Put, append, delete, get and list on any server of the cluster, with a deadline. Callers validate the arguments. */
+/** Reads, writes and transactions on any server of the cluster, with a deadline. Callers validate the arguments. */
 export class KeyValueService {
   private ownSessions = 0;
 
@@ -80,12 +81,34 @@ export class KeyValueService {
     return result === 'applied';
   }
 
+  /** The cluster must have reached feature level 2. @throws ServiceError, InputError */
+  async transact(
+    steps: readonly Step[],
+    epoch: number | undefined,
+    limits: WriteLimits,
+  ): Promise<TransactionOutcome> {
+    let left = limits;
+    for (const step of steps)
+      if ('value' in step && isDotKey(step.key)) left = await this.refuseNewDotKey(step.key, left);
+    const result = await this.write({ type: 'transact', steps, epoch }, left);
+    const [word, number] = result.split(':');
+    if (number === undefined) throw new Error(`a transaction gave ${result}`);
+    return word === 'applied'
+      ? { applied: true, revision: Number(number) }
+      : { applied: false, failed: Number(number) };
+  }
+
+  /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
+  confirm({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<unknown> {
+    return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
+  }
+
   /**
    * A linearizable read of a value; undefined if the key does not exist.
    * @throws ServiceError
    */
-  async get(key: string, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<JsonValue | undefined> {
-    await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
+  async get(key: string, options: WaitOptions): Promise<JsonValue | undefined> {
+    await this.confirm(options);
     return this.parts.keys.get(key);
   }
 
@@ -93,8 +116,8 @@ export class KeyValueService {
    * A linearizable read of a page of keys.
    * @throws ServiceError
    */
-  async list(query: KeyQuery, { timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<KeyPage> {
-    await waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
+  async list(query: KeyQuery, options: WaitOptions): Promise<KeyPage> {
+    await this.confirm(options);
     return this.parts.keys.page(query);
   }
 
@@ -110,7 +133,7 @@ export class KeyValueService {
     try {
       return requireOpened((await promise).result);
     } catch (error) {
-      throw error instanceof ServiceError ? asNotDone(error) : error;
+      throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;
     }
   }
 
@@ -132,7 +155,7 @@ export class KeyValueService {
    * @returns the limits with the remaining time
    */
   private async refuseNewDotKey(key: string, limits: WriteLimits): Promise<WriteLimits> {
-    if (key !== '.' && key !== '..') return limits;
+    if (!isDotKey(key)) return limits;
     const startedAt = performance.now();
     if ((await this.get(key, limits)) === undefined)
       throw new InputError(
@@ -190,6 +213,10 @@ export class KeyValueService {
   }
 }
 
+function isDotKey(key: string): boolean {
+  return key === '.' || key === '..';
+}
+
 /** @throws ServiceError when the command was refused for its request id */
 function resultOf({ result, repeated }: RoutedCommand): CommandResult {
   if (result === 'sessionExpired' && repeated)
@@ -200,18 +227,3 @@ function resultOf({ result, repeated }: RoutedCommand): CommandResult {
 function isCertainlyNotDone(error: unknown): boolean {
   return error instanceof ServiceError ? error.outcome === 'notDone' : error instanceof InputError;
 }
-
-/** The same error with the outcome `notDone`, for the opening of a session. */
-function asNotDone(error: ServiceError): ServiceError {
-  const { kind, outcome, explanation, leader } = error;
-  const notDone = outcome === 'notDone' ? kind : (kindsNotDone[kind] ?? 'noLeader');
-  // Only the opening of the session may still take effect, not the write.
-  const reason = error instanceof WriteInDoubtError ? error.reason : explanation;
-  return new ServiceError(notDone, `no session was opened: ${reason}`, leader);
-}
-
-const kindsNotDone: Partial<Record<ErrorKind, ErrorKind>> = {
-  crashedWhileWaiting: 'crashed',
-  failedWhileWaiting: 'failed',
-  stoppedWhileWaiting: 'stopped',
-};

@@ -1,3 +1,4 @@
+import type { ServerOptions } from '../../config/options.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
 import { writeJson } from '../../wire/slices/writeJson.js';
@@ -6,6 +7,7 @@ import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { bytesOnTheWire } from '../../wire/xmlrpc/text.js';
 import { checkClientId, checkKey, checkValue, InputError, TooLargeError } from './commands.js';
+import { checkSteps } from './revisionInput.js';
 
 /** Room for the envelope of a message that carries a single entry. */
 const ENVELOPE_BYTES = 4096;
@@ -21,10 +23,14 @@ const QUOTES_BYTES = bytesOnTheWire('');
  * synchronously.
  */
 export class Proposals {
-  /** @param bodyBytesMax the largest request that may carry a command to a peer */
+  /**
+   * @param bodyBytesMax the largest request that may carry a command to a peer
+   * @param names the characters that a forwarded transaction may store in files
+   */
   constructor(
     private readonly state: Pick<ServiceState, 'decodeAhead'>,
     private readonly bodyBytesMax: number,
+    private readonly names: ServerOptions['names'] = 'all',
   ) {}
 
   /**
@@ -70,6 +76,7 @@ export class Proposals {
     input.keys.forEach(checkKey);
     if (command.request !== undefined) checkClientId(command.request.clientId);
     input.values.forEach(checkValue);
+    if (input.steps !== undefined) yield* checkSteps(input.steps, this.names);
     return yield* this.encode(commandOf(command));
   }
 }

@@ -5,6 +5,7 @@ import { waitFor } from '../../node/pendingRequests.js';
 import type { Replica } from '../replica.js';
 import { commandOf, encodeOpenSession } from '../stateMachine/commandText.js';
 import { requireKnown, requireOpened } from './commands.js';
+import { refuseBeyondBmp } from './fileInput.js';
 import { FileMapXml } from './fileXml.js';
 import { forgettingMethods } from './forgetting.js';
 import { method, type Method, type Parameter } from './method.js';
@@ -20,7 +21,6 @@ import {
   fileName,
   hashList,
   requestId,
-  refuseBeyondBmp,
   serverOf,
   version,
 } from './validate.js';

@@ -1,14 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import { keyFrom } from '../../protocol/blocks.js';
 import type { HashList, RequestId } from '../../protocol/command.js';
-import { indexOfForbidden } from '../../wire/xmlrpc/text.js';
 import { XmlRpcDouble, type ParsedValue } from '../../wire/xmlrpc/index.js';
 import { invalidParams, typeOf, type Parameter, type TypeName } from './method.js';
 import { hashListFromXml } from './fileXml.js';
 import { InputError, requestIdFrom } from './commands.js';
-
-/** Longest file name, in bytes of UTF-8. */
-export const NAME_BYTES_MAX = 4096;
+import { checkFileName } from './fileInput.js';
 
 export function flag(name: string): Parameter<boolean> {
   return parameter(name, 'boolean', (value) => {
@@ -39,39 +36,14 @@ export function anyFileName(name: string): Parameter<string> {
 
 /** A file name that can be stored: 1 to 4096 bytes, only characters that XML can carry. */
 export function fileName(name: string): Parameter<string> {
-  return parameter(name, 'string', (given) => {
-    const value = nameText(name, given);
-    if (value === '') throw invalidParams(`${name} must not be empty`);
-    const bytes = Buffer.byteLength(value);
-    if (bytes > NAME_BYTES_MAX)
-      throw invalidParams(`${name} is ${bytes} bytes long; at most ${NAME_BYTES_MAX} are allowed`);
-    // It would break every later reply that names the file.
-    if (indexOfForbidden(value) !== -1)
-      throw invalidParams(`${name} holds a character that XML cannot carry`);
-    return value;
-  });
-}
-
-/**
- * Clients of libxmlrpc-c cannot read a reply with a character beyond the Basic Multilingual Plane: one such name hides
- * the whole map from them.
- *
- * @throws XmlRpcFault -32602
- */
-export function refuseBeyondBmp(text: string): void {
-  const beyond = /[\u{10000}-\u{10ffff}]/u.exec(text)?.[0];
-  if (beyond === undefined) return;
-  const code = beyond.codePointAt(0)?.toString(16).toUpperCase() ?? '';
-  throw invalidParams(
-    `U+${code} is beyond the Basic Multilingual Plane, and this server was started with --names bmp: use other characters`,
-  );
+  return parameter(name, 'string', (given) => checkedInput(() => checkFileName(name, nameText(name, given))));
 }
 
 /**
  * Converts a name to text. Clients that guess types (XMLRPC::Lite for Perl) send a non-ASCII name as the base64 of its
  * UTF-8, and an all-digit name as a number.
  */
-function nameText(name: string, value: ParsedValue): string {
+export function nameText(name: string, value: ParsedValue): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number' || typeof value === 'bigint') return String(value);
   if (value instanceof XmlRpcDouble) return value.text;
@@ -156,6 +128,13 @@ export function arrayOfServers(name: string, servers: number): Parameter<number[
 export function anyArray(name: string): Parameter<ParsedValue[]> {
   return parameter(name, 'array', (value) => {
     if (!Array.isArray(value)) throw wrongType(name, 'array', value);
+    return value;
+  });
+}
+
+export function struct(name: string): Parameter<Map<string, ParsedValue>> {
+  return parameter(name, 'struct', (value) => {
+    if (!(value instanceof Map)) throw wrongType(name, 'struct', value);
     return value;
   });
 }

@@ -169,11 +169,12 @@ export class HttpListener {
     const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);
     const isAdmitted = this.connections.admitsRequest(request);
     if (!isAdmitted && !this.beyondLimit.admits(call, isXmlRpc)) return;
+    const route = isXmlRpc ? undefined : routes?.find((candidate) => candidate.matches(path));
     const refusal =
       this.hosts?.check(request) ??
       this.origins.check(request, response) ??
       misdirected(request, path) ??
-      unsupportedPrecondition(request);
+      unsupportedPrecondition(request, route?.evaluatesConditions?.(path) === true);
     if (refusal !== undefined) {
       call.refuse(refusal);
       return;
@@ -186,7 +187,6 @@ export class HttpListener {
       if (authorized !== undefined) handleXmlRpc(call, authorized);
       return;
     }
-    const route = routes?.find((candidate) => candidate.matches(path));
     const page = pages?.get(path);
     if (this.authorization?.admits(call, route ?? (page && { needs: pageLevels })) === false) return;
     if (route !== undefined) route.handle(call);

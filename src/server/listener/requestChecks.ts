@@ -5,19 +5,24 @@ export function misdirected(request: ServerRequest, path: string): Refusal | und
   return withoutHost(request) ?? jsonWithoutPath(request, path);
 }
 
-const PRECONDITIONS = ['if-match', 'if-none-match', 'if-unmodified-since'];
+const ENTITY_TAG_CONDITIONS = ['if-match', 'if-none-match'];
+const PRECONDITIONS = ['if-unmodified-since', ...ENTITY_TAG_CONDITIONS];
 
 /**
- * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold, and this server
- * evaluates no conditions. PUT is exempt, because it only stores a block under its hash and so overwrites nothing.
+ * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold. PUT is exempt,
+ * because it only stores a block under its hash and so overwrites nothing.
+ * @param hasEntityTags whether the route evaluates `If-Match` and `If-None-Match`
  */
-export function unsupportedPrecondition({ method, headers }: ServerRequest): Refusal | undefined {
+export function unsupportedPrecondition(
+  { method, headers }: ServerRequest,
+  hasEntityTags: boolean,
+): Refusal | undefined {
   if (method !== 'POST' && method !== 'DELETE') return undefined;
   const header = PRECONDITIONS.find((name) => headers[name] !== undefined);
-  if (header === undefined) return undefined;
+  if (header === undefined || (hasEntityTags && ENTITY_TAG_CONDITIONS.includes(header))) return undefined;
   const reason =
-    `Conditional writes are not supported, so this request with the header ${header} was not executed. ` +
-    'Remove the header, or use updatefile, which checks the version of a file.';
+    `The condition in the header ${header} is not supported here, so this request was not executed. ` +
+    'Use If-Match or If-None-Match at /keys/KEY, or a transaction.';
   return { status: 400, reason };
 }
 

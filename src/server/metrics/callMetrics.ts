@@ -235,9 +235,11 @@ export class NodeMetrics implements NodeListener {
   }
 }
 
-/** The label for a command's result. Session ids are dropped, because each would create a new series. */
+/** The label for a command's result. Session ids and revisions are dropped, because each would create a series. */
 function wordOf(result: unknown): string {
-  return String(result).startsWith('opened:') ? 'opened' : String(result);
+  const text = String(result);
+  const colon = text.indexOf(':');
+  return colon === -1 ? text : text.slice(0, colon);
 }
 
 function callSeries(

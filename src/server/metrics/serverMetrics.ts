@@ -5,6 +5,7 @@ import type { MetricsSource } from '../api/pages.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
 import type { BlockEvents } from '../blocks/clusterBlocks.js';
 import type { AlertConditions, Readings } from '../health/sample.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
@@ -46,6 +47,18 @@ export class ServerMetrics implements MetricsSource {
   /** Adds the metrics for the alert conditions. To be called once. */
   watchAlertConditions(concerns: () => AlertConditions, elections: { readonly leadersLost: number }): void {
     this.updates.push(concernMetrics(this.registry, concerns, elections));
+  }
+
+  /** Adds the gauges for revisions and expiry. To be called once. */
+  watchRevisions({ revisions, keys }: Pick<ServiceState, 'revisions' | 'keys'>): void {
+    const gauge = (name: string, help: string, read: () => number): void => {
+      const metric = new Gauge({ name, help, registers: [this.registry] });
+      this.updates.push(() => metric.set(read()));
+    };
+    gauge('surfstore_revision', 'Revision of the applied state; 0 below feature level 2', () =>
+      revisions.isEnabled ? revisions.current : 0,
+    );
+    gauge('surfstore_keys_expiring', 'Keys that have a time to live', () => keys.expiring.size);
   }
 
   /** Adds a counter that shows which tokens are still in use. To be called once. @returns the function that counts */
@@ -162,7 +175,7 @@ export class BlockMetrics implements BlockEvents {
     );
     gauge('blocks_missing', 'Blocks assigned to this server that were missing at the last check', missing);
     gauge('blocks_epoch', 'Epoch of the garbage collection in the applied state', epoch);
-    gauge('changes_waiting', 'Clients that wait for a change of a file', waiting);
+    gauge('changes_waiting', 'Clients that wait for a change of files or keys', waiting);
   }
 
   readonly stored = (bytes: number, copies: number): void => {

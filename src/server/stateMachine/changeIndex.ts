@@ -43,6 +43,7 @@ interface Orders {
   readonly byRevision: SortedSet<NamedChange>;
   /** The names that have not been indexed yet. */
   readonly pending: Iterator<string>;
+  isComplete?: true;
 }
 
 /**
@@ -53,6 +54,8 @@ interface Orders {
  * pays neither time nor memory for the orders.
  */
 export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
+  /** Called for each name that is about to change, or without a name if any may have changed. */
+  onChange: ((name?: string) => void) | undefined;
   private removed = new RemovedNames();
   private orders: Orders | undefined;
 
@@ -72,7 +75,18 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     return this.removed.horizon;
   }
 
+  /** The size of the removed names, which snapshots contain although the state's size does not count them. */
+  get removedBytes(): number {
+    return this.removed.bytes;
+  }
+
+  /** Whether {@link prepare} has no work left. */
+  get isPrepared(): boolean {
+    return this.orders?.isComplete === true;
+  }
+
   changing(name: string, before: Revised | undefined, exists: boolean): void {
+    this.onChange?.(name);
     const { orders, removed } = this;
     const revision = this.revisions.current;
     if (before === undefined) removed.delete(name);
@@ -98,7 +112,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       const { byName, byRevision, pending } = this.orders;
       for (let count = 0; count < NAMES_PER_SLICE; count += 1) {
         const next = pending.next();
-        if (next.done === true) return this.orders;
+        if (next.done === true) return Object.assign(this.orders, { isComplete: true });
         const [name, revision] = [next.value, table.recordOf(next.value)?.revision];
         byName.add(name);
         if (revision !== undefined) byRevision.add({ name, revision });
@@ -151,6 +165,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       install: () => {
         this.removed = removed;
         this.orders = undefined;
+        this.onChange?.();
       },
     };
   }

@@ -60,13 +60,16 @@ interface Definition<C extends { readonly type: string }, Result = ChangeResult>
   /** The member that may be megabytes long. It is measured in slices before the command is applied. */
   readonly longValue?: (command: C) => JsonValue;
   /**
-   * The keys and values that the leader validates when another server forwards the command. If this is absent, the
+   * What the leader validates when another server forwards the command. If this is absent or returns undefined, the
    * command cannot be forwarded.
    */
-  readonly forwarded?: (command: C) => {
-    readonly keys: readonly string[];
-    readonly values: readonly JsonValue[];
-  };
+  readonly forwarded?: (command: C) => ClientInput | undefined;
+}
+
+interface ClientInput {
+  readonly keys: readonly string[];
+  readonly values: readonly JsonValue[];
+  readonly steps?: readonly Step[];
 }
 
 /** A change with a request id takes effect once, however often the log contains it. */
@@ -304,6 +307,7 @@ const transact: Definition<Transact, RequestResult> = {
   growth: (state, { steps }) => growthOfSteps(state, steps),
   freesSpace: (_growth, { steps }) => !steps.some(isWrite),
   longValue: ({ steps }) => steps as unknown as JsonValue,
+  forwarded: ({ steps }) => ({ keys: [], values: [], steps }),
 };
 
 /**
@@ -359,6 +363,7 @@ const beginTimeline: Definition<BeginTimeline> = {
   apply: ({ revisions }, { id, atLeast }) => revisions.beginTimeline(id, atLeast),
   growth: () => 0,
   freesSpace: () => true,
+  forwarded: ({ id, atLeast }) => (atLeast === undefined ? { keys: [id], values: [] } : undefined),
 };
 
 const definitions = [

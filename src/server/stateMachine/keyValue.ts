@@ -58,6 +58,8 @@ export type KeyRecord = FirstRecord | { readonly more: readonly JsonValue[] };
 /** The values by their keys, and the keys in order. */
 class Keys extends SizedMap<StoredValue> {
   readonly sorted = new SortedKeys();
+  readonly expiring = new Map<string, Expiry>();
+  onExpiryChanged: ((key: string) => void) | undefined;
 
   constructor() {
     super(bytesOfStored);
@@ -67,20 +69,35 @@ class Keys extends SizedMap<StoredValue> {
     const { size } = this;
     super.set(key, value);
     if (this.size > size) this.sorted.add(key);
+    this.noteExpiry(key, value.expiry);
   }
 
   override delete(key: string): boolean {
     const wasThere = super.delete(key);
     if (wasThere) this.sorted.delete(key);
+    this.noteExpiry(key, undefined);
     return wasThere;
+  }
+
+  private noteExpiry(key: string, expiry: Expiry | undefined): void {
+    if (expiry !== undefined) this.expiring.set(key, expiry);
+    else if (this.expiring.size === 0 || !this.expiring.delete(key)) return;
+    this.onExpiryChanged?.(key);
   }
 }
 
 /** The key/value map: key -> any JSON value (assignments 000 and 001, which store lists of strings and any value). */
 export class KeyValue implements StatePart<KeyRecord> {
-  private keys = new Keys();
+  /** Called for each key whose entry in {@link expiring} has changed, or without a key if any may have changed. */
+  onExpiryChanged: ((key?: string) => void) | undefined;
+  private keys = this.observed(new Keys());
 
   constructor(private readonly tracker?: ChangeTracker) {}
+
+  /** The keys that have a time to live. */
+  get expiring(): ReadonlyMap<string, Expiry> {
+    return this.keys.expiring;
+  }
 
   get size(): number {
     return this.keys.size;
@@ -176,9 +193,15 @@ export class KeyValue implements StatePart<KeyRecord> {
         lastKey = addRecord(keys, record, lastKey);
       },
       install: () => {
-        this.keys = keys;
+        this.keys = this.observed(keys);
+        this.onExpiryChanged?.();
       },
     };
+  }
+
+  private observed(keys: Keys): Keys {
+    keys.onExpiryChanged = (key) => this.onExpiryChanged?.(key);
+    return keys;
   }
 }
 

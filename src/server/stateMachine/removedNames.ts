@@ -17,7 +17,7 @@ export class RemovedNames {
   readonly order = changeOrder();
   /** The highest revision that was dropped from the list. A reader that is further behind may have missed a removal. */
   horizon = 0;
-  private bytes = 0;
+  bytes = 0;
 
   /** @param name must not be in the list */
   add(name: string, revision: number): void {

@@ -65,7 +65,8 @@ export class Revisions implements StatePart<RevisionsRecord> {
 
   /** Whether this server's history includes the given timeline up to the given revision. */
   includes(id: string, revision: number): boolean {
-    const timeline = this.numbering?.timelines.find((each) => each.id === id);
+    // A forwarded `beginTimeline` that was retried can open the same timeline again in a later term.
+    const timeline = this.numbering?.timelines.findLast((each) => each.id === id);
     return timeline !== undefined && revision <= (timeline.until ?? this.current);
   }
 

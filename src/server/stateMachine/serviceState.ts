@@ -38,8 +38,6 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
   readonly level: ClusterLevel;
-  /** Called after the files have changed. */
-  onFilesChanged: (() => void) | undefined;
   private readonly decoded = new DecodedCommands();
   private applied = 0;
   private filesAt = 0;
@@ -70,6 +68,11 @@ export class ServiceState implements StateMachine<CommandResult> {
   /** The memory used by files and keys, computed identically on all servers. Sessions have a separate limit. */
   get bytes(): number {
     return this.files.bytes + this.keys.bytes;
+  }
+
+  /** The size of the removed names, which is limited separately. */
+  get removedBytes(): number {
+    return this.changes.files.removedBytes + this.changes.keys.removedBytes;
   }
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
@@ -167,7 +170,7 @@ export class ServiceState implements StateMachine<CommandResult> {
         removed.files.install();
         removed.keys.install();
         this.applied = lastApplied;
-        this.filesChanged();
+        this.filesAt = lastApplied;
       },
     };
   }
@@ -175,7 +178,8 @@ export class ServiceState implements StateMachine<CommandResult> {
   /** To be called by every command that has changed a file. */
   filesChanged(): void {
     this.filesAt = this.applied;
-    this.onFilesChanged?.();
+    // With revisions, the index has already reported each name.
+    if (!this.revisions.isEnabled) this.changes.files.onChange?.();
   }
 }
 

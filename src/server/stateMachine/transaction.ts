@@ -15,8 +15,8 @@ interface Store {
 const TOMBSTONE: HashList = ['0'];
 
 /** The members of each kind of step, in their order in the log. */
-const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete'];
-const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew'];
+export const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete'];
+export const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew'];
 
 /** The step as it is written to the log, so that equal steps have equal texts. */
 export function writtenStep(step: Step): Step {

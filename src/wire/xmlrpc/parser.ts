@@ -365,7 +365,7 @@ function readBoolean(text: string): boolean | undefined {
 }
 
 /** The value of `<double>`: decimal, with an optional exponent; no infinities and no NaN. */
-function readDouble(text: string): XmlRpcDouble | undefined {
+export function readDouble(text: string): XmlRpcDouble | undefined {
   const trimmed = trimSpace(text);
   return DOUBLE.test(trimmed) ? new XmlRpcDouble(Number(trimmed), trimmed) : undefined;
 }

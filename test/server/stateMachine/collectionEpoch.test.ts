@@ -85,7 +85,7 @@ describe('the epoch of garbage collection', () => {
 
   it('and keys change no file; updates that take effect and snapshots do', () => {
     let told = 0;
-    log.state.onFilesChanged = () => (told += 1);
+    log.state.changes.files.onChange = () => (told += 1);
     log.apply(encodeRaiseEpoch(1));
     log.apply(encodeUpdateFile('a', 5, ['h']));
     expect([log.state.filesChangedAt, told]).to.deep.equal([0, 0]);

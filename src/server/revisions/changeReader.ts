@@ -1,0 +1,173 @@
+import type { Clock } from '../../node/clock.js';
+import { asNotDone, type LeaderRouter } from '../../node/leaderRouter.js';
+import type { PendingCall } from '../../node/pendingRequests.js';
+import type { CommandResult } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
+import type { Caller } from '../../wire/http/httpCall.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import { InputError } from '../api/commands.js';
+import { changePage, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { encodeCommand } from '../stateMachine/commandText.js';
+import { CursorError } from '../stateMachine/cursor.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { ChangeWaiters } from './changeWaiters.js';
+
+interface ReaderParts {
+  readonly state: ServiceState;
+  readonly router: Pick<LeaderRouter<CommandResult>, 'read' | 'propose'>;
+  readonly waiters: Pick<ChangeWaiters, 'wait'>;
+  readonly clock: Clock;
+  /** Generates the random id of a timeline. */
+  readonly generateId: () => string;
+  /** Runs a long job between other work. */
+  readonly inSlices: (work: Sliced<unknown>) => unknown;
+}
+
+interface ReadLimits {
+  /** The time in which a majority must confirm the read. */
+  readonly timeoutMs: number;
+  readonly caller: Caller;
+}
+
+/** The deadline of one call, and the operation to cancel if its client hangs up. */
+class CallScope {
+  private cancel = (): void => undefined;
+  private isAbandoned = false;
+
+  constructor(
+    private readonly clock: Clock,
+    private endsAtMs: number,
+    caller: Caller,
+  ) {
+    caller.onHangUp(() => {
+      this.isAbandoned = true;
+      this.cancel();
+    });
+  }
+
+  get leftMs(): number {
+    return Math.max(1, Math.round(this.endsAtMs - this.clock.now()));
+  }
+
+  /** Never settles once the client has hung up. */
+  run<T>({ promise, cancel }: PendingCall<T>): Promise<T> {
+    this.cancel = cancel;
+    if (this.isAbandoned) cancel();
+    return promise;
+  }
+
+  /** Like {@link run}, for a wait that does not count towards the deadline. */
+  async runUntimed(call: PendingCall<unknown>): Promise<void> {
+    const startedMs = this.clock.now();
+    await this.run(call);
+    this.endsAtMs += this.clock.now() - startedMs;
+  }
+}
+
+/** Linearizable reads by revision, on any server. Keeps no state per reader between calls. */
+export class ChangeReader {
+  /** The jobs that sort the names for the first listing. All readers share them. */
+  private readonly indexing = new Map<NameSpace, Promise<unknown>>();
+
+  constructor(private readonly parts: ReaderParts) {}
+
+  /** Whether this server has applied the entry that enabled revisions. */
+  get isEnabled(): boolean {
+    return this.parts.state.level.current >= REVISIONS_LEVEL;
+  }
+
+  /**
+   * A linearizable read: resolves when the local state may be read, and has revisions.
+   * @throws ServiceError, always with the outcome `notDone`
+   */
+  confirm(limits: ReadLimits): Promise<void> {
+    return this.read(this.scopeOf(limits));
+  }
+
+  /**
+   * The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change.
+   * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
+   */
+  async page(query: ChangeQuery, waitMs: number, limits: ReadLimits): Promise<ChangePage> {
+    const { state, waiters, clock } = this.parts;
+    const { of, prefix } = query;
+    const scope = this.scopeOf(limits);
+    const waitEndsAtMs = clock.now() + waitMs;
+    let { cursor } = query;
+    await this.read(scope);
+    for (let isConfirmed = true; ;) {
+      while (!state.changes[of].isPrepared) await scope.runUntimed(this.index(of));
+      const page = pageOf(state, { ...query, cursor });
+      if (page === undefined) {
+        await this.beginTimeline(scope);
+        await this.read(scope);
+        isConfirmed = true;
+        continue;
+      }
+      // The first page of a listing is news even if it is empty: the reader learns that its prefix has no names.
+      if (page.records.length > 0 || page.more || cursor === undefined) return page;
+      ({ cursor } = page);
+      const leftMs = Math.ceil(waitEndsAtMs - clock.now());
+      if (leftMs <= 0 && isConfirmed) return page;
+      // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
+      isConfirmed = leftMs <= 0;
+      await (isConfirmed ? this.read(scope) : scope.runUntimed(waiters.wait(of, prefix, leftMs)));
+    }
+  }
+
+  private scopeOf({ timeoutMs, caller }: ReadLimits): CallScope {
+    return new CallScope(this.parts.clock, this.parts.clock.now() + timeoutMs, caller);
+  }
+
+  private async read(scope: CallScope): Promise<void> {
+    const { router } = this.parts;
+    await scope.run(router.read(scope.leftMs));
+    if (this.isEnabled) return;
+    // Before the leader appends a command of level 2, it raises the level, or explains why it cannot.
+    await this.beginTimeline(scope);
+    await scope.run(router.read(scope.leftMs));
+  }
+
+  private async beginTimeline(scope: CallScope): Promise<void> {
+    const { router, generateId } = this.parts;
+    try {
+      const command = encodeCommand({ type: 'beginTimeline', id: generateId() });
+      const { result } = await scope.run(router.propose(command, scope.leftMs));
+      // The command is also refused while a timeline is open, so the level decides.
+      if (result === 'refused' && !this.isEnabled) await scope.run(router.read(scope.leftMs));
+      if (result === 'refused' && !this.isEnabled) throw levelTooLow('the cluster has not reached it');
+    } catch (error) {
+      // An older leader rejects the forwarded command as invalid.
+      if (error instanceof InputError)
+        throw levelTooLow('the leader runs an older version; start this version on every server');
+      throw error instanceof ServiceError && error.outcome === 'unknown'
+        ? asNotDone(error, 'revisions are not available yet')
+        : error;
+    }
+  }
+
+  private index(of: NameSpace): PendingCall<unknown> {
+    const { state, inSlices } = this.parts;
+    const promise =
+      this.indexing.get(of) ??
+      Promise.resolve(inSlices(state.changes[of].prepare())).finally(() => this.indexing.delete(of));
+    this.indexing.set(of, promise);
+    return { promise, cancel: () => undefined };
+  }
+}
+
+function levelTooLow(reason: string): ServiceError {
+  return new ServiceError('levelTooLow', `this call needs feature level ${REVISIONS_LEVEL}, and ${reason}`);
+}
+
+function pageOf(state: ServiceState, query: ChangeQuery): ChangePage | undefined {
+  try {
+    return changePage(state, query);
+  } catch (error) {
+    if (!(error instanceof CursorError)) throw error;
+    throw error.kind === 'invalid'
+      ? new InputError(error.message)
+      : new ServiceError('cursorRefused', error.message);
+  }
+}

@@ -1,0 +1,107 @@
+import type { Clock } from '../../node/clock.js';
+import type { PendingCall } from '../../node/pendingRequests.js';
+import { ServiceError } from '../../protocol/errors.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { errorOf } from '../../util/errors.js';
+import type { ChangeIndex } from '../stateMachine/changeIndex.js';
+
+/** Limit on concurrently waiting clients. */
+const WAITING_MAX = 1_000;
+
+/**
+ * After this many changes, all waiters of a name space are woken whatever their prefix. They then advance their
+ * cursors, which would otherwise fall below the horizon while other prefixes are busy.
+ */
+const UNRELATED_CHANGES_MAX = 1_000;
+
+interface WaiterParts {
+  readonly changes: Readonly<Record<NameSpace, Pick<ChangeIndex, 'onChange'>>>;
+  readonly clock: Clock;
+  /** Runs a callback after the entries that are being applied. */
+  readonly defer: (callback: () => void) => void;
+  /** @throws ServiceError when this server is down */
+  readonly requireRunning: () => void;
+}
+
+/** Ends a wait: with an error if the server has gone down. */
+type Waiter = (error?: Error) => void;
+
+/** The calls that wait for a change of files or keys. While there are none, changes cost nothing extra. */
+export class ChangeWaiters {
+  private readonly byPrefix = {
+    files: new Map<string, Set<Waiter>>(),
+    keys: new Map<string, Set<Waiter>>(),
+  };
+  private readonly changeCounts = { files: 0, keys: 0 };
+  private readonly all = new Set<Waiter>();
+  private due: Set<Waiter>[] = [];
+
+  constructor(private readonly parts: WaiterParts) {}
+
+  /** The number of waiting calls. */
+  get size(): number {
+    return this.all.size;
+  }
+
+  /**
+   * Resolves when a name with this prefix may have changed, or after `timeoutMs`. The caller must check which.
+   * @throws ServiceError at once if too many calls wait; as a rejection when this server goes down
+   */
+  wait(of: NameSpace, prefix: string, timeoutMs: number): PendingCall<void> {
+    const { changes, clock, requireRunning } = this.parts;
+    requireRunning();
+    if (this.size >= WAITING_MAX)
+      throw new ServiceError(
+        'overloaded',
+        `${WAITING_MAX} clients wait for a change already; try again later`,
+      );
+    const prefixes = this.byPrefix[of];
+    const group = prefixes.get(prefix) ?? new Set();
+    prefixes.set(prefix, group);
+    changes[of].onChange ??= (name) => this.changed(of, name);
+    let cancel = (): void => undefined;
+    const promise = new Promise<void>((resolve, reject) => {
+      const waiter: Waiter = (error) => {
+        cancel();
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const cancelTimer = clock.schedule(timeoutMs, () => waiter());
+      cancel = () => {
+        cancelTimer();
+        this.all.delete(waiter);
+        group.delete(waiter);
+        if (group.size === 0 && prefixes.get(prefix) === group) prefixes.delete(prefix);
+        if (prefixes.size === 0) changes[of].onChange = undefined;
+      };
+      this.all.add(waiter);
+      group.add(waiter);
+    });
+    return { promise, cancel };
+  }
+
+  /** Call on every lifecycle change. Fails all waiting calls if this server is down. */
+  reconsider(): void {
+    try {
+      this.parts.requireRunning();
+    } catch (error) {
+      for (const waiter of [...this.all]) waiter(errorOf(error));
+    }
+  }
+
+  private changed(of: NameSpace, name: string | undefined): void {
+    this.changeCounts[of] = (this.changeCounts[of] + 1) % UNRELATED_CHANGES_MAX;
+    const wakesAll = name === undefined || this.changeCounts[of] === 0;
+    for (const [prefix, group] of this.byPrefix[of]) {
+      if (!wakesAll && !name.startsWith(prefix)) continue;
+      this.byPrefix[of].delete(prefix);
+      if (this.due.push(group) === 1) this.parts.defer(() => this.wakeDue());
+    }
+  }
+
+  private wakeDue(): void {
+    const { due } = this;
+    this.due = [];
+    for (const group of due) for (const waiter of [...group]) waiter();
+  }
+}
