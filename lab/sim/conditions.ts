@@ -255,7 +255,13 @@ function withLevels(plan: Plan, random: Prng): Plan {
     const target = random.pick(['leader', random.between(0, plan.servers - 1)] as const);
     faults.push(change(target, plan.chaosMs, random.chance(0.6)));
   }
-  const levels = { older, afterMs: random.pick([0, 500, 3_000]) };
+  const afterMs = random.pick([0, 500, 3_000]);
+  const releases = random.pick([[0], [1], [0, 1]]);
+  const levels = {
+    older,
+    olderLevels: Array.from({ length: plan.servers }, () => random.pick(releases)),
+    afterMs,
+  };
   return { ...plan, levels, faults: [...plan.faults, ...faults] };
 }
 

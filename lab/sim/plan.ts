@@ -70,8 +70,15 @@ export interface Plan {
   readonly waitingCallsMax: number;
   /** Ticks after its start in which a server does not vote, for servers that may lose their disks; 0 by default. */
   readonly voteDelayTicks?: number;
-  /** The servers that begin with the older version, and `--level-after` of the newer one. @default no feature levels */
-  readonly levels?: { readonly older: readonly number[]; readonly afterMs: number };
+  /**
+   * The servers that begin with an older version, the feature level of each server's older version (0 by default), and
+   * `--level-after`. @default no feature levels
+   */
+  readonly levels?: {
+    readonly older: readonly number[];
+    readonly olderLevels?: readonly number[];
+    readonly afterMs: number;
+  };
   readonly snapshots: SnapshotPlan;
   readonly clients: readonly ClientPlan[];
   readonly faults: readonly Fault[];

@@ -98,7 +98,13 @@ const hasPlanParts = objectWith({
   sessionsMax: integer(1, Number.MAX_SAFE_INTEGER),
   waitingCallsMax: positive,
   voteDelayTicks: optional(positive),
-  levels: optional(objectWith({ older: listOf(integer(0, SERVERS_MAX - 1)), afterMs: ms })),
+  levels: optional(
+    objectWith({
+      older: listOf(integer(0, SERVERS_MAX - 1)),
+      olderLevels: optional(listOf(integer(0, 1))),
+      afterMs: ms,
+    }),
+  ),
   snapshots: objectWith({
     entriesMax: integer(1, Number.MAX_SAFE_INTEGER),
     chunkChars: integer(1, Number.MAX_SAFE_INTEGER),

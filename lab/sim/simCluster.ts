@@ -141,6 +141,7 @@ export class SimCluster implements FaultContext {
       this.events(),
     );
     server.isOlder = plan.levels?.older.includes(id) === true;
+    server.olderLevel = plan.levels?.olderLevels?.[id] ?? 0;
     disk.onSubmitted = (batch) => {
       if (server.process?.node.isLeader === true)
         this.violation ??= this.levelReports.appended(id, batch.appended);

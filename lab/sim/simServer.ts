@@ -9,17 +9,11 @@ import { atOnce, GridTicker } from '../../src/node/clock.js';
 import type { RaftConfig } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
-import type { CommandResult } from '../../src/protocol/command.js';
+import { LEVEL, type CommandResult } from '../../src/protocol/command.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
-import {
-  needsCurrentVersion,
-  currentVersion,
-  previousVersion,
-  versionWithoutLevels,
-  type ServerVersion,
-} from './versions.js';
+import { levelOfLog, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
 import type { WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
@@ -100,8 +94,10 @@ export interface SimProcess {
 export class SimServer implements WatchedServer, AtPlace {
   /** Where others find its process. */
   place: number;
-  /** Whether the server starts with the previous version from now on, provided that version can open its disk. */
+  /** Whether the server starts with an older version from now on, provided that one can open its disk. */
   isOlder = false;
+  /** The level of that version, unless the disk needs a higher one. */
+  olderLevel = 0;
   /** Whether its next processes have `--join`. */
   joins = false;
   /** The same server with its data directory, if this one was started without `--data-dir` in its place. */
@@ -307,8 +303,9 @@ export class SimServer implements WatchedServer, AtPlace {
   private versionOn(host: SimHost): ServerVersion {
     const { sessionsMax, levelAfterMs } = this.settings;
     if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
-    this.isOlder &&= !needsCurrentVersion(this.durableLog);
-    return this.isOlder ? previousVersion(sessionsMax) : currentVersion(sessionsMax, host, levelAfterMs);
+    const level = this.isOlder ? Math.max(this.olderLevel, levelOfLog(this.durableLog)) : LEVEL;
+    this.isOlder = level < LEVEL;
+    return versionOfLevel(level, sessionsMax, host, levelAfterMs);
   }
 
   private get hasDirectory(): boolean {

@@ -1,13 +1,17 @@
-// The versions in a rolling upgrade: this version, and a model of release 0.2.
+// The versions in a rolling upgrade: this version, and models of releases 0.2 (level 0) and 0.3 (level 1).
+import type { NodeListener } from '../../src/node/listener.js';
 import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
 import { RaftNode } from '../../src/node/raftNode.js';
 import type { ReplyAfter } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
-import { LevelledNode } from '../../src/server/upgrade/levelledNode.js';
+import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
+import { LevelledNode, needsRevisions } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
-import { levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
+import { LEVEL, levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
+import { ServiceError } from '../../src/protocol/errors.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { NewerVersionError } from '../../src/server/stateMachine/stateMachine.js';
 import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
@@ -21,26 +25,43 @@ export interface ServerVersion {
 const CHECK_MS = 1_000;
 const SILENCE_MS = 6_000;
 
+/** The entry kinds that every version knows. */
+const FIRST_KINDS = ['noop', 'cluster', 'admit', 'command'];
+
 /** This version, in a plan without levels: it reports none, and raises none. */
 export function versionWithoutLevels(sessionsMax: number): ServerVersion {
   return { state: new ServiceState(sessionsMax), node: (options) => new RaftNode(options) };
 }
 
-/** @param afterMs as `--level-after` */
-export function currentVersion(sessionsMax: number, host: SimHost, afterMs: number): ServerVersion {
-  const state = new ServiceState(sessionsMax);
+/**
+ * The version that supports this feature level.
+ * @param afterMs as `--level-after`
+ */
+export function versionOfLevel(
+  level: number,
+  sessionsMax: number,
+  host: SimHost,
+  afterMs: number,
+): ServerVersion {
+  if (level === 0)
+    return { state: new LevelZeroState(sessionsMax), node: (options) => new LevelZeroNode(options) };
+  const state = level === 1 ? new LevelOneState(sessionsMax) : new ServiceState(sessionsMax);
   const nowMs = (): number => host.clock.now();
   return {
     state,
     node: (options) => {
       const levels = new Levels({
-        raft: options.raft,
-        level: state.level,
-        afterMs,
-        silenceMs: SILENCE_MS,
-        nowMs,
+        ...{ raft: options.raft, level: state.level, supported: level },
+        ...{ afterMs, silenceMs: SILENCE_MS, nowMs },
       });
-      const node = new LevelledNode(options, levels);
+      const listener: NodeListener = {
+        ...options.listener,
+        roleChanged: (change) => {
+          node.raiseIfBootstrapping();
+          options.listener?.roleChanged?.(change);
+        },
+      };
+      const node = new (level === 1 ? LevelOneNode : LevelledNode)({ ...options, listener }, levels);
       const check = (): void => {
         node.raiseIfDue();
         host.after(CHECK_MS, check);
@@ -51,57 +72,103 @@ export function currentVersion(sessionsMax: number, host: SimHost, afterMs: numb
   };
 }
 
-export function previousVersion(sessionsMax: number): ServerVersion {
-  return { state: new OlderState(sessionsMax), node: (options) => new OlderNode(options) };
+/** The level of the oldest version that opens a directory with this log. */
+export function levelOfLog(log: readonly Entry[]): number {
+  return log.reduce((level, { command }) => Math.max(level, levelIn(command)), 0);
 }
 
-/** Whether the previous version refuses a directory with this log. */
-export function needsCurrentVersion(log: readonly Entry[]): boolean {
-  return log.some(({ command }) => levelIn(command) > 0);
+/** The state machine of release 0.3, which stops at anything of level 2. */
+class LevelOneState extends ServiceState {
+  constructor(sessionsMax: number) {
+    super(sessionsMax, { levelMax: 1 });
+  }
+
+  override apply(entry: Entry): CommandResult {
+    if (needsRevisions(entry.command)) throw new NewerVersionError(`entry ${entry.index}`);
+    return super.apply(entry);
+  }
 }
 
-/** The previous version's state machine, which does not support requests that open their own session. */
-class OlderState extends ServiceState {
+/** The state machine of release 0.2, which also does not support requests that open their own session. */
+class LevelZeroState extends LevelOneState {
   override apply(entry: Entry): CommandResult {
     return super.apply({ ...entry, command: withoutOpening(entry.command) });
   }
 }
 
-/** The previous version's node. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
-class OlderNode extends RaftNode<CommandResult> {
+/** The node of release 0.3. It accepts the entry kind `level` for any level. */
+class LevelOneNode extends LevelledNode {
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(withoutOpening(command), replyAfter);
+    return super.propose(withoutRevisions(command), replyAfter);
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    const isUnreadable =
-      (request.type === 'appendEntries' && needsCurrentVersion(request.entries)) ||
-      (request.type === 'installSnapshot' && levelIn(request.data) > 0);
-    if (isUnreadable) reply(null);
-    else super.receive(request, reply);
+    if (canRead(request, 1, [...FIRST_KINDS, 'level'])) super.receive(request, reply);
+    else reply(null);
   }
 }
 
-/** Checks that no leader proposes a level before every server has reported it to that leader. */
+/** The node of release 0.2. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
+class LevelZeroNode extends RaftNode<CommandResult> {
+  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    return super.propose(withoutOpening(withoutRevisions(command)), replyAfter);
+  }
+
+  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
+    if (canRead(request, 0, FIRST_KINDS)) super.receive(request, reply);
+    else reply(null);
+  }
+}
+
+/** @throws ServiceError for a command of level 2, which an older version neither creates nor accepts from a peer */
+function withoutRevisions(command: string): string {
+  if (needsRevisions(command)) throw new ServiceError('levelTooLow', 'the leader runs an older version');
+  return command;
+}
+
+/** Whether a version of this level, which knows these entry kinds on the wire, accepts the request. */
+function canRead(request: RequestMessage, level: number, kinds: readonly string[]): boolean {
+  if (request.type === 'installSnapshot') return levelIn(request.data) <= level;
+  return (
+    request.type !== 'appendEntries' ||
+    request.entries.every((entry) => kinds.includes(sentEntry(entry).kind))
+  );
+}
+
+/**
+ * Checks that no leader proposes a level before every server has reported it to that leader, except in a cluster that
+ * this version has bootstrapped.
+ */
 export class LevelReports {
-  /** As `FROM TO`. */
-  private readonly reported = new Set<string>();
+  /** The highest level that was reported, by `FROM TO`. */
+  private readonly reported = new Map<string, number>();
+  /** The cluster that each server belongs to or bootstraps. */
+  private readonly clusters = new Map<NodeId, string | null>();
+  /** The level of the version that bootstrapped each cluster. */
+  private readonly bootstrapLevels = new Map<string, number>();
 
   constructor(private readonly servers: number) {}
 
   sent({ from, to, sender }: Message): void {
-    if (sender?.level !== undefined) this.reported.add(`${from} ${to}`);
+    if (sender === undefined) return;
+    const { cluster, level = 0 } = sender;
+    this.clusters.set(from, cluster);
+    // The first server to send a cluster id is the leader that generated it.
+    if (cluster !== null && !this.bootstrapLevels.has(cluster)) this.bootstrapLevels.set(cluster, level);
+    const link = `${from} ${to}`;
+    this.reported.set(link, Math.max(level, this.reported.get(link) ?? 0));
   }
 
   /** The rule that a leader breaks by appending these entries, if any. */
   appended(leader: NodeId, entries: readonly Entry[]): SafetyViolation | undefined {
-    if (!needsCurrentVersion(entries)) return undefined;
+    const level = levelOfLog(entries);
+    if (level === 0 || this.bootstrapLevels.get(this.clusters.get(leader) ?? '') === LEVEL) return undefined;
     const ids = Array.from({ length: this.servers }, (_, id) => id);
-    const silent = ids.filter((id) => id !== leader && !this.reported.has(`${id} ${leader}`));
+    const silent = ids.filter((id) => id !== leader && (this.reported.get(`${id} ${leader}`) ?? 0) < level);
     if (silent.length === 0) return undefined;
     return new SafetyViolation(
       'the level waits for all servers',
-      `server ${leader} raises the feature level before server ${listed(silent)} reported support for it`,
+      `server ${leader} raises the feature level to ${level} before server ${listed(silent)} reported support for it`,
     );
   }
 }

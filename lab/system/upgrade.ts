@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { LEVEL } from '../../src/protocol/command.js';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
@@ -23,6 +24,8 @@ interface UpgradeOptions {
 
 /** Often enough for each program to load snapshots of the other, as well as to replay its log. */
 const flags = [...slowElections, '--snapshot-entries', '300'];
+
+const NO_LEVEL_DELAY = ['--level-after', '0'];
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -61,25 +64,23 @@ export class Upgrade {
   private async play(): Promise<void> {
     const { cluster, files, keys } = this;
     const { older, newer, say } = this.options;
-    // A release that reports a feature level has this version's level, so it neither holds the level back nor is fenced.
-    const hasLowerLevel = !('clusterLevel' in (await cluster.status(0)));
+    const olderLevel = Number((await cluster.status(0))['programLevel'] ?? 0);
+    const isOutdated = olderLevel < LEVEL;
     await this.progress();
     for (const id of cluster.ids) await this.change(id, newer);
     say('all servers run the newer version');
     for (const id of cluster.ids) await this.change(id, older);
     say('all servers run the older version again');
     const [last = 0, ...others] = cluster.ids;
-    const noLevelDelay = ['--level-after', '0'];
-    for (const id of others) await this.change(id, newer, noLevelDelay);
-    if (hasLowerLevel)
-      await this.statusSays(`server ${last}: runs an older version, and holds the cluster at level 0`);
-    await this.change(last, newer, noLevelDelay);
-    for (const id of cluster.ids) {
-      const hasRisen = async (): Promise<boolean> => (await cluster.status(id))['clusterLevel'] === 1;
-      await until(`server ${id} is at level 1`, hasRisen, LONG_TIMEOUT_MS);
-    }
-    say('the level has risen');
-    await (hasLowerLevel ? this.expectFenced(last) : this.change(last, older));
+    for (const id of others) await this.change(id, newer, NO_LEVEL_DELAY);
+    if (olderLevel > 0) await this.reachOlderLevel(last, olderLevel);
+    if (isOutdated)
+      await this.statusSays(
+        `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
+      );
+    await this.change(last, newer, NO_LEVEL_DELAY);
+    await this.levelIs(LEVEL);
+    await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);
     await keys.end();
     await files.verify();
@@ -98,7 +99,26 @@ export class Upgrade {
     await this.keys.isHeldBy(id);
   }
 
-  private async expectFenced(id: number): Promise<void> {
+  /** The level rises as far as the older version allows, and that version still opens what the newer one has written. */
+  private async reachOlderLevel(id: number, olderLevel: number): Promise<void> {
+    const { older, newer } = this.options;
+    await this.change(id, older, NO_LEVEL_DELAY);
+    await this.levelIs(olderLevel);
+    const [other = id] = this.cluster.others(id);
+    await this.change(other, older);
+    await this.change(other, newer, NO_LEVEL_DELAY);
+  }
+
+  private async levelIs(level: number): Promise<void> {
+    const { cluster } = this;
+    for (const id of cluster.ids) {
+      const hasRisen = async (): Promise<boolean> => (await cluster.status(id))['clusterLevel'] === level;
+      await until(`server ${id} is at level ${level}`, hasRisen, LONG_TIMEOUT_MS);
+    }
+    this.options.say(`the level has risen to ${level}`);
+  }
+
+  private async expectFenced(id: number, olderLevel: number): Promise<void> {
     const { cluster } = this;
     const { older, durable, say } = this.options;
     await cluster.stop(id);
@@ -106,14 +126,14 @@ export class Upgrade {
     if (durable) {
       const refused = cluster.launch(id);
       expect(await refused.closed, refused.stderr).to.equal(2);
-      expect(refused.stderr).to.include('format 4');
+      expect(refused.stderr).to.include(`a newer version wrote it, in format ${3 + LEVEL}`);
       say(refused.stderr.trim());
       cluster.wipe(id);
     }
     await cluster.startServer(id);
-    const warning = `server ${id} runs an older version, of level 0, and is fenced`;
+    const warning = `server ${id} runs an older version, of level ${olderLevel}, and is fenced`;
     await until('the leader warns of it', () => cluster.stderr.includes(warning), LONG_TIMEOUT_MS);
-    await this.statusSays(`server ${id}: runs an older version, and is fenced at feature level 1`);
+    await this.statusSays(`server ${id}: runs an older version, and is fenced at feature level ${LEVEL}`);
     await this.progress();
     expect((await cluster.status(id))['lastIndex'], 'the log of the older program').to.equal(0);
   }

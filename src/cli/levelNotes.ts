@@ -7,6 +7,7 @@ import type { ServerStatus } from '../client/index.js';
 export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStatus | undefined): string[] {
   const newest = Math.max(0, ...statuses.map(({ programLevel = 0 }) => programLevel));
   const level = Math.max(0, ...statuses.map(({ clusterLevel = 0 }) => clusterLevel));
+  const common = Math.min(...statuses.map(({ programLevel = 0 }) => programLevel));
   const older = statuses.filter(({ programLevel = 0 }) => programLevel < newest);
   const silent = (leader?.levelHeldBackBy ?? []).filter((id) => !older.some((status) => status.id === id));
   const seconds = leader?.levelRisesInSeconds ?? -1;
@@ -14,14 +15,14 @@ export function levelNotes(statuses: readonly ServerStatus[], leader: ServerStat
     ...older.map(({ id, programLevel = 0 }) =>
       programLevel < level
         ? `server ${id}: runs an older version, and is fenced at feature level ${level}: start the newer version there`
-        : `server ${id}: runs an older version, and holds the cluster at level ${level}`,
+        : `server ${id}: runs an older version, and holds the cluster at level ${programLevel}`,
     ),
     ...silent.map(
       (id) => `server ${id}: does not answer the leader, and holds the cluster at level ${level}`,
     ),
     ...(seconds < 0
       ? []
-      : [`level ${newest} begins in ${timeText(seconds)}; until then a downgrade is possible`]),
+      : [`level ${common} begins in ${timeText(seconds)}; until then a downgrade is possible`]),
   ];
 }
 

@@ -29,7 +29,7 @@ import type { StateAndStorage } from './storedState.js';
 /** This server's copy of the replicated state and the Raft node that maintains it. The APIs are built on this. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
-  readonly levels: Pick<Levels, 'canDowngrade' | 'heldBackBy' | 'risesInMs' | 'fencedPeers'>;
+  readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers'>;
   /** See {@link LevelledNode.raiseIfDue}. */
   readonly raiseIfDue: () => void;
   /** Forwards calls to the current leader. */
@@ -90,7 +90,7 @@ export function buildReplica(
   const { state, disk } = stored;
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
-  const followers = [(): void => router.reconsider()];
+  const followers = [(): void => node.raiseIfBootstrapping(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
     [
@@ -132,8 +132,8 @@ export function buildReplica(
     waitingCallsMax: options.waitingCallsMax,
     listener,
   };
-  const node = new LevelledNode(nodeOptions, levels, () =>
-    log.info(`the cluster is at feature level ${LEVEL}: older versions can no longer take part`),
+  const node = new LevelledNode(nodeOptions, levels, (level) =>
+    log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
   );
   peers.reached.isKnownById = (sender) => haveSameClusterId({ cluster: node.status.core.cluster }, sender);
   const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {

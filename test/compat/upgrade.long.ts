@@ -3,9 +3,8 @@ import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node
 import { basename, dirname, join } from 'node:path';
 import { Prng } from '../../lab/sim/prng.js';
 import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
-import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { until } from '../../lab/cluster/waiting.js';
 
 describe('a cluster of an earlier release', function () {
   this.timeout(600_000);
@@ -24,7 +23,7 @@ describe('surfstore forget', function () {
   after(stopEverything);
 
   it('makes no folder send a deleted file again or lose one, whichever release syncs it', async () => {
-    const cluster = await Cluster.start(1, { flags: ['--level-after', '0'], durable: true });
+    const cluster = await Cluster.start(1, { durable: true });
     const run = async (args: readonly string[], main?: string): Promise<string> => {
       const program = surfstore([...args, ...(args[0] === 'sync' ? [] : ['--timeout', '60s'])], { main });
       return `${await program.closed} ${program.stdout}${program.stderr}`;
@@ -42,11 +41,6 @@ describe('surfstore forget', function () {
     rmSync(join(root, 'here', 'old'));
     expect(await sync('here')).to.match(/^0 /);
 
-    await until(
-      'the level has risen',
-      async () => (await cluster.status(0))['clusterLevel'] === 1,
-      LONG_TIMEOUT_MS,
-    );
     expect(await forget('--older-than', '30')).to.match(/^2 .*with its unit, such as 90d/);
     expect(await forget('--older-than', '90d')).to.equal('0 forgot 0 deleted files\n');
     expect(await forget('--older-than', '0s')).to.equal('0 forgot 1 deleted file\n');

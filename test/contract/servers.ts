@@ -1,6 +1,7 @@
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { LEVEL } from '../../src/protocol/command.js';
 import { XmlRpcClient, type ParsedValue } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
@@ -27,7 +28,6 @@ export async function seenOfServers(): Promise<ServerLines> {
   try {
     const leader = await cluster.heal();
     const place: Place = { cluster, leader, follower: 1 - leader, folder };
-    // Before a client that names its session raises the level, and with it the format.
     const data = dataLines(place);
     // The first, as long as the store is empty.
     const { outputs, files } = await outputLines(place);
@@ -93,14 +93,15 @@ async function metricLines({ cluster }: Place): Promise<string[]> {
   });
 }
 
-/** The format of data directories, and the releases whose directories the tests open. */
-function dataLines({ cluster }: Place): string[] {
-  const owner = readFileSync(join(cluster.dataDir(0), 'owner'), 'utf8');
+/** The formats of data directories, and the releases whose directories the tests open. */
+function dataLines({ cluster, leader }: Place): string[] {
+  const owner = readFileSync(join(cluster.dataDir(leader), 'owner'), 'utf8');
   const { format } = JSON.parse(owner.slice(owner.indexOf('{'))) as { readonly format: number };
+  // Each feature level adds a format, and the directories of all lower levels open.
+  const formats = Array.from({ length: LEVEL + 1 }, (_, level) => format - level);
   const kept = join(root, 'test', 'compat');
   const releases = existsSync(kept) ? readdirSync(kept).filter((name) => /^[0-9a-f]{7}$/.test(name)) : [];
-  return [
-    `a data directory is of format ${format}`,
-    ...releases.map((release) => `a data directory of ${release} opens`),
-  ];
+  return [...formats.map((each) => `format ${each}`), ...releases].map(
+    (origin) => `a data directory of ${origin} opens`,
+  );
 }

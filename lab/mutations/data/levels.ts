@@ -13,8 +13,8 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a majority raises the level',
     peers,
-    'if (this.holdingBack(nowMs).length > 0)',
-    'if (this.holdingBack(nowMs).length > this.peers.length / 2)',
+    'if (this.holdingBack(0, nowMs).length > 0)',
+    'if (this.holdingBack(0, nowMs).length > this.peers.length / 2)',
   ],
   [
     'a server that was never up does not count',
@@ -54,7 +54,12 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'super.propose(withoutOpening(command), replyAfter)',
     'super.propose(command, replyAfter)',
   ],
-  ['a client that names its session leaves a downgrade possible', node, '    void this.raise();\n', ''],
+  [
+    'a client that names its session leaves a downgrade possible',
+    node,
+    '    void this.raise(OPENING_LEVEL);\n',
+    '',
+  ],
   [
     'a directory holds the raise, and has the old format',
     storage,
@@ -113,6 +118,56 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   ['any file that the store lacks is taken for forgotten', sync, ' && now.names > names', ''],
   ['what a restored store lacks is taken for forgotten', sync, 'cluster === now.cluster && ', ''],
   ['a file above all forgotten versions is taken for forgotten', sync, 'entry.version > now.version || ', ''],
+  [
+    'release 0.3 stores the entry that raises the level to 2',
+    'src/server/upgrade/entryKinds.ts',
+    "level === 1 ? 'level'",
+    "level >= 1 ? 'level'",
+  ],
+  [
+    'the timer raises the level above that of an older peer',
+    levels,
+    'Math.min(common.level, this.goal)',
+    'this.goal',
+  ],
+  [
+    'the timer enables revisions in a cluster in memory',
+    levels,
+    'this.risesOnDemand ? IN_MEMORY_LEVEL : this.supported',
+    'this.supported',
+  ],
+  [
+    'a client that names its session fences release 0.3',
+    node,
+    'this.raise(OPENING_LEVEL)',
+    'this.raise(REVISIONS_LEVEL)',
+  ],
+  [
+    'a cluster of an older version is taken for a new one',
+    levels,
+    'cluster.endsWith(NEW_CLUSTER_MARK)',
+    'true',
+  ],
+  [
+    'a new cluster waits for the timer if its first leader fails',
+    levels,
+    'cluster.endsWith(NEW_CLUSTER_MARK)',
+    'false',
+  ],
+  [
+    'a new cluster begins at level 2 beside an older version',
+    levels,
+    ' && !this.isUpgrading && this.supported',
+    ' && this.supported',
+  ],
+  ['a transaction enters the log below level 2', node, ' && needsRevisions(command))', ' && false)'],
+  ['a transaction raises the level of an upgraded cluster', node, '!levels.risesOnDemand && ', 'false && '],
+  [
+    'a new leader rejects a transaction before it has applied its log',
+    node,
+    'read.promise.then(',
+    'Promise.resolve().then(',
+  ],
 ];
 
 /** Bugs in rolling upgrades, and in the purging of tombstones. */

@@ -1,4 +1,3 @@
-import { ServiceError } from '../../protocol/errors.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
@@ -49,16 +48,15 @@ export function forgettingMethods(replica: Replica): Method[] {
 
 /** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
 async function forgetDeleted(
-  replica: Replica,
+  { node, state, levels }: Replica,
   ageMs: number,
   isDryRun: boolean,
   call: CallContext,
 ): Promise<number> {
-  const { node, state } = replica;
   const { files } = state;
   const propose = (command: Command): Promise<unknown> => waitFor(node.propose(encodeCommand(command)), call);
   await waitFor(node.read(), call);
-  if (state.level.current < 1) throw levelTooLow(replica);
+  if (state.level.current < 1) throw levels.tooLow('forgetting deleted files', 1);
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;
   if (!isDryRun && files.hasUndatedDeletions) await propose({ type: 'dateDeletions', atMs });
@@ -88,15 +86,4 @@ function* dueNames(files: FileMetadata, deletedByMs: number, undatedMs: number):
     chars += name.length + 3;
   }
   return batches;
-}
-
-function levelTooLow({ levels: { heldBackBy, risesInMs = 0 } }: Replica): ServiceError {
-  const when =
-    heldBackBy.length === 0
-      ? `it rises in ${Math.ceil(risesInMs / 1000)} s (see --level-after)`
-      : `it waits for server ${heldBackBy.join(' and ')}: start this version there`;
-  return new ServiceError(
-    'levelTooLow',
-    `forgetting deleted files needs feature level 1, and the cluster is at level 0; ${when}`,
-  );
 }

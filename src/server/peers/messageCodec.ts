@@ -18,7 +18,7 @@ import type {
   MemberStatus,
 } from '../../raft/types.js';
 import type { RecentElection, ResultChecksum } from '../health/sample.js';
-import { levelIn } from '../../protocol/command.js';
+import { receivedKind } from '../upgrade/entryKinds.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { carriedByXml } from '../../wire/xmlrpc/index.js';
@@ -288,18 +288,6 @@ function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T):
 
 const SERVERS_MAX = 1000;
 
-/**
- * The entry kind used on the wire for the command that raises the feature level. Release 0.2 skips unknown commands, so
- * its state would diverge. An unknown entry kind instead makes it reject the append, and its log ends before that
- * entry.
- */
-const LEVEL_KIND = 'level';
-
-/** The wire form of an entry. */
-export function sentEntry(entry: Entry): object {
-  return levelIn(entry.command) === 0 ? entry : { ...entry, kind: LEVEL_KIND };
-}
-
 function isEntryKind(value: unknown): value is Entry['kind'] {
   return value === 'noop' || value === 'cluster' || value === 'admit' || value === 'command';
 }
@@ -311,7 +299,7 @@ function entriesAfter(value: unknown, prevIndex: number, prevTerm: number, termM
   return value.map((item: unknown, offset) => {
     const fields = fieldsOf(item, 'entry');
     const { command } = fields;
-    const kind = fields['kind'] === LEVEL_KIND ? 'command' : fields['kind'];
+    const kind = receivedKind(fields['kind']);
     const term = count(fields, 'term');
     const index = count(fields, 'index');
     if (index !== prevIndex + 1 + offset) throw new MessageError('entries leave a gap in the log');

@@ -9,7 +9,8 @@ import {
   stringOfParts,
   type PrebuiltXml,
 } from '../../wire/xmlrpc/index.js';
-import { encodeMessage, sentEntry } from './messageCodec.js';
+import { sentEntry } from '../upgrade/entryKinds.js';
+import { encodeMessage } from './messageCodec.js';
 
 /** Encoded entries are cached for the other peers: for this long, and short ones up to this many UTF-16 code units. */
 const KEPT_MS = 2_000;

@@ -3,11 +3,24 @@ import type { PendingCall } from '../../node/pendingRequests.js';
 import { RaftNode } from '../../node/raftNode.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
-import { LEVEL, openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import { REVISIONS_LEVEL } from '../../protocol/records.js';
+import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import type { Levels } from './levels.js';
 
-const RAISE = encodeCommand({ type: 'raiseLevel', level: LEVEL });
+/** The feature level from which a request may open its own session. */
+const OPENING_LEVEL = 1;
+
+const revisionTypes = [...commandTable.values()]
+  .filter(({ needsLevel }) => needsLevel === REVISIONS_LEVEL)
+  .map(({ type }) => type);
+const NEEDS_REVISIONS = new RegExp(`^\\{"type":"(?:${revisionTypes.join('|')})"`);
+
+/** Whether the command may enter the log only after the entry that enables revisions. */
+export function needsRevisions(command: string): boolean {
+  return NEEDS_REVISIONS.test(command);
+}
 
 /**
  * A Raft node that supports rolling upgrades: it can share a cluster with older versions. The Raft core itself does not
@@ -20,12 +33,14 @@ export class LevelledNode extends RaftNode<CommandResult> {
   constructor(
     options: RaftNodeOptions<CommandResult>,
     private readonly levels: Levels,
-    private readonly raised: () => void = () => undefined,
+    private readonly raised: (level: number) => void = () => undefined,
   ) {
+    const { generateId } = options;
     super({
       ...options,
-      raft: { ...options.raft, level: LEVEL },
+      raft: { ...options.raft, level: levels.supported },
       transport: levels.watching(options.transport),
+      ...(generateId === undefined ? {} : { generateId: () => levels.markedId(generateId()) }),
     });
   }
 
@@ -35,40 +50,72 @@ export class LevelledNode extends RaftNode<CommandResult> {
   }
 
   /**
+   * A command that needs revisions either raises the feature level first, or is rejected with `levelTooLow` and leaves
+   * the log unchanged.
+   *
    * A level-0 version may reject a request that opens its own session, whereas this version applies it. So no such
-   * request may enter the log while a downgrade is possible. With `opens` removed, all versions reject the request, and
-   * the server then opens a session with a separate entry. That does not work for a client that chose its own name, so
-   * its request raises the feature level at once, unless a peer runs an older version.
+   * request may enter the log while a downgrade to level 0 is possible. With `opens` removed, all versions reject the
+   * request, and the server then opens a session with a separate entry. That does not work for a client that chose its
+   * own name, so its request raises the feature level to 1 at once, unless a peer runs a level-0 version.
    */
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    if (this.levels.current < REVISIONS_LEVEL && needsRevisions(command))
+      return this.proposeWithRevisions(command, replyAfter);
     const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
     if (opener === undefined) return super.propose(command, replyAfter);
-    if (opener === 'server' || this.levels.hasOlderPeer)
+    if (opener === 'server' || this.levels.hasPeerBelow(OPENING_LEVEL))
       return super.propose(withoutOpening(command), replyAfter);
-    void this.raise();
+    void this.raise(OPENING_LEVEL);
     return super.propose(command, replyAfter);
   }
 
-  /** Raises the feature level if this server is the leader and the delay has passed. Call about once a second. */
+  /**
+   * Raises the feature level if this server has just bootstrapped the cluster, so that the entry precedes those of all
+   * clients. Call when the role has changed.
+   */
+  raiseIfBootstrapping(): void {
+    if (this.isLeader && this.status.core.cluster === null) this.raiseIfDue();
+  }
+
+  /** Raises the feature level if this server is the leader and a higher level is due. Call about once a second. */
   raiseIfDue(): void {
-    if (this.isRaising || !this.isLeader || this.levels.risesInMs !== 0) return;
+    const level = this.isLeader && !this.isRaising ? this.levels.dueIn(this.status.core) : undefined;
+    if (level === undefined) return;
     this.isRaising = true;
     const ended = (): void => void (this.isRaising = false);
     try {
-      void this.raise().then(ended);
+      void this.raise(level).then(ended);
     } catch {
       // The server is overloaded; the next call tries again.
       ended();
     }
   }
 
+  /** Decides only after a linearizable read, because a new leader may not have applied the level in its log yet. */
+  private proposeWithRevisions(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    const { levels } = this;
+    const read = this.read();
+    let write: PendingCall<CommandResult> | undefined;
+    const promise = read.promise.then(() => {
+      if (levels.current < REVISIONS_LEVEL) {
+        if (!levels.risesOnDemand && levels.dueIn(this.status.core) !== REVISIONS_LEVEL)
+          throw levels.tooLow('this call', REVISIONS_LEVEL);
+        // Both proposals join the same group, so the command cannot enter the log without the level.
+        void this.raise(REVISIONS_LEVEL);
+      }
+      write = super.propose(command, replyAfter);
+      return write.promise;
+    });
+    return { promise, cancel: () => (write ?? read).cancel() };
+  }
+
   /**
-   * Proposes the new feature level. Resolves even if the entry is lost, because a later leader tries again.
+   * Proposes a feature level. Resolves even if the entry is lost, because a later leader tries again.
    * @throws ServiceError when the proposal is rejected immediately
    */
-  private raise(): Promise<void> {
-    return super.propose(RAISE, 'commit').promise.then(
-      (result) => (result === 'applied' ? this.raised() : undefined),
+  private raise(level: number): Promise<void> {
+    return super.propose(encodeCommand({ type: 'raiseLevel', level }), 'commit').promise.then(
+      (result) => (result === 'applied' ? this.raised(level) : undefined),
       () => undefined,
     );
   }

@@ -1,13 +1,24 @@
 import type { Transport } from '../../node/transport.js';
 import type { RaftConfig } from '../../raft/config.js';
+import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
 import { LEVEL } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import type { ClusterLevel } from '../stateMachine/level.js';
 import { PeerLevels } from './peerLevels.js';
+
+/** Ends the id of a cluster that was bootstrapped at this level. Earlier versions generate no id with a dot. */
+const NEW_CLUSTER_MARK = `.L${REVISIONS_LEVEL}`;
+
+/** The highest level to which the timer raises an in-memory cluster that has never included an older version. */
+const IN_MEMORY_LEVEL = 1;
 
 interface LevelOptions {
   readonly raft: Pick<RaftConfig, 'id' | 'servers' | 'hasDirectory'>;
   readonly level: Pick<ClusterLevel, 'current'>;
+  /** The highest level that this server supports; lower in the simulator's older versions. @default LEVEL */
+  readonly supported?: number;
   /** How long all servers must have supported a higher feature level before the cluster raises its level. */
   readonly afterMs: number;
   /** The longest expected interval between two responses from a healthy peer. */
@@ -19,6 +30,7 @@ interface LevelOptions {
 
 /** Coordinates a rolling upgrade: tracks the peers' feature levels, and fences peers below the cluster's level. */
 export class Levels {
+  readonly supported: number;
   private readonly peers: PeerLevels;
   private readonly startedMs: number;
   private readonly excluded = new Set<NodeId>();
@@ -26,10 +38,16 @@ export class Levels {
   private isUpgrading = false;
 
   constructor(private readonly options: LevelOptions) {
-    const { raft, silenceMs, nowMs } = options;
+    const { raft, supported = LEVEL, silenceMs, nowMs } = options;
+    this.supported = supported;
     const peers = raft.servers.filter((id) => id !== raft.id);
     this.peers = new PeerLevels(peers, silenceMs);
     this.startedMs = nowMs();
+  }
+
+  /** The cluster's feature level, as far as this server has applied the log. */
+  get current(): number {
+    return this.options.level.current;
   }
 
   /**
@@ -37,7 +55,12 @@ export class Levels {
    * cluster that has never included such a version.
    */
   get canDowngrade(): boolean {
-    return this.options.level.current === 0 && (this.options.raft.hasDirectory || this.isUpgrading);
+    return this.current === 0 && !this.risesOnDemand;
+  }
+
+  /** Whether the first command that needs a level may raise it: there is no directory or older version to go back to. */
+  get risesOnDemand(): boolean {
+    return !this.options.raft.hasDirectory && !this.isUpgrading;
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
@@ -45,39 +68,66 @@ export class Levels {
     return [...this.excluded];
   }
 
-  get hasOlderPeer(): boolean {
-    return this.peers.hasOlder;
+  hasPeerBelow(level: number): boolean {
+    return this.peers.hasBelow(level);
   }
 
   /** On a leader: the servers that block raising the feature level, because they are silent or run an older version. */
   get heldBackBy(): readonly NodeId[] {
-    return this.options.level.current < LEVEL ? this.peers.holdingBack(this.options.nowMs()) : [];
+    return this.current < this.goal ? this.peers.holdingBack(this.goal, this.options.nowMs()) : [];
   }
 
   /** On a leader: the time until the feature level is raised; undefined if it is already raised or is blocked. */
   get risesInMs(): number | undefined {
-    const { level, afterMs, nowMs } = this.options;
-    const now = nowMs();
-    const sinceMs = level.current < LEVEL ? this.peers.readySince(now) : undefined;
-    if (sinceMs === undefined) return undefined;
-    return Math.max(0, Math.max(sinceMs, this.startedMs) + afterMs - now);
+    return this.nextRaise?.inMs;
   }
 
   /** Whether a pending feature level is worth reporting. A newly started cluster has no upgrade to report. */
   get isAwaited(): boolean {
-    const { level, afterMs, nowMs } = this.options;
-    return level.current < LEVEL && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
+    const { afterMs, nowMs } = this.options;
+    return this.current < this.goal && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
+  }
+
+  /** On a leader with this status: the level to propose now, if any. A new durable cluster does not wait. */
+  dueIn({ cluster, lastIndex }: Pick<CoreStatus, 'cluster' | 'lastIndex'>): number | undefined {
+    // The cluster id is null until the bootstrap entry is committed. If that is its only entry, this leader wrote it.
+    const isNew = cluster === null ? lastIndex === 1 : cluster.endsWith(NEW_CLUSTER_MARK);
+    if (isNew && this.beginsWithRevisions && this.current < REVISIONS_LEVEL) return REVISIONS_LEVEL;
+    const next = this.nextRaise;
+    return next?.inMs === 0 ? next.level : undefined;
+  }
+
+  /**
+   * Marks an id that the core generates, which may become the cluster id. The mark is committed with the bootstrap
+   * entry, so a later leader can tell a new cluster, whose first leader failed before it raised the level, from a
+   * cluster that an older version has bootstrapped.
+   */
+  markedId(id: string): string {
+    return this.beginsWithRevisions ? id + NEW_CLUSTER_MARK : id;
+  }
+
+  /** On a leader: the error for a feature that needs a higher level. It says what the cluster is waiting for. */
+  tooLow(feature: string, needed: number): ServiceError {
+    const waitsFor = this.peers.holdingBack(needed, this.options.nowMs());
+    const when =
+      waitsFor.length === 0
+        ? `it rises in ${Math.ceil((this.risesInMs ?? 0) / 1000)} s (see --level-after)`
+        : `it waits for server ${waitsFor.join(' and ')}: start this version there`;
+    return new ServiceError(
+      'levelTooLow',
+      `${feature} needs feature level ${needed}, and the cluster is at level ${this.current}; ${when}`,
+    );
   }
 
   /** Sets `isUpgrading` on the message during a rolling upgrade. */
   marked<M extends Message>(message: M): M {
     const { sender } = message;
-    if (sender === undefined || !this.isUpgrading || this.options.level.current >= LEVEL) return message;
+    if (sender === undefined || !this.isUpgrading || this.current >= this.supported) return message;
     return { ...message, sender: { ...sender, isUpgrading: true } };
   }
 
   heard({ sender }: Message): void {
-    if (sender !== undefined && (sender.isUpgrading === true || (sender.level ?? 0) < LEVEL))
+    if (sender !== undefined && (sender.isUpgrading === true || (sender.level ?? 0) < this.supported))
       this.isUpgrading = true;
   }
 
@@ -103,6 +153,30 @@ export class Levels {
       disconnect: () => transport.disconnect(),
       close: () => transport.close(),
     };
+  }
+
+  /** Whether a cluster that this server bootstraps begins at the level of revisions. */
+  private get beginsWithRevisions(): boolean {
+    return this.options.raft.hasDirectory && !this.isUpgrading && this.supported >= REVISIONS_LEVEL;
+  }
+
+  /**
+   * The level that the timer works towards. Where revisions are enabled on demand, it stops below them: a cluster that
+   * never uses them does not pay for them, and writes the same log as under earlier versions.
+   */
+  private get goal(): number {
+    return this.risesOnDemand ? IN_MEMORY_LEVEL : this.supported;
+  }
+
+  /** The timer's next step: the highest level that all servers support, if that is above the cluster's level. */
+  private get nextRaise(): { readonly level: number; readonly inMs: number } | undefined {
+    const { afterMs, nowMs } = this.options;
+    const now = nowMs();
+    const common = this.peers.common(now);
+    if (common === undefined) return undefined;
+    const level = Math.min(common.level, this.goal);
+    if (level <= this.current) return undefined;
+    return { level, inMs: Math.max(0, Math.max(common.sinceMs, this.startedMs) + afterMs - now) };
   }
 
   /** Records the feature level in a response. Returns the reason if the response must be ignored. */

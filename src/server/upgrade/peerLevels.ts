@@ -1,5 +1,4 @@
 import type { NodeId } from '../../raft/types.js';
-import { LEVEL } from '../../protocol/command.js';
 
 /** The feature level that one peer reports in its responses. */
 interface PeerLevel {
@@ -36,26 +35,30 @@ export class PeerLevels {
     if (known !== undefined) known.isAnswering = false;
   }
 
-  /** Whether any peer ran an older version when it last answered. */
-  get hasOlder(): boolean {
-    return [...this.known.values()].some(({ level }) => level < LEVEL);
+  /** Whether any peer reported a lower level when it last answered. */
+  hasBelow(level: number): boolean {
+    return [...this.known.values()].some((known) => known.level < level);
   }
 
   /**
-   * The peers that are not known to support this version's feature level right now. A majority is not enough to raise
-   * the level, because the remaining servers would be fenced.
+   * The peers that are not known to support this feature level right now. A majority is not enough to raise the level,
+   * because the remaining servers would be fenced.
    */
-  holdingBack(nowMs: number): NodeId[] {
+  holdingBack(level: number, nowMs: number): NodeId[] {
     return this.peers.filter((peer) => {
       const known = this.known.get(peer);
       if (known === undefined) return true;
-      return known.level < LEVEL || !known.isAnswering || nowMs - known.heardMs > this.silenceMs;
+      return known.level < level || !known.isAnswering || nowMs - known.heardMs > this.silenceMs;
     });
   }
 
-  /** Since when all peers have reported this version's feature level; undefined while any peer blocks it. */
-  readySince(nowMs: number): number | undefined {
-    if (this.holdingBack(nowMs).length > 0) return undefined;
-    return Math.max(-Infinity, ...[...this.known.values()].map(({ sinceMs }) => sinceMs));
+  /** The lowest level that the peers report, and since when; undefined while any peer is silent. */
+  common(nowMs: number): Pick<PeerLevel, 'level' | 'sinceMs'> | undefined {
+    if (this.holdingBack(0, nowMs).length > 0) return undefined;
+    const known = [...this.known.values()];
+    return {
+      level: Math.min(...known.map(({ level }) => level)),
+      sinceMs: Math.max(...known.map(({ sinceMs }) => sinceMs)),
+    };
   }
 }

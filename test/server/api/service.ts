@@ -20,6 +20,7 @@ import { StateLimit } from '../../../src/node/stateLimit.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
+import { Levels } from '../../../src/server/upgrade/levels.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
 import { peerMethods } from '../../../src/server/peers/peerMethods.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
@@ -119,7 +120,10 @@ export function replicaOf(
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     onChange: () => undefined,
-    levels: { canDowngrade: false, heldBackBy: [], risesInMs: 90_000, fencedPeers: [] },
+    levels: new Levels({
+      ...{ raft: { id: 0, servers: [0], hasDirectory: false }, level: state.level },
+      ...{ afterMs: 90_000, silenceMs: 0, nowMs: () => 0 },
+    }),
     checksums: { differing: [] },
     raiseIfDue: () => undefined,
     status: {

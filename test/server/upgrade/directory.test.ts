@@ -2,12 +2,13 @@ import { expect } from 'chai';
 import { levelIn } from '../../../src/protocol/command.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
+import { messageOf } from '../../../src/util/errors.js';
 import { BatchWriter } from '../storage/batchWriter.js';
-import { identity, refusalOf, temporaryDirectories } from '../storage/dataDirectories.js';
+import { identity, temporaryDirectories } from '../storage/dataDirectories.js';
 
 describe('the format of a data directory', () => {
   const newDirectory = temporaryDirectories();
-  const owner = { ...identity, level: 1, levelIn };
+  const owner = { ...identity, level: 2, levelIn };
   const last = { term: 1, index: 1 };
   const entry = (command: string) => (writer: BatchWriter) =>
     writer.persist({
@@ -21,6 +22,8 @@ describe('the format of a data directory', () => {
     ['a snapshot of level 0', snapshot('[{"epoch":1}]'), 3],
     ['the entry that raises the level, committed or not', entry('{"type":"raiseLevel","level":1}'), 4],
     ['a snapshot of level 1', snapshot('[{"level":1}]'), 4],
+    ['the entry that raises the level to 2', entry('{"type":"raiseLevel","level":2,"atLeast":7}'), 5],
+    ['a snapshot of level 2', snapshot('[{"level":2}]'), 5],
   ] as const)
     it(`is ${format} once it holds ${what}`, async () => {
       const directory = newDirectory();
@@ -30,6 +33,8 @@ describe('the format of a data directory', () => {
       await writer.close();
       expect(stored).to.deep.include({ ...identity, format });
       await new BatchWriter(await WriteAheadLog.open(directory, owner)).close();
-      if (format === 4) expect((await refusalOf(directory, 'unusable')).message).to.include('in format 4');
+      if (format === 3) return;
+      const refusal = await WriteAheadLog.open(directory, { ...owner, level: format - 4 }).catch(messageOf);
+      expect(refusal).to.include(`a newer version wrote it, in format ${format}`);
     });
 });

@@ -89,6 +89,14 @@ describe('the notes of status on levels', () => {
     ]);
   });
 
+  it('announce the level that an older version supports too', async () => {
+    const leader = { programLevel: 2, levelHeldBackBy: [1], levelRisesInSeconds: 5 };
+    expect(await notesOf(leader, { programLevel: 1 })).to.deep.equal([
+      'server 1: runs an older version, and holds the cluster at level 1',
+      'level 1 begins in 5 s; until then a downgrade is possible',
+    ]);
+  });
+
   it('name a server that is fenced', async () => {
     expect(await notesOf({ clusterLevel: 1 }, { programLevel: 0 })).to.deep.equal([
       'server 1: runs an older version, and is fenced at feature level 1: start the newer version there',

@@ -1,28 +1,20 @@
 import { expect } from 'chai';
-import { systemDefer } from '../../../src/node/clock.js';
-import {
-  decodeRequest,
-  decodeResponse,
-  encodeMessage,
-  sentEntry,
-} from '../../../src/server/peers/messageCodec.js';
+import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
-import { defaultRaftConfig } from '../../../src/raft/config.js';
+import { LEVEL } from '../../../src/protocol/command.js';
 import type { AppendEntries, RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
-import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
+import { sentEntry } from '../../../src/server/upgrade/entryKinds.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
-import { encodePut } from '../../../src/server/stateMachine/commandText.js';
-import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { serializeValue } from '../../../src/wire/xmlrpc/index.js';
-import { ManualTicker } from '../../support/manualParts.js';
-import { eventually, PuppetPeers } from '../api/service.js';
 
 const AFTER_MS = 10_000;
 const SILENCE_MS = 2_000;
 const older: Sender = { roster: '', cluster: null, directory: '', standing: 'voter', starts: 0, run: '' };
-const newer: Sender = { ...older, level: 1 };
+const levelOne: Sender = { ...older, level: 1 };
+const newer: Sender = { ...older, level: LEVEL };
+/** The status of a leader whose cluster an older version has bootstrapped. */
+const oldCluster = { cluster: 'Gg2vY8kq0-_A', lastIndex: 9 };
 const asking: RequestMessage = { type: 'preVote', from: 0, to: 1, term: 1, lastLogIndex: 0, lastLogTerm: 0 };
 
 /** Server 0 of three, whose peers answer as the test says. */
@@ -70,7 +62,7 @@ class Watch {
 describe('the wait for a level', () => {
   let watch: Watch;
   const due = (): unknown => [watch.levels.risesInMs, watch.levels.heldBackBy];
-  beforeEach(() => (watch = new Watch()));
+  beforeEach(() => (watch = new Watch(true)));
 
   it('ends when all servers have reported it for the whole time', () => {
     watch.run(3, newer, older);
@@ -78,6 +70,42 @@ describe('the wait for a level', () => {
     expect(due()).to.deep.equal([1_000, []]);
     watch.run(1, newer, newer);
     expect(due()).to.deep.equal([0, []]);
+  });
+
+  it('leads to the lowest level that all servers report', () => {
+    watch.run(11, newer, levelOne);
+    expect([watch.levels.dueIn(oldCluster), watch.levels.heldBackBy]).to.deep.equal([1, [2]]);
+    watch.level.current = 1;
+    expect([watch.levels.dueIn(oldCluster), due()]).to.deep.equal([undefined, [undefined, [2]]]);
+    watch.run(10, newer, newer);
+    expect(watch.levels.dueIn(oldCluster)).to.equal(undefined);
+    watch.run(1, newer, newer);
+    expect(watch.levels.dueIn(oldCluster)).to.equal(2);
+  });
+
+  it('quietly ends at level 1 in memory, unless an older version has taken part', () => {
+    const inMemory = new Watch();
+    const status = { cluster: null, lastIndex: 1 };
+    inMemory.run(11, newer, newer);
+    expect(inMemory.levels.dueIn(status)).to.equal(1);
+    inMemory.level.current = 1;
+    const { isAwaited, risesInMs, heldBackBy } = inMemory.levels;
+    expect([inMemory.levels.dueIn(status), isAwaited, risesInMs, heldBackBy]).to.deep.equal([
+      undefined,
+      false,
+      undefined,
+      [],
+    ]);
+    inMemory.run(1, newer, levelOne);
+    inMemory.run(11, newer, newer);
+    expect(inMemory.levels.dueIn(status)).to.equal(2);
+  });
+
+  it('is explained to a caller that needs the level', () => {
+    const messageFor = (level: number): string => watch.levels.tooLow('this', level).message;
+    watch.run(4, newer, levelOne);
+    expect(messageFor(1)).to.include('level 1, and the cluster is at level 0; it rises in 7 s');
+    expect(messageFor(2)).to.include('level 2, and the cluster is at level 0; it waits for server 2');
   });
 
   it('does not end with a majority', () => {
@@ -130,6 +158,14 @@ describe('an older version', () => {
     expect(watch.levels.fencedPeers).to.deep.equal([]);
   });
 
+  it('of level 1 is fenced at level 2', () => {
+    const watch = new Watch();
+    watch.level.current = 1;
+    expect(watch.ask(1, levelOne)).to.have.property('response');
+    watch.level.current = 2;
+    expect(watch.ask(1, levelOne)).to.have.property('failure');
+  });
+
   it('is remembered by servers in memory that never met it', () => {
     const [first, last] = [new Watch(), new Watch()];
     first.ask(1, older);
@@ -151,66 +187,24 @@ describe('an older version', () => {
     expect(decodeResponse(encodeMessage(answer)).sender).to.deep.equal(older);
   });
 
-  it('gets the entry that raises the level under a kind that it refuses', async () => {
-    const entry = { term: 1, index: 1, kind: 'command', command: '{"type":"raiseLevel","level":1}' } as const;
-    const append: AppendEntries = {
-      ...{ type: 'appendEntries', from: 0, to: 1, term: 1, prevLogIndex: 0, prevLogTerm: 0 },
-      ...{ entries: [entry], leaderCommit: 0, hasQuorum: true, sequence: 1, readRound: 0 },
-    };
-    expect(serializeValue(await messageXml(append))).to.include('"kind":"level"');
-    expect(decodeRequest(JSON.stringify({ ...append, entries: [sentEntry(entry)] }))).to.deep.equal(append);
-  });
-});
-
-describe('a request that opens its own session', () => {
-  const byServer = encodePut('k', 1, { clientId: '0123456789012', sequence: 1, opens: 0 });
-  const byClient = encodePut('k', 1, { clientId: 'laptop', sequence: 1 });
-
-  /** Its result, and the level afterwards, on a leader whose peers run this program. */
-  async function outcomeOf(command: string, hasDirectory: boolean, sender: Sender): Promise<unknown> {
-    const state = new ServiceState();
-    const raft = { ...defaultRaftConfig, id: 0, servers: [0, 1, 2] };
-    const puppets = new PuppetPeers();
-    const send: Transport['send'] = (request, done) =>
-      puppets.send(request, (sent) =>
-        done('response' in sent ? { response: { ...sent.response, sender } } : sent),
-      );
-    const levels = new Levels({
-      ...{ raft: { ...raft, hasDirectory }, level: state.level },
-      ...{ afterMs: AFTER_MS, silenceMs: SILENCE_MS, nowMs: () => 0 },
+  for (const [level, kind] of [
+    [1, 'level'],
+    [2, 'level2'],
+  ] as const)
+    it(`gets the entry that raises the level to ${level} under a kind that it refuses`, async () => {
+      const entry = {
+        term: 1,
+        index: 1,
+        kind: 'command',
+        command: `{"type":"raiseLevel","level":${level}}`,
+      } as const;
+      const append: AppendEntries = {
+        ...{ type: 'appendEntries', from: 0, to: 1, term: 1, prevLogIndex: 0, prevLogTerm: 0 },
+        ...{ entries: [entry], leaderCommit: 0, hasQuorum: true, sequence: 1, readRound: 0 },
+      };
+      expect(serializeValue(await messageXml(append))).to.include(`"kind":"${kind}"`);
+      expect(decodeRequest(JSON.stringify({ ...append, entries: [sentEntry(entry)] }))).to.deep.equal(append);
+      const later = JSON.stringify({ ...append, entries: [{ ...entry, kind: `level${LEVEL + 1}` }] });
+      expect(() => decodeRequest(later)).to.throw('kind of entry is unknown');
     });
-    const node = new LevelledNode(
-      {
-        ...{ raft, storage: new MemoryStorage(), stateMachine: state, ticker: new ManualTicker() },
-        transport: { send, disconnect: () => undefined, close: () => undefined },
-        snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
-        ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
-      },
-      levels,
-    );
-    node.start();
-    node.campaign();
-    await eventually(() => node.isLeader);
-    const result = await node.propose(command).promise;
-    node.stop();
-    return [result, state.level.current];
-  }
-
-  it('is applied in a new cluster in memory, which stays at level 0', async () => {
-    for (const command of [byServer, byClient])
-      expect(await outcomeOf(command, false, newer)).to.deep.equal(['applied', 0]);
-  });
-
-  it('is refused beside an older version, which would refuse it too', async () => {
-    for (const command of [byServer, byClient])
-      expect(await outcomeOf(command, false, older)).to.deep.equal(['sessionExpired', 0]);
-  });
-
-  it("is refused in a directory that may go back, if it is a server's", async () => {
-    expect(await outcomeOf(byServer, true, newer)).to.deep.equal(['sessionExpired', 0]);
-  });
-
-  it("raises the level there if it is a client's", async () => {
-    expect(await outcomeOf(byClient, true, newer)).to.deep.equal(['applied', 1]);
-  });
 });

@@ -1,0 +1,22 @@
+// On the wire, an entry that raises the feature level has a kind of its own. An older version rejects an append with a
+// kind that it does not know, so its log ends before that entry, and it cannot be elected once the entry is committed.
+import { LEVEL, levelIn } from '../../protocol/command.js';
+import type { Entry } from '../../raft/types.js';
+
+/** Each level needs its own kind, because release 0.3 accepts the kind `level` for any level. */
+function kindOfLevel(level: number): string {
+  return level === 1 ? 'level' : `level${level}`;
+}
+
+const LEVEL_KINDS: readonly unknown[] = Array.from({ length: LEVEL }, (_, below) => kindOfLevel(below + 1));
+
+/** The wire form of an entry. */
+export function sentEntry(entry: Entry): Omit<Entry, 'kind'> & { readonly kind: string } {
+  const level = levelIn(entry.command);
+  return level === 0 ? entry : { ...entry, kind: kindOfLevel(level) };
+}
+
+/** The kind under which a received entry is stored. The caller validates it. */
+export function receivedKind(kind: unknown): unknown {
+  return LEVEL_KINDS.includes(kind) ? 'command' : kind;
+}

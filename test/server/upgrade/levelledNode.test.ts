@@ -1,0 +1,205 @@
+import { expect } from 'chai';
+import { systemDefer } from '../../../src/node/clock.js';
+import type { Transport } from '../../../src/node/transport.js';
+import { LEVEL } from '../../../src/protocol/command.js';
+import { defaultRaftConfig } from '../../../src/raft/config.js';
+import type { Sender } from '../../../src/raft/types.js';
+import { generateId } from '../../../src/server/dataDirectory.js';
+import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
+import { MemoryStorage } from '../../../src/server/storage/storage.js';
+import { LevelledNode } from '../../../src/server/upgrade/levelledNode.js';
+import { Levels } from '../../../src/server/upgrade/levels.js';
+import { messageOf } from '../../../src/util/errors.js';
+import { ManualTicker } from '../../support/manualParts.js';
+import { eventually, PuppetPeers } from '../api/service.js';
+
+const transaction = encodeCommand({ type: 'transact', steps: [{ key: 'k', value: 1 }] });
+
+interface Setting {
+  /** The levels of the versions that servers 1 and 2 run; a missing server is down. */
+  readonly peers: readonly number[];
+  readonly hasDirectory?: boolean;
+  readonly supported?: number;
+  readonly storage?: MemoryStorage;
+  /** Whether its process ends before it can propose the first level. */
+  readonly failsEarly?: boolean;
+}
+
+/** Server 0 of three, whose peers accept everything. */
+class Leader {
+  readonly state = new ServiceState();
+  readonly storage: MemoryStorage;
+  readonly node: LevelledNode;
+
+  private constructor({ peers, hasDirectory = false, supported = LEVEL, storage, failsEarly }: Setting) {
+    const { state } = this;
+    const raft = { ...defaultRaftConfig, id: 0, servers: [0, 1, 2], hasDirectory };
+    const puppets = new PuppetPeers();
+    const send: Transport['send'] = (request, done) =>
+      puppets.send(request, (sent) => {
+        const level = peers[request.to - 1];
+        if (level === undefined || !('response' in sent)) return done({ failure: 'down' });
+        const sender: Sender = {
+          roster: '',
+          cluster: null,
+          directory: '',
+          standing: 'voter',
+          starts: 0,
+          run: '',
+          level,
+        };
+        return done({ response: { ...sent.response, sender } });
+      });
+    this.storage = storage ?? new MemoryStorage();
+    this.node = new LevelledNode(
+      {
+        ...{ raft, storage: this.storage, stateMachine: state, ticker: new ManualTicker(), generateId },
+        transport: { send, disconnect: () => undefined, close: () => undefined },
+        snapshots: { entriesMax: 1_000, bytesMax: 1_000_000, chunkChars: 1_000 },
+        ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
+        listener: { roleChanged: () => failsEarly === true || this.node.raiseIfBootstrapping() },
+      },
+      new Levels({ raft, level: state.level, supported, afterMs: 10_000, silenceMs: 2_000, nowMs: () => 0 }),
+    );
+  }
+
+  static async elected(setting: Setting): Promise<Leader> {
+    const leader = new Leader(setting);
+    const { node } = leader;
+    node.start();
+    await eventually(() => {
+      if (!node.isLeader && node.status.core.role === 'follower') node.campaign();
+      return node.isLeader;
+    });
+    return leader;
+  }
+
+  /** The disk that a leader with this setting leaves behind. */
+  static async diskOf(setting: Omit<Setting, 'hasDirectory'>): Promise<MemoryStorage> {
+    const { node, storage } = await Leader.elected({ ...setting, hasDirectory: true });
+    await node.read().promise;
+    node.stop();
+    return storage;
+  }
+
+  /** The result or error of the command, and the log afterwards. Stops the server. */
+  async outcomeOf(command: string): Promise<[result: string, log: string[]]> {
+    const result = await this.node.propose(command).promise.catch(messageOf);
+    this.node.stop();
+    return [result, this.node.logTail.entries.map(entryLabel)];
+  }
+}
+
+async function outcomeOf(command: string, setting: Setting): Promise<[result: string, log: string[]]> {
+  return (await Leader.elected(setting)).outcomeOf(command);
+}
+
+/** A durable cluster at level 0. */
+async function upgraded(peers: readonly number[]): Promise<Setting> {
+  return { peers, hasDirectory: true, storage: await Leader.diskOf({ peers: [1, 1], supported: 1 }) };
+}
+
+describe('a new durable cluster', () => {
+  for (const [title, peers] of [
+    ['with all servers', [2, 2]],
+    ['with one server down', [2]],
+  ] as const)
+    it(`begins at level 2 ${title}`, async () => {
+      expect(await outcomeOf(encodePut('k', 1), { peers, hasDirectory: true })).to.deep.equal([
+        'applied',
+        ['found', 'level 2', 'k=1'],
+      ]);
+    });
+
+  it('stays at level 0 beside an older version, even after that server has gone', async () => {
+    const storage = await Leader.diskOf({ peers: [1, 2] });
+    const [result, log] = await outcomeOf(transaction, { peers: [2, 2], hasDirectory: true, storage });
+    expect(result).to.include('needs feature level 2');
+    expect(log).to.deep.equal(['found', 'no-op']);
+  });
+
+  it('is raised by the next leader if the first one fails', async () => {
+    const storage = await Leader.diskOf({ peers: [2, 2], failsEarly: true });
+    const next = await Leader.elected({ peers: [2], hasDirectory: true, storage });
+    next.node.raiseIfDue();
+    expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal(['found', 'no-op', 'level 2', 'k=1']);
+  });
+
+  it('is not raised by the next leader beside an older version', async () => {
+    const storage = await Leader.diskOf({ peers: [2], failsEarly: true });
+    const [result, log] = await outcomeOf(transaction, { peers: [1, 2], hasDirectory: true, storage });
+    expect(result).to.include('it waits for server 1');
+    expect(log).to.deep.equal(['found', 'no-op']);
+  });
+
+  it('is never confused with an empty cluster that an older version has bootstrapped', async () => {
+    const leader = await Leader.elected(await upgraded([2, 2]));
+    leader.node.raiseIfDue();
+    const [result, log] = await leader.outcomeOf(transaction);
+    expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
+    expect(log).to.deep.equal(['found', 'no-op']);
+  });
+});
+
+describe('a command that needs revisions', () => {
+  for (const [title, peers] of [
+    ['with all servers', [2, 2]],
+    ['with one server down', [2]],
+  ] as const)
+    it(`raises the level of a cluster in memory ${title}`, async () => {
+      expect(await outcomeOf(transaction, { peers })).to.deep.equal([
+        'applied:3',
+        ['no-op', 'level 2', 'transact 1'],
+      ]);
+    });
+
+  for (const older of [0, 1])
+    it(`is rejected in memory beside a version of level ${older}, and writes nothing`, async () => {
+      const [result, log] = await outcomeOf(transaction, { peers: [older, 2] });
+      expect(result).to.include(
+        'needs feature level 2, and the cluster is at level 0; it waits for server 1',
+      );
+      expect(log).to.deep.equal(['no-op']);
+    });
+
+  it('waits until a new leader has applied the level in its log', async () => {
+    const first = await Leader.elected(await upgraded([2, 2]));
+    await first.outcomeOf(encodeCommand({ type: 'raiseLevel', level: 2 }));
+    const next = await Leader.elected({ peers: [2, 2], hasDirectory: true, storage: first.storage });
+    expect(await next.outcomeOf(transaction)).to.deep.equal([
+      'applied:5',
+      ['found', 'no-op', 'level 2', 'no-op', 'transact 1'],
+    ]);
+  });
+});
+
+describe('a request that opens its own session', () => {
+  const byServer = encodePut('k', 1, { clientId: '0123456789012', sequence: 1, opens: 0 });
+  const byClient = encodePut('k', 1, { clientId: 'laptop', sequence: 1 });
+
+  it('is applied in a new cluster in memory, which stays at level 0', async () => {
+    for (const command of [byServer, byClient])
+      expect(await outcomeOf(command, { peers: [2, 2] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
+  });
+
+  it('is refused beside a version of level 0, which would refuse it too', async () => {
+    for (const command of [byServer, byClient])
+      expect(await outcomeOf(command, { peers: [0, 0] })).to.deep.equal(['sessionExpired', ['no-op', 'k=1']]);
+  });
+
+  it("is refused in a directory that may go back, if it is a server's", async () => {
+    expect(await outcomeOf(byServer, await upgraded([2, 2]))).to.deep.equal([
+      'sessionExpired',
+      ['found', 'no-op', 'k=1'],
+    ]);
+  });
+
+  for (const level of [1, 2])
+    it(`raises the level there to 1 only if it is a client's, beside versions of level ${level}`, async () => {
+      expect(await outcomeOf(byClient, await upgraded([level, level]))).to.deep.equal([
+        'applied',
+        ['found', 'no-op', 'level 1', 'k=1'],
+      ]);
+    });
+});
