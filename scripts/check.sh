@@ -15,6 +15,7 @@ kills        | build   | tsx lab/system/killsMain.ts                        | ki
 field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
+large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files
 sync-plans   | sources | tsx lab/sim/sync/plansMain.ts                      | the plans of the sync client for random directory trees
 sync-sim     | sources | tsx lab/sim/sync/main.ts                           | folders, clients, cluster and blocks on the simulator
 sync-folders | build   | tsx lab/system/foldersMain.ts                      | two real folders, with killed clients and crashed servers

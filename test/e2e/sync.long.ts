@@ -200,6 +200,7 @@ describe('surfstore sync', function () {
       ['--allow', 'everything'],
       ['--limit', 'fast'],
       ['--deadline', 'soon'],
+      ['--prefix', 'photos'],
     ]) {
       const { status, stderr } = await sync('a', ...flags);
       expect(status, stderr).to.equal(2);
@@ -262,5 +263,37 @@ describe('surfstore sync', function () {
     expect(await within(program.closed, 5_000, 'the end of the sync')).to.equal(130);
     const metrics = await fetch(`http://${address}/metrics`);
     expect([metrics.status, await metrics.text()][1]).to.match(/^surfstore_blocks NaN$/m);
+  });
+
+  it('leaves the feature level alone, but follows the change feed with --prefix, also after a crash', async () => {
+    const { cluster: fresh } = await Cluster.startWithLeader(3);
+    const servers = fresh.ports.map((port, id) => ({ id, host: 'localhost', port }));
+    const admin = new SurfStoreClient({ servers });
+    const start = (folder: string, ...flags: readonly string[]): Program =>
+      new Program([...surfstoreCommand, 'sync', fresh.addresses[0] ?? '', join(root, folder), ...flags], {
+        env: { XDG_STATE_HOME: join(root, 'state') },
+      });
+    const publish = async (text: string): Promise<void> => {
+      write('whole', 'photos/cat', text);
+      expect(await within(start('whole', '--tree').closed, 40_000, 'the end of the sync')).to.equal(0);
+    };
+    try {
+      for (const name of ['whole', 'whole/photos', 'part']) mkdirSync(join(root, name));
+      write('whole', 'outside', 'text');
+      await publish('first');
+      const { id: leader } = await admin.findLeader();
+      expect((await admin.status(leader)).clusterLevel).to.be.below(2);
+      expect(existsSync(join(root, 'whole/.surfstore/remote'))).to.equal(false);
+      const watcher = start('part', '--prefix', 'photos/', '--watch');
+      await until('the first sync', () => existsSync(join(root, 'part/.surfstore/remote')), 40_000);
+      await admin.crash(leader);
+      await publish('second');
+      await until('the edit', () => contents('part')['cat'] === 'second', 40_000);
+      expect(Object.keys(contents('part'))).to.deep.equal(['cat']);
+      watcher.signal('SIGINT');
+      expect(await within(watcher.closed, 10_000, 'the end of the watch')).to.equal(130);
+    } finally {
+      admin.close();
+    }
   });
 });

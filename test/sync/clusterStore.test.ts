@@ -132,6 +132,41 @@ describe('a store whose map is too large for the client', () => {
   });
 });
 
+describe('a store of our servers whose map is too large for the client', () => {
+  afterEach(closeServers);
+
+  /** The result of `readMap` below feature level 2, when `/feed` has this answer. */
+  async function readWith(status: number, text: string): Promise<unknown> {
+    const service = await Service.leading();
+    const server = createServer((request, response) => {
+      const dispatch: Dispatch = (method, params, call) => {
+        if (method !== 'surfstore.getfileinfomap') return service.surface.dispatch(method, params, call);
+        response.writeHead(200, { 'Content-Length': 300 * 1024 * 1024 }).write(' ');
+        return new Promise<never>(() => undefined);
+      };
+      if (request.url === '/feed') response.writeHead(status).end(text);
+      else handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+    });
+    const store = new ClusterStore(optionsFor(await listen(server)));
+    return store
+      .readMap()
+      .then(({ files }) => [...files.keys()], String)
+      .finally(() => store.close());
+  }
+
+  it('is listed in pages', async () => {
+    const records = [{ name: 'a', revision: 1, version: 1, hashlist: [] }];
+    const page = { records, revision: 1, cursor: 'c', more: false };
+    expect(await readWith(200, JSON.stringify(page))).to.deep.equal(['a']);
+  });
+
+  it('says what to do if the cluster cannot list in pages', async () => {
+    expect(await readWith(404, 'Not found.')).to.match(
+      /limit of this client.*upgrade the cluster to feature level 2/,
+    );
+  });
+});
+
 describe('a store of servers of the course', () => {
   let course: CourseServer;
   let store: ClusterStore;

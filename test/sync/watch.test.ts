@@ -1,6 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -134,6 +135,35 @@ describe('a watch', () => {
       await close();
       rmSync(folder, { recursive: true });
     }
+  });
+
+  it('follows the change feed from the last sync, and polls /changes while its cursor is refused', async () => {
+    const cache = { prefix: 'p/', lastRead: 'first' };
+    const ended = new AbortController();
+    const events: string[] = [];
+    const answers: Readonly<Record<string, object>> = {
+      first: { records: [], cursor: 'quiet', more: false },
+      quiet: { records: [{}], cursor: 'refused', more: true },
+    };
+    const listener = createServer((request, response) => {
+      void text(request).then((body) => {
+        const { prefix, cursor = '' } = JSON.parse(body || '{}') as { prefix?: string; cursor?: string };
+        events.push(request.url === '/feed' ? `${prefix ?? ''} ${cursor}` : 'poll');
+        if (request.url !== '/feed') {
+          cache.lastRead = 'second';
+          response.end(JSON.stringify({ index: 7, changed: false }));
+        } else if (cursor === 'second') ended.abort();
+        else if (cursor in answers) response.end(JSON.stringify(answers[cursor]));
+        else response.writeHead(410).end('cursorRefused: too old');
+      });
+    }).listen(0, '127.0.0.1');
+    await until(() => listener.listening);
+    const servers = [{ id: 0, host: '127.0.0.1', port: (listener.address() as AddressInfo).port }];
+    await watchStore(servers, () => events.push('sync'), ended.signal, cache);
+    listener.close();
+    expect(events.join(', ')).to.equal(
+      'sync, p/ first, p/ quiet, sync, p/ refused, sync, poll, sync, p/ second',
+    );
   });
 
   it('moves on from a server that cannot confirm that nothing has changed', async () => {

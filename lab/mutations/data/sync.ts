@@ -9,6 +9,7 @@ const scan = 'src/sync/scan.ts';
 const state = 'src/sync/state.ts';
 const engine = 'src/sync/syncFolder.ts';
 const trash = 'src/sync/trash.ts';
+const cache = 'src/sync/mapCache.ts';
 const attributes = 'src/sync/attributeMerge.ts';
 
 const ours = 'ours';
@@ -301,5 +302,54 @@ export const syncMutations: readonly Mutation[] = [
     engine,
     'else if (records !== undefined) await state.attributesApplied(name);',
     'else if (records !== undefined) await state.abandon(name);',
+  ),
+  mutation(
+    'y40',
+    'the cache keeps its files when its cursor is refused',
+    cache,
+    'if (page.isReset) this.clear();',
+    '',
+  ),
+  mutation(
+    'y41',
+    'a corrupt cache is trusted',
+    cache,
+    'if (crc !== crc32(cursor, earlier)) return;',
+    'if (crc === undefined) return;',
+  ),
+  mutation(
+    'y42',
+    'the cache takes an incomplete copy for the map',
+    cache,
+    'if (!page.more || whole !== undefined) break;',
+    'if (!page.isOutpaced || whole !== undefined) break;',
+  ),
+  mutation(
+    'y43',
+    'the cache saves a new cursor without the changes before it',
+    cache,
+    'this.saved?.changed.add(record.name);',
+    '',
+  ),
+  mutation(
+    'y44',
+    'a base is used with another prefix',
+    engine,
+    'prefixes: { last: header.prefix, now: prefix },',
+    '',
+  ),
+  mutation(
+    'y45',
+    'a base with a prefix has the format that earlier releases read',
+    state,
+    'return prefix === undefined ? 1 : 2;',
+    "return prefix === '' ? 2 : 1;",
+  ),
+  mutation(
+    'y46',
+    'a folder with a prefix uploads outside it',
+    'src/sync/prefix.ts',
+    'name: prefix + update.name',
+    'name: update.name',
   ),
 ];
