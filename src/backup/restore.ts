@@ -10,6 +10,7 @@ import { close, persist, stage } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
+import { beginHistory } from './newHistory.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
 
 /**
@@ -30,12 +31,15 @@ export interface RestoreTarget {
   /** Whether the object store may already hold blocks. */
   readonly reusePrefix?: boolean | undefined;
   readonly allowMissingBlocks?: boolean | undefined;
+  /** Replaces the clock as the source of new revisions. */
+  readonly firstRevision?: number | undefined;
 }
 
 /** A restore that is complete. */
 interface RestoreResult extends BlockCount {
   /** The id of the new cluster. */
   readonly cluster: string;
+  readonly firstRevision: number;
 }
 
 /**
@@ -49,7 +53,9 @@ export async function restoreBackup(
   saved: SavedBlocks,
   target: RestoreTarget,
 ): Promise<RestoreResult> {
-  const { cluster, bucket, reusePrefix = false } = target;
+  const { cluster, bucket, reusePrefix = false, firstRevision } = target;
+  const { header, state } = backup;
+  beginHistory(state, { term: header.term, firstRevision, savedAt: header.time });
   const id = generateId();
   const directories = new Map<ServerAddress, NewDirectory>();
   try {
@@ -61,7 +67,7 @@ export async function restoreBackup(
     if (count.lost.size > 0 && target.allowMissingBlocks !== true)
       throw new BackupError(
         'damaged',
-        `${await blocksText(backup.state, count.lost)}: missing or damaged in ${saved.folder}; ` +
+        `${await blocksText(state, count.lost)}: missing or damaged in ${saved.folder}; ` +
           'use another backup, or add --allow-missing-blocks to restore everything else',
       );
     const snapshot = snapshotOf(backup);
@@ -69,7 +75,7 @@ export async function restoreBackup(
     for (const [server, { work }] of directories)
       await writeLog({ cluster, server, path: work }, snapshot, id, isWholeCluster);
     for (const directory of directories.values()) await directory.finish();
-    return { ...count, cluster: id };
+    return { ...count, cluster: id, firstRevision: state.revisions.current };
   } finally {
     for (const directory of directories.values()) await directory.close();
   }
@@ -115,12 +121,12 @@ async function fillBucket(backup: Backup, saved: SavedBlocks, bucket: BlockStore
   return { ...count, lost };
 }
 
-function snapshotOf({ header: { term, index }, state }: Backup): Snapshot {
+function snapshotOf({ header: { term }, state }: Backup): Snapshot {
   const epoch = state.epoch.load();
   epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
   epoch.install();
   const reader = state.snapshot(CHUNK_CHARS);
-  return { last: { term, index }, chunks: [...{ [Symbol.iterator]: () => reader }] };
+  return { last: { term, index: state.lastApplied }, chunks: [...{ [Symbol.iterator]: () => reader }] };
 }
 
 /**

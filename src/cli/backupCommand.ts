@@ -3,6 +3,8 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type Backup, readBackup } from '../backup/backupFile.js';
 import { BackupSource } from '../backup/backupSource.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { extractBackup } from '../backup/extract.js';
+import { FIRST_REVISION_MAX, historyText } from '../backup/newHistory.js';
 import { pruneBackups } from '../backup/prune.js';
 import { restoreBackup, type RestoreTarget } from '../backup/restore.js';
 import { saveBackup } from '../backup/save.js';
@@ -34,6 +36,7 @@ interface RestoreFlags {
   readonly dataDir: string;
   readonly blocks?: string;
   readonly reusePrefix?: boolean;
+  readonly firstRevision?: number;
   readonly allowMissingBlocks?: boolean;
 }
 
@@ -48,7 +51,7 @@ export function backupCommand(program: Command): void {
   const backup = program
     .command('backup')
     .description(
-      'save a running cluster with its blocks, check or prune backups, or make a new cluster from one',
+      'save a running cluster with its blocks, check or prune backups, extract files, or make a new cluster from one',
     );
   backup
     .command('save')
@@ -69,6 +72,18 @@ export function backupCommand(program: Command): void {
     .description('read a backup and all its blocks; exit code 1 when anything is missing or corrupt')
     .argument('<backup>', 'its .jsonl file')
     .action((file: string) => explained(`cannot check ${file}`, () => check(file)));
+  backup
+    .command('extract')
+    .description('write the files of a backup into a directory; exit code 1 when any cannot be written')
+    .argument('<backup>', 'its .jsonl file')
+    .argument('[prefix]', 'only the files whose names begin with this text', '')
+    .requiredOption(
+      '--to <dir>',
+      'the directory; it is created if necessary, and nothing in it is overwritten',
+    )
+    .action((file: string, prefix: string, { to }: { readonly to: string }) =>
+      explained(`cannot extract to ${to}`, () => extract(file, prefix, to)),
+    );
   backup
     .command('prune')
     .description('delete old backups, and the blocks that no other backup needs; the latest is always kept')
@@ -92,9 +107,20 @@ export function backupCommand(program: Command): void {
     .option('--blocks <url>', 'put the blocks into an object store, as for a server')
     .option('--reuse-prefix', 'with --blocks: it may hold blocks, and no other cluster will use it again')
     .option('--allow-missing-blocks', 'restore even if blocks of the backup are missing or damaged')
+    .addOption(firstRevisionOption())
     .action((file: string, config: string, id: string, flags: RestoreFlags) =>
       explained(`cannot restore to ${flags.dataDir}`, () => restore(file, config, id, flags)),
     );
+}
+
+export function firstRevisionOption(): Option {
+  return new Option(
+    '--first-revision <number>',
+    'continue with this revision, which must exceed all of the lost cluster (default: derived from the clock)',
+  ).argParser((text) => {
+    if (/^[1-9]\d*$/.test(text) && Number(text) <= FIRST_REVISION_MAX) return Number(text);
+    throw new InvalidArgumentError(`Write a whole number from 1 to ${FIRST_REVISION_MAX}.`);
+  });
 }
 
 async function save(config: string, folder: string, flags: SaveFlags): Promise<void> {
@@ -122,6 +148,22 @@ async function check(file: string): Promise<void> {
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
 }
 
+async function extract(file: string, prefix: string, to: string): Promise<void> {
+  if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
+  const backup = await readBackup(file);
+  const { written, unchanged, skipped } = await extractBackup(
+    backup,
+    await SavedBlocks.beside(file),
+    prefix,
+    to,
+  );
+  for (const { name, reason } of skipped) warn(`skipped ${JSON.stringify(name)}: ${reason}`);
+  print(
+    `extracted ${counted(written, 'file')} to ${to}${unchanged === 0 ? '' : `; ${unchanged} already there`}`,
+  );
+  if (skipped.length > 0) throw new CommandError(`${counted(skipped.length, 'file')} could not be extracted`);
+}
+
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
     throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
@@ -140,7 +182,7 @@ function parseCount(text: string): number {
 }
 
 async function restore(file: string, config: string, id: string, flags: RestoreFlags): Promise<void> {
-  const { blocks, reusePrefix, allowMissingBlocks } = flags;
+  const { blocks, reusePrefix, allowMissingBlocks, firstRevision } = flags;
   if (reusePrefix === true && blocks === undefined)
     throw new CommandError('--reuse-prefix needs --blocks', EXIT.usage);
   const cluster = readCluster(config);
@@ -150,7 +192,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
     const backup = await readBackup(file);
     // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
-    const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks };
+    const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks, firstRevision };
     const result = await restoreBackup(backup, await SavedBlocks.beside(file), target);
     await warnOfAbsent(backup);
     if (result.lost.size > 0) warn(`restored without ${await blocksText(backup.state, result.lost)}`);
@@ -159,6 +201,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
         'the blocks are in the data directory now: do not give these servers the --blocks of the old cluster',
       );
     print(`restored ${contentText(backup, result.blocks)} as the new cluster ${result.cluster}`);
+    print(historyText(result.firstRevision));
     print(whatToDo(config, id, flags, directories.size < cluster.servers.length));
   } finally {
     bucket?.close();
@@ -199,7 +242,7 @@ function warn(line: string): void {
 }
 
 /** Ends the command with one line for every error that is not a bug. */
-async function explained(doing: string, action: () => Promise<void>): Promise<void> {
+export async function explained(doing: string, action: () => Promise<void>): Promise<void> {
   try {
     await action();
   } catch (error) {

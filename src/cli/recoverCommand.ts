@@ -1,19 +1,20 @@
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
+import { historyText } from '../backup/newHistory.js';
+import { recoveryOf } from '../backup/recovery.js';
 import { serverOf } from '../config/clusterFile.js';
-import { bootstrapIdentityOf } from '../raft/identity/bootstrap.js';
-import type { StorageBatch } from '../raft/output.js';
-import type { Entry } from '../raft/types.js';
 import { close, load, persist } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
-import { generateId, openDirectory } from '../server/dataDirectory.js';
+import { openDirectory } from '../server/dataDirectory.js';
+import { explained, firstRevisionOption } from './backupCommand.js';
 import { CommandError, EXIT, print, readCluster } from './command.js';
 
 interface RecoverFlags {
   readonly dataDir: string;
   readonly acceptLoss?: boolean;
   readonly clusterName?: string;
+  readonly firstRevision?: number;
 }
 
 export function recoverCommand(program: Command): void {
@@ -31,13 +32,16 @@ export function recoverCommand(program: Command): void {
         'SURFSTORE_CLUSTER_NAME',
       ),
     )
-    .action((config: string, id: string, flags: RecoverFlags) => run(config, id, flags));
+    .addOption(firstRevisionOption())
+    .action((config: string, id: string, flags: RecoverFlags) =>
+      explained(`cannot recover ${flags.dataDir}`, () => run(config, id, flags)),
+    );
 }
 
 async function run(
   config: string,
   id: string,
-  { dataDir, acceptLoss = false, clusterName }: RecoverFlags,
+  { dataDir, acceptLoss = false, clusterName, firstRevision }: RecoverFlags,
 ): Promise<void> {
   const cluster = readCluster(config);
   const server = serverOf(cluster, id);
@@ -53,7 +57,9 @@ async function run(
       print('Nothing was changed; to recover, run it again with --accept-loss.');
       return;
     }
-    await persist(storage, rewritten(stored));
+    const recovery = recoveryOf(stored, firstRevision);
+    await persist(storage, recovery.batch);
+    print(historyText(recovery.firstRevision));
     print(whatToDo(server.id, cluster.servers.length));
   } finally {
     await close(storage);
@@ -92,31 +98,4 @@ function whatToDo(id: number, count: number): string {
       : `2. Start server ${id}, and all others with --join. They get all files and keys from it.`,
     '3. Run surfstore blocks verify --repair.',
   ].join('\n');
-}
-
-/**
- * Rewrites the log and snapshot for a cluster with a new id, which this directory will bootstrap. Identity entries of
- * the old cluster become no-ops. Servers with empty directories vote for the longest log, so they follow this server
- * into the new cluster.
- */
-function rewritten({ base, entries, hardState }: StoredState): StorageBatch {
-  const isAboutCluster = ({ kind }: Entry): boolean => kind === 'cluster' || kind === 'admit';
-  const first = entries.findIndex(isAboutCluster);
-  const appended =
-    first === -1
-      ? []
-      : entries
-          .slice(first)
-          .map((entry): Entry => (isAboutCluster(entry) ? { ...entry, kind: 'noop', command: '' } : entry));
-  const { term, index } = entries.at(-1) ?? base;
-  return {
-    number: 1,
-    hardState,
-    identity: bootstrapIdentityOf(generateId(), generateId()),
-    snapshot: null,
-    truncateFrom: appended[0]?.index ?? null,
-    compactTo: null,
-    appended,
-    last: { term, index },
-  };
 }

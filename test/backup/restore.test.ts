@@ -1,5 +1,5 @@
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { expect } from 'chai';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { restoreBackup, type RestoreTarget } from '../../src/backup/restore.js';
@@ -10,6 +10,7 @@ import { homesOf } from '../../src/server/blocks/clusterBlocks.js';
 import { openDirectory } from '../../src/server/dataDirectory.js';
 import {
   encodeAppend,
+  encodeCommand,
   encodeRaiseEpoch,
   encodeUpdateFile,
 } from '../../src/server/stateMachine/commandText.js';
@@ -87,7 +88,7 @@ describe('restoring a backup', () => {
     const { identity, hardState, base, state } = await contentOf(first, path);
     expect(identity).to.include({ cluster: result.cluster, standing: 'founder' });
     expect(result.cluster).not.to.equal('old');
-    expect([hardState.term, base]).to.deep.equal([3, { term: 3, index: old.state.lastApplied }]);
+    expect([hardState.term, base]).to.deep.equal([3, { term: 3, index: old.state.lastApplied + 1 }]);
     expect(state.files.list()).to.deep.equal(old.state.files.list());
     expect(await blocksIn(path)).to.deep.equal(hashes);
   });
@@ -133,12 +134,76 @@ describe('restoring a backup', () => {
     const records =
       '{"level":1},["gone",2,["0"],1798000000000],{"forgotten":3,"version":7},{"results":12345}';
     writeFileSync(file, sealed([header, `[${records}]`]));
-    await restore();
-    expect(await readOwner(path)).to.include({ format: 4 });
+    const { firstRevision } = await restore();
+    expect(await readOwner(path)).to.include({ format: 5 });
     const { state } = await contentOf(first, path);
     const restored = JSON.parse(state.snapshot(Infinity).next().value ?? '') as unknown[];
     const epoch = { epoch: state.epoch.current };
-    expect(restored).to.have.deep.members([...(JSON.parse(`[${records}]`) as unknown[]), epoch]);
+    const revisions = { first: firstRevision, offset: firstRevision - state.lastApplied, timelines: [] };
+    expect(restored.filter((record) => !Object.hasOwn(record as object, 'results'))).to.have.deep.members([
+      ...[{ level: 2 }, ['gone', 2, ['0'], 1798000000000], { forgotten: 3, version: 7 }],
+      ...[epoch, { revisions }],
+    ]);
+    expect(restored.filter((record) => Object.hasOwn(record as object, 'results'))).to.have.lengthOf(1);
+  });
+
+  it('gives all directories one revision from the clock, also from a backup without revisions', async () => {
+    const directories = allDirectories();
+    const before = Date.now();
+    const { firstRevision } = await restore({ directories });
+    expect(firstRevision).to.be.within(1_000 * before, 1_000 * Date.now());
+    for (const [server, directory] of directories) {
+      const { state } = await contentOf(server, directory);
+      expect([state.level.current, state.revisions.current]).to.deep.equal([2, firstRevision]);
+      const write = encodeCommand({
+        type: 'transact',
+        steps: [{ file: 'a', ifRevision: firstRevision, delete: true }],
+      });
+      expect(applyTo(state, write)).to.equal(`applied:${firstRevision + 1}`);
+    }
+  });
+
+  it('keeps revisions and times to live, but no timeline, of a backup of level 2', async () => {
+    old.apply(encodeCommand({ type: 'raiseLevel', level: 2 }));
+    old.apply(encodeCommand({ type: 'beginTimeline', id: 'lost' }));
+    old.apply(
+      encodeCommand({
+        type: 'transact',
+        steps: [
+          { key: 'lock', value: 1, ttl_ms: 5_000 },
+          { key: 'list', delete: true },
+        ],
+      }),
+    );
+    const token = old.state.revisions.current;
+    ({ file } = await old.save(dirname(file)));
+    expect((await restore({ firstRevision: 1_000 })).firstRevision).to.equal(1_000);
+    const { state } = await contentOf(first, path);
+    expect(
+      [
+        ...(state
+          .snapshot(Infinity)
+          .next()
+          .value?.match(/\{"k":"lock".*?\}/) ?? []),
+      ].map((text) => JSON.parse(text) as unknown),
+    ).to.deep.equal([{ k: 'lock', v: 1, r: token, ttl: 5_000, at: token }]);
+    expect([old.state, state].map(({ revisions }) => revisions.includes('lost', token))).to.deep.equal([
+      true,
+      false,
+    ]);
+    const release = encodeCommand({
+      type: 'transact',
+      steps: [{ key: 'lock', ifRevision: token, delete: true }],
+    });
+    expect(applyTo(state, release)).to.equal('applied:1001');
+  });
+
+  it('refuses a clock that is behind the backup, unless the first revision is given', async () => {
+    const [header = '', ...lines] = readFileSync(file, 'utf8').split('\n').slice(0, -2);
+    writeFileSync(file, sealed([header.replace(/"time":"\d{4}/, '"time":"2199'), ...lines]));
+    expect(String(await rejection(restore()))).to.match(/before that of the backup, 2199-.*--first-revision/);
+    expect(existsSync(path)).to.equal(false);
+    expect((await restore({ firstRevision: 77 })).firstRevision).to.equal(77);
   });
 
   it('refuses when any directory holds anything, and leaves all as they were', async () => {

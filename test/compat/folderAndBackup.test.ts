@@ -27,7 +27,16 @@ for (const release of releasesWithData('backup.tar.gz'))
       unpackData(release, synced, 'folder.tar.gz');
       const backup = join(saved, readdirSync(saved).find((name) => name.endsWith('.jsonl')) ?? '');
       const cluster = await Cluster.prepareDurable(1, quickElections);
-      await succeeds('backup', 'restore', backup, cluster.configFile, '0', '--data-dir', cluster.dataDir(0));
+      // With a given revision, the restore does not depend on how this machine's clock compares to the backup's.
+      const target = [
+        cluster.configFile,
+        '0',
+        '--data-dir',
+        cluster.dataDir(0),
+        '--first-revision',
+        '1000000',
+      ];
+      await succeeds('backup', 'restore', backup, ...target);
       await cluster.restart(0);
       await cluster.leader(LONG_TIMEOUT_MS);
       const { files } = readingOf(release);
@@ -35,6 +44,11 @@ for (const release of releasesWithData('backup.tar.gz'))
 
       await succeeds('sync', cluster.configFile, synced);
       expect(await filesOn(cluster, 0)).to.deep.equal(files);
+      const extracted = temporaryFolder();
+      await succeeds('backup', 'extract', backup, '--to', extracted);
+      expect(readdirSync(extracted)).to.have.members(['naïve.md', 'report.txt', 'with a block']);
+      for (const name of readdirSync(extracted))
+        expect(readFileSync(join(extracted, name))).to.deep.equal(readFileSync(join(synced, name)));
 
       rmSync(join(synced, 'naïve.md'));
       writeFileSync(join(synced, 'report.txt'), 'edited\n');

@@ -9,6 +9,8 @@ const save = 'src/backup/save.ts';
 const prune = 'src/backup/prune.ts';
 const restore = 'src/backup/restore.ts';
 const directory = 'src/backup/newDirectory.ts';
+const history = 'src/backup/newHistory.ts';
+const extract = 'src/backup/extract.ts';
 
 type Row = readonly [title: string, file: string, find: string, replace: string];
 
@@ -92,6 +94,26 @@ const rows: readonly Row[] = [
   ],
   ['a save does not fence off a running prune', save, 'await PruneFence.revokeAll(saved.folder);', ''],
   ['a prune ignores saves in progress', prune, 'if (isUnfinished(name)) await this.add(name);', ';'],
+  [
+    'a restored cluster repeats the revisions of the lost one',
+    history,
+    'level: REVISIONS_LEVEL, atLeast }',
+    'level: REVISIONS_LEVEL }',
+  ],
+  [
+    'a restored cluster accepts the cursors of the lost one',
+    history,
+    'id: generateId(), atLeast }',
+    'id: generateId() }',
+  ],
+  ['a clock that is behind the stored revision is accepted', history, 'revision <= stored', 'revision <= 0'],
+  [
+    'extract follows a symbolic link to a folder',
+    extract,
+    "if (existing?.kind === 'directory') return;",
+    'if (existing !== undefined) return;',
+  ],
+  ['extract writes files with unsafe names', extract, 'forEachOf(trees.remote,', 'forEachOf(remote,'],
 ];
 
 /** Saving, checking and restoring backups. */

@@ -1,0 +1,89 @@
+import { expect } from 'chai';
+import { recoveryOf } from '../../src/backup/recovery.js';
+import type { StoredState } from '../../src/node/storage.js';
+import type { Entry } from '../../src/raft/types.js';
+import type { Command } from '../../src/server/stateMachine/commandTable.js';
+import { encodeCommand, entryLabel } from '../../src/server/stateMachine/commandText.js';
+import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+
+const NOW = Date.UTC(2030, 0);
+const put: Command = { type: 'kvPut', key: 'k', value: 1 };
+
+/** A directory with a bootstrap entry and these commands, of which a snapshot covers the first `compacted` entries. */
+function directoryWith(commands: readonly Command[], compacted = 0): StoredState {
+  const entries: Entry[] = [
+    { term: 1, index: 1, kind: 'cluster', command: 'old 0:a' },
+    ...commands.map((command, at): Entry => ({
+      term: 1,
+      index: at + 2,
+      kind: 'command',
+      command: encodeCommand(command),
+    })),
+  ];
+  const state = new ServiceState();
+  for (const entry of entries.slice(0, compacted)) state.apply(entry);
+  const reader = state.snapshot(Infinity);
+  const last = { term: 1, index: compacted };
+  const snapshot = compacted === 0 ? null : { last, chunks: [...{ [Symbol.iterator]: () => reader }] };
+  // The log keeps a tail that the snapshot covers too.
+  return {
+    hardState: { term: 2, votedFor: 0 },
+    identity: null,
+    snapshot,
+    base: { term: 0, index: 0 },
+    entries,
+  };
+}
+
+/** The state of a server that applies the recovered log. */
+function recovered(stored: StoredState, firstRevision?: number): ServiceState {
+  const state = new ServiceState();
+  const recovery = recoveryOf(stored, firstRevision);
+  for (const entry of recovery.batch.appended) state.apply(entry);
+  expect(recovery.firstRevision).to.equal(state.revisions.current);
+  return state;
+}
+
+describe('recovering a directory', () => {
+  const { now } = Date;
+  beforeEach(() => (Date.now = () => NOW));
+  afterEach(() => (Date.now = now));
+
+  it('raises a log of a lower level to level 2, with revisions from the clock', () => {
+    const stored = directoryWith([put]);
+    expect(recoveryOf(stored).batch.appended.map(entryLabel)).to.deep.equal(['no-op', 'k=1', 'level 2']);
+    expect(recovered(stored).revisions.current).to.equal(1_000 * NOW);
+  });
+
+  for (const compacted of [0, 3])
+    it(`drops the timelines of level 2, with ${compacted} entries in a snapshot`, () => {
+      const stored = directoryWith(
+        [{ type: 'raiseLevel', level: 2 }, { type: 'beginTimeline', id: 'lost' }, put],
+        compacted,
+      );
+      const { revisions } = recovered(stored);
+      expect([revisions.current, revisions.includes('lost', 3)]).to.deep.equal([1_000 * NOW, false]);
+    });
+
+  it('refuses a clock that is behind the stored revision, and never lowers the revision', () => {
+    const atLeast = 1_000 * NOW + 5;
+    const stored = directoryWith([{ type: 'raiseLevel', level: 2, atLeast }], 2);
+    expect(() => recoveryOf(stored)).to.throw(`too early for the stored revision ${atLeast}; set the clock`);
+    expect(recovered(stored, atLeast + 100).revisions.current).to.equal(atLeast + 100);
+    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 1);
+  });
+
+  it('refuses a clock after 2200', () => {
+    Date.now = () => Date.UTC(2201, 0);
+    expect(() => recoveryOf(directoryWith([]))).to.throw('after the year 2200');
+  });
+
+  it('gives the entry of a directory without a term the first term', () => {
+    const { batch } = recoveryOf({
+      ...directoryWith([]),
+      hardState: { term: 0, votedFor: null },
+      entries: [],
+    });
+    expect([batch.hardState?.term, batch.last]).to.deep.equal([1, { term: 1, index: 1 }]);
+  });
+});
