@@ -1,7 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
+import { isCursorRefused, KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
+import { TTL_MS_MAX } from '../../src/protocol/records.js';
 import type { Prng } from '../sim/prng.js';
 import { corruptions } from './backupCorruptions.js';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections, temporaryFolder } from '../cluster/cluster.js';
@@ -12,6 +13,7 @@ import { timed, until, within } from '../cluster/waiting.js';
 const COMMAND_MS = 10 * 60_000;
 const MEGABYTE = 1_000_000;
 const LOAD = 'load ';
+const MARK = 'mark';
 
 export interface BackupOptions {
   readonly clients: number;
@@ -61,13 +63,21 @@ export class BackupRun {
     const folder = folderOf(options.prng);
     await this.must('sync', old.addresses[0] ?? '', folder, '--tree');
     const keys = await this.storeKeys();
+    const savedMark = await markOf(old, 'saved');
     const load = new Load(old, options.clients);
     const { file, before, sent } = await this.saveUnder(load);
     await load.progress();
     await load.end();
     const history = namesOfLoad(await clientsOf(old).files.getFileInfoMap());
+    const lostMark = await markOf(old, 'lost');
     await old.kill(...old.ids);
 
+    const extracted = temporaryFolder();
+    await this.must('backup', 'extract', file, '--to', extracted);
+    this.expect(
+      isDeepStrictEqual(contentOf(extracted), contentOf(folder)),
+      'the synced folder is extracted byte for byte',
+    );
     await this.tryCorrupted(file);
     await this.restore(file);
     const clients = clientsOf(restored);
@@ -86,6 +96,7 @@ export class BackupRun {
     for (const [key, value] of keys)
       this.expect((await clients.keys.get(key)) === value, `${key} is restored`);
 
+    await this.checkRevisions(savedMark, lostMark);
     await this.withoutTwoServers(folder);
     await this.tryOldServers(file);
   }
@@ -157,6 +168,24 @@ export class BackupRun {
     const isComplete = async (): Promise<boolean> =>
       (await this.command('blocks', 'verify', restored.configFile)).status === 0;
     await until('every server has its blocks', isComplete, COMMAND_MS);
+  }
+
+  /** The restored cluster keeps the revisions of the backup, and cannot be confused with the history that was lost. */
+  private async checkRevisions(saved: Mark, lost: Mark): Promise<void> {
+    const { metadata } = clientsOf(this.restored);
+    const { keys } = await metadata.getRecords({ keys: [MARK] });
+    const record = { name: MARK, revision: saved.revision, value: 'saved', ttl_ms: TTL_MS_MAX };
+    this.expect(isDeepStrictEqual(keys, [record]), 'a key keeps its revision and its time to live');
+    const next = await markOf(this.restored, 'restored');
+    this.expect(next.revision > lost.revision, 'revisions continue above those of the lost cluster');
+    const stale = await metadata.transact([{ key: MARK, ifRevision: lost.revision, delete: true }]);
+    this.expect(!stale.applied, 'a condition from the lost cluster fails');
+    for (const { cursor } of [saved, lost]) {
+      const outcome = await metadata
+        .getChanges({ of: 'keys', prefix: MARK, cursor })
+        .catch((error: unknown) => error);
+      this.expect(isCursorRefused(outcome), 'a cursor of the lost cluster is refused');
+    }
   }
 
   /** Five servers survive what three did not, the loss of the restored one included. */
@@ -257,10 +286,32 @@ function namesOfLoad(files: ReadonlyMap<string, unknown>): string[] {
   return [...files.keys()].filter((name) => name.startsWith(LOAD));
 }
 
-function clientsOf({ ports }: Cluster): { files: SurfStoreClient; keys: KeyValueClient } {
+/** The revision of a write, and a cursor that has seen it. */
+interface Mark {
+  readonly revision: number;
+  readonly cursor: string;
+}
+
+async function markOf(cluster: Cluster, value: string): Promise<Mark> {
+  const { metadata } = clientsOf(cluster);
+  const outcome = await metadata.transact([{ key: MARK, value, ttl_ms: TTL_MS_MAX }]);
+  if (!outcome.applied) throw new Error('a write without a condition was refused');
+  const { cursor } = await metadata.getChanges({ of: 'keys', prefix: MARK });
+  return { revision: outcome.revision, cursor };
+}
+
+function clientsOf({ ports }: Cluster): {
+  files: SurfStoreClient;
+  keys: KeyValueClient;
+  metadata: MetadataClient;
+} {
   const servers = ports.map((port, id) => ({ id, host: '127.0.0.1', port }));
   const options = { servers, deadlineMs: LONG_TIMEOUT_MS };
-  const clients = { files: new SurfStoreClient(options), keys: new KeyValueClient(options) };
+  const clients = {
+    files: new SurfStoreClient(options),
+    keys: new KeyValueClient(options),
+    metadata: new MetadataClient(options),
+  };
   atEnd(() => Object.values(clients).forEach((client) => client.close()));
   return clients;
 }

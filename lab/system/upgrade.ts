@@ -1,10 +1,13 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { isUnsupported, MetadataClient } from '../../src/client/index.js';
 import { LEVEL } from '../../src/protocol/command.js';
+import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
+import { messageOf } from '../../src/util/errors.js';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
-import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { DurableLoad } from '../cluster/durableLoad.js';
 import { KeyLoad } from '../cluster/keyLoad.js';
 import { root, surfstore } from '../cluster/program.js';
@@ -26,6 +29,8 @@ interface UpgradeOptions {
 const flags = [...slowElections, '--snapshot-entries', '300'];
 
 const NO_LEVEL_DELAY = ['--level-after', '0'];
+
+const FIRST_STEP = { key: 'first transaction', ifRevision: 0, value: 1 };
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -78,12 +83,15 @@ export class Upgrade {
       await this.statusSays(
         `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
       );
+    if (olderLevel < REVISIONS_LEVEL) await this.expectNoRevisions();
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
+    await this.expectRevisions();
     await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);
     await keys.end();
     await files.verify();
+    expect(files.figures, 'the calls on files').to.include({ failed: 0, unknown: 0 });
     for (const id of cluster.ids) await keys.isHeldBy(id);
   }
 
@@ -107,6 +115,39 @@ export class Upgrade {
     const [other = id] = this.cluster.others(id);
     await this.change(other, older);
     await this.change(other, newer, NO_LEVEL_DELAY);
+  }
+
+  /** Every server rejects a transaction as unsupported, whichever version the leader runs. */
+  private async expectNoRevisions(): Promise<void> {
+    const { cluster } = this;
+    for (const leader of cluster.ids.slice(0, 2)) {
+      // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
+      await surfstore(['transfer', cluster.configFile, String(leader)], { main: this.options.newer }).closed;
+      for (const id of cluster.ids) {
+        const outcome = await this.clientOf(id)
+          .transact([FIRST_STEP])
+          .catch((error: unknown) => error);
+        expect(isUnsupported(outcome), `server ${id}: ${messageOf(outcome)}`).to.equal(true);
+      }
+    }
+  }
+
+  /** A transaction works, so none has taken effect earlier, and all servers give its key the same revision. */
+  private async expectRevisions(): Promise<void> {
+    const outcome = await this.clientOf(0).transact([FIRST_STEP]);
+    if (!outcome.applied) throw new Error('a rejected transaction has taken effect');
+    for (const id of this.cluster.ids) {
+      const { keys } = await this.clientOf(id).getRecords({ keys: [FIRST_STEP.key] });
+      expect(keys[0]?.revision, `the revision on server ${id}`).to.equal(outcome.revision);
+    }
+    this.options.say(`the first transaction has revision ${outcome.revision}`);
+  }
+
+  private clientOf(id: number): MetadataClient {
+    const servers = [{ id, host: '127.0.0.1', port: this.cluster.port(id) }];
+    const client = new MetadataClient({ servers, deadlineMs: LONG_TIMEOUT_MS });
+    atEnd(() => client.close());
+    return client;
   }
 
   private async levelIs(level: number): Promise<void> {

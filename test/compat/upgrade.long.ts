@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { Prng } from '../../lab/sim/prng.js';
 import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
@@ -16,6 +16,28 @@ describe('a cluster of an earlier release', function () {
       const { appends } = await Upgrade.run({ ...options, prng: new Prng(1), say: () => undefined });
       expect(appends).to.be.above(0);
     });
+});
+
+describe('release 0.3', function () {
+  this.timeout(120_000);
+  after(stopEverything);
+
+  it('refuses the directory and the backup of a cluster that this version has bootstrapped', async () => {
+    const cluster = await Cluster.start(1, { durable: true });
+    const backups = temporaryFolder();
+    expect(await surfstore(['backup', 'save', cluster.configFile, backups]).closed).to.equal(0);
+    await cluster.kill(0);
+    const file = join(backups, readdirSync(backups).find((name) => name.endsWith('.jsonl')) ?? '');
+    const main = join(import.meta.dirname, 'ff9663b', 'surfstore.mjs');
+    for (const [status, ...args] of [
+      [2, 'server', cluster.configFile, '0', '--data-dir', cluster.dataDir(0)],
+      [1, 'backup', 'restore', file, cluster.configFile, '0', '--data-dir', temporaryFolder()],
+    ] as const) {
+      const program = surfstore(args, { main });
+      expect(await program.closed, program.stderr).to.equal(status);
+      expect(program.stderr).to.match(/a newer version .*wrote/);
+    }
+  });
 });
 
 describe('surfstore forget', function () {

@@ -1,6 +1,7 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { expect } from 'chai';
-import { Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { isCursorRefused, MetadataClient } from '../../src/client/index.js';
+import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { apartFromLeaders } from '../../lab/cluster/logLines.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until, within } from '../../lab/cluster/waiting.js';
@@ -66,6 +67,22 @@ describe('surfstore recover', function () {
       expect(await cluster.update(next, 'kept', 32)).to.equal(true);
     });
   }
+
+  it('refuses old cursors, and continues with the revision that it prints', async () => {
+    const cluster = await Cluster.start(1, { durable: true });
+    const client = new MetadataClient({ servers: [{ id: 0, host: '127.0.0.1', port: cluster.port(0) }] });
+    atEnd(() => client.close());
+    const { cursor } = await client.getChanges({ of: 'keys' });
+    await cluster.kill(0);
+    expect(await recover(cluster, 0, '--accept-loss', '--first-revision', '1e9')).to.include({ status: 2 });
+    const { stdout } = await recover(cluster, 0, '--accept-loss', '--first-revision', '5000');
+    expect(stdout).to.include('Revisions continue from 5000');
+    await cluster.restart(0);
+    expect(await client.transact([{ key: 'k', value: 1 }]))
+      .to.have.property('revision')
+      .within(5_001, 5_010);
+    expect(await client.getChanges({ of: 'keys', cursor }).catch(isCursorRefused)).to.equal(true);
+  });
 
   it('also takes in servers that were started twice before the recovered one', async () => {
     const cluster = await stoppedCluster(5);

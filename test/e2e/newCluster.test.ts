@@ -1,0 +1,41 @@
+import { expect } from 'chai';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+
+describe('the first transaction of a new cluster', function () {
+  this.timeout(60_000);
+  afterEach(stopEverything);
+
+  for (const durable of [false, true])
+    it(`works at once ${durable ? 'with directories' : 'in memory'}, even with one server down`, async () => {
+      const { cluster, leader } = await Cluster.startWithLeader(3, {
+        durable,
+        flags: quickElections,
+        up: [0, 1],
+      });
+      if (!durable) expect(await cluster.status(leader)).to.include({ clusterLevel: 0 });
+      const post = async (id: number, path: string, body: object): Promise<unknown> => {
+        const response = await fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, {
+          method: 'POST',
+          headers: { 'Content-Type': 'application/json' },
+          body: JSON.stringify(body),
+        });
+        return response.ok ? response.json() : response.text();
+      };
+      const outcome = await post(1 - leader, '/transactions', {
+        steps: [{ key: 'k', ifRevision: 0, value: 1 }],
+      });
+      expect(outcome).to.include({ applied: true });
+
+      await cluster.startServer(2);
+      const { revision } = outcome as { readonly revision: number };
+      expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
+        keys: [{ name: 'k', revision, value: 1 }],
+      });
+      for (const id of cluster.ids)
+        expect(await cluster.status(id)).to.deep.include({
+          clusterLevel: 2,
+          levelHeldBackBy: [],
+          levelRisesInSeconds: -1,
+        });
+    });
+});
