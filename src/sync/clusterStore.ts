@@ -7,7 +7,6 @@ import { Denials } from '../client/denials.js';
 import {
   ClientError,
   type ForgottenNames,
-  isUnsupported,
   KeyValueClient,
   MetadataClient,
   type NamedUpdate,
@@ -146,7 +145,7 @@ export class ClusterStore implements Store {
     return remoteMapOf(await this.reportingWaits(() => this.client.getFileInfoMap({ signal })));
   }
 
-  /** Undefined if the cluster has no change feed. */
+  /** Undefined if the cluster has no change feed, or a proxy refuses its path. */
   private async readFeed(): Promise<RemoteMap | undefined> {
     const { cache, signal } = this.options;
     const query = { of: 'files', prefix: cache.prefix } as const;
@@ -156,7 +155,7 @@ export class ClusterStore implements Store {
           this.reportingWaits(() => this.metadata.getChanges({ ...query, cursor }, { signal })),
         whole: () => this.readWhole().catch(undefinedIf(isTooLarge)),
       })
-      .catch(undefinedIf(isUnsupported));
+      .catch(undefinedIf((error) => error instanceof ClientError && error.code === 'refused'));
     this.hasFeed = map !== undefined;
     return map;
   }
