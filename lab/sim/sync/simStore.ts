@@ -105,7 +105,9 @@ export class SimStore implements Store {
   async update({ name, version, content, request, epoch }: FileUpdate): Promise<UpdateResult> {
     const id = { clientId: request, sequence: SINGLE };
     const command = encodeUpdateFile(name, version, hashListOf(content), id, epoch);
-    const result = await this.onLeader(`update ${name} ${version}`, ({ node }) => node.propose(command));
+    // After a kill, the user edits the file that this step names.
+    const step = `update ${name.slice(this.cache.prefix.length)} ${version}`;
+    const result = await this.onLeader(step, ({ node }) => node.propose(command));
     this.world.ledger.told(request, result);
     if (result === 'applied' || result === 'refused' || result === 'epochMoved') return result;
     throw new Error(`an update is answered with "${result}"`);
