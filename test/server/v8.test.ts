@@ -15,10 +15,9 @@ describe('the size of the young generation', () => {
       once(child, 'message'),
       once(child, 'exit'),
     ])) as [{ readonly busy: number; readonly idle: number; readonly busyAgain: number }];
-    // Some versions of V8 count a little of each page as their own.
-    expect(busy).to.be.within(15, 16);
-    expect(idle, 'a pause gives memory back').to.be.below(8);
-    expect(busyAgain).to.be.within(15, 16);
+    expect(busy).to.equal(8);
+    expect(idle, 'a pause gives memory back').to.be.below(4);
+    expect(busyAgain).to.equal(8);
   });
 
   it('is left to V8, as are all its flags, with SURFSTORE_TUNE_V8=0', () => {

@@ -8,9 +8,10 @@ const MIB = 2 ** 20;
 const BURST_MIN_MS = 300;
 const BURST_MAX_MS = 20_000;
 
+/** The capacity of one semi-space. `space_size` would not do: newer versions of V8 commit pages as they need them. */
 function newSpaceMib(): number {
   const newSpace = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
-  return (newSpace?.space_size ?? Number.NaN) / MIB;
+  return Math.round(((newSpace?.space_used_size ?? Number.NaN) + (newSpace?.space_available_size ?? 0)) / MIB);
 }
 
 /** Makes objects of which some live for a while, as those of calls do, until there is much room for new ones. */
@@ -19,7 +20,7 @@ async function work(): Promise<void> {
   const startedAt = performance.now();
   const isOver = (): boolean => {
     const ms = performance.now() - startedAt;
-    return ms > BURST_MAX_MS || (ms > BURST_MIN_MS && newSpaceMib() >= 16);
+    return ms > BURST_MAX_MS || (ms > BURST_MIN_MS && newSpaceMib() >= 8);
   };
   for (let made = 0; !isOver();) {
     for (const batchEnd = made + 50_000; made < batchEnd; made += 1) alive[made % 100_000] = { made };
