@@ -9,7 +9,7 @@ import type { Sliced } from '../../wire/slices/sliced.js';
 import { InputError } from '../api/commands.js';
 import { changePage, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
-import { CursorError } from '../stateMachine/cursor.js';
+import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { ChangeWaiters } from './changeWaiters.js';
 
@@ -105,8 +105,9 @@ export class ChangeReader {
         isConfirmed = true;
         continue;
       }
-      // The first page of a listing is news even if it is empty: the reader learns that its prefix has no names.
-      if (page.records.length > 0 || page.more || cursor === undefined) return page;
+      if (page.records.length > 0 || page.more) return page;
+      // Even an empty page is news to a reader that does not know yet that its copy is complete.
+      if (cursor === undefined || !isAtEnd(cursor, query)) return page;
       ({ cursor } = page);
       const leftMs = Math.ceil(waitEndsAtMs - clock.now());
       if (leftMs <= 0 && isConfirmed) return page;

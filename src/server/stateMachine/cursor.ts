@@ -53,6 +53,12 @@ export function readCursor(text: string, scope: Scope): Cursor {
   return { timeline, seen, since, after: after ?? undefined };
 }
 
+/** Whether the page that gave this valid cursor had `more: false`. */
+export function isAtEnd(text: string, scope: Scope): boolean {
+  const { after, since, seen } = readCursor(text, scope);
+  return after === undefined && since === seen;
+}
+
 function fieldsIn(text: string): readonly unknown[] {
   try {
     const fields: unknown = JSON.parse(decodeURI(atob(text)));

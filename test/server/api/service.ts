@@ -1,6 +1,10 @@
 import fc from 'fast-check';
+import { ClientSessions } from '../../../src/protocol/clientSessions.js';
+import { KeyValueService } from '../../../src/server/api/keyValueService.js';
 import { FaultTranslator } from '../../../src/server/api/method.js';
 import { Proposals } from '../../../src/server/api/proposals.js';
+import { revisionMethods } from '../../../src/server/api/revisionMethods.js';
+import { buildRevisionService, type RevisionService } from '../../../src/server/api/revisionService.js';
 import { surfstoreMethods } from '../../../src/server/api/surfstoreMethods.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
@@ -106,7 +110,7 @@ function agree(request: RequestMessage): ResponseMessage {
 export function replicaOf(
   node: RaftNode<CommandResult>,
   state: ServiceState,
-  { bodyBytesMax, stateBytesMax }: ServerOptions,
+  { bodyBytesMax, stateBytesMax, names }: ServerOptions,
   trace = new TraceRing(10, 10, () => 0),
 ): Replica {
   const notHere = (): never => {
@@ -116,7 +120,7 @@ export function replicaOf(
   return {
     ...{ node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
     router: new LeaderRouter(node, { propose: notHere, readIndex: notHere }, systemClock, limits),
-    proposals: new Proposals(state, bodyBytesMax),
+    proposals: new Proposals(state, bodyBytesMax, names),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     onChange: () => undefined,
@@ -166,6 +170,7 @@ export class Service {
   readonly state: ServiceState;
   readonly node: RaftNode<CommandResult>;
   readonly surface: XmlRpcApi;
+  readonly revisions: RevisionService;
 
   constructor(options: ServiceOptions = {}) {
     const { servers: size = 3, bodyBytesMax = 100_000, blockStoreBytesMax = 1_000_000 } = options;
@@ -191,7 +196,19 @@ export class Service {
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
     const forPeers = peerMethods(replica, dashboard, { tell: () => '{}' });
     const methods = surfstoreMethods(replica, blocks, serverOptions, forPeers);
-    this.surface = new XmlRpcApi(methods, new FaultTranslator(servers));
+    const keys = new KeyValueService({
+      ...replica,
+      keys: this.state.keys,
+      sessions: new ClientSessions(),
+      ownDigits: '1'.repeat(20),
+      lastApplied: () => this.state.lastApplied,
+      requireRunning: () => this.node.requireRunning(),
+    });
+    const { revisions, expiry } = buildRevisionService(replica, keys, names);
+    // Its timer would keep the test process alive.
+    expiry.close();
+    this.revisions = revisions;
+    this.surface = new XmlRpcApi([...methods, ...revisionMethods(revisions)], new FaultTranslator(servers));
     this.node.start();
   }
 
