@@ -16,8 +16,8 @@ info:
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low with 403,
     each with a line of text that begins with `notAllowed` (docs/reference.md has the levels).
 
-    A POST or DELETE with `If-Match`, `If-None-Match` or `If-Unmodified-Since` is refused with 400, and a `Host` outside
-    `--allowed-hosts` with 421.
+    Only `/keys/{key}` evaluates `If-Match` and `If-None-Match` in a POST or DELETE. Any other such condition, and
+    `If-Unmodified-Since`, is refused with 400, and a `Host` outside `--allowed-hosts` with 421.
 
     HEAD works like GET, and so does OPTIONS at `/livez`, `/readyz` and `/leader`. Other methods are answered with 405 and the methods that exist, other paths with 404, requests
     with the `Origin` of another site with 403 unless the server allows it (`--allow-origins`), a body without
@@ -33,6 +33,7 @@ security:
   - bearer: []
 tags:
   - name: keys
+  - name: revisions
   - name: messages
   - name: blocks
   - name: administration
@@ -90,6 +91,9 @@ paths:
       responses:
         '200':
           description: The value.
+          headers:
+            ETag:
+              $ref: '#/components/headers/ETag'
           content:
             application/json:
               schema:
@@ -110,9 +114,11 @@ paths:
       summary: Sets the list under a key, or adds to it
       description: |
         `PUT` sets the whole list. `APPEND` adds a string, or each string of a list, at the end; a key that is missing or
-        empty counts as an empty list.
+        empty counts as an empty list. Only `PUT` may be conditional; its answer then has the new `ETag`.
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
       requestBody:
         required: true
         content:
@@ -134,18 +140,12 @@ paths:
             text/plain:
               schema:
                 type: string
+        '412':
+          $ref: '#/components/responses/ConditionFailed'
         '413':
-          description: The body, or what would be stored, is larger than the server allows.
-          content:
-            text/plain:
-              schema:
-                type: string
+          $ref: '#/components/responses/TooLarge'
         '415':
-          description: The body is not JSON, or is compressed with something other than gzip or deflate.
-          content:
-            text/plain:
-              schema:
-                type: string
+          $ref: '#/components/responses/NotJson'
         '422':
           description: The Idempotency-Key was used for a different request before; nothing was done.
           content:
@@ -160,6 +160,8 @@ paths:
       summary: Removes a key and its value, of any kind
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IfNoneMatch'
       responses:
         '204':
           description: Done, and known on a majority of the servers.
@@ -177,6 +179,8 @@ paths:
             text/plain:
               schema:
                 type: string
+        '412':
+          $ref: '#/components/responses/ConditionFailed'
         '422':
           description: The Idempotency-Key was used for a different request before; nothing was done.
           content:
@@ -203,6 +207,111 @@ paths:
                 $ref: '#/components/schemas/Session'
         '400':
           $ref: '#/components/responses/BadRequest'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+  /records:
+    post:
+      tags: [revisions]
+      operationId: getRecords
+      summary: The records of up to 1,000 files and keys, all as of one revision
+      description: |
+        Linearizable, on any server, from feature level 2 on (docs/revisions.md).
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Names'
+      responses:
+        '200':
+          description: A record for each name, in the order of the request.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Records'
+        '400':
+          $ref: '#/components/responses/BadRequest'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/NotJson'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+  /feed:
+    post:
+      tags: [revisions]
+      operationId: getChanges
+      summary: One page of a listing, which continues as a change feed
+      description: |
+        Without a cursor, the prefix is listed in the order of names. After the last name, the pages give each name that
+        has changed since the listing began. Whenever `more` is false, the records so far equal the store at `revision`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/ChangeQuery'
+      responses:
+        '200':
+          description: The page, which may be empty.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ChangePage'
+        '400':
+          $ref: '#/components/responses/BadRequest'
+        '410':
+          description: '`cursorRefused`: the cursor is too old, or from another history. Drop the copy and list again.'
+          content:
+            text/plain:
+              schema:
+                type: string
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/NotJson'
+        '503':
+          $ref: '#/components/responses/Unavailable'
+  /transactions:
+    post:
+      tags: [revisions]
+      operationId: transact
+      summary: Performs all steps under one revision, or none
+      description: |
+        All conditions are checked before the first action. A failed condition is not an error: the status is 200.
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/Transaction'
+      responses:
+        '200':
+          description: The transaction was applied, or a condition has failed.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/TransactionOutcome'
+        '400':
+          $ref: '#/components/responses/BadRequest'
+        '409':
+          description: As for a write of a key, `staleRequest` or `sessionExpired`; or `epochMoved`.
+          content:
+            text/plain:
+              schema:
+                type: string
+        '422':
+          description: The request id was used for a different request before; nothing was done.
+          content:
+            text/plain:
+              schema:
+                type: string
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/NotJson'
         '503':
           $ref: '#/components/responses/Unavailable'
   /messages:
@@ -244,11 +353,7 @@ paths:
               schema:
                 type: string
         '415':
-          description: The body is not JSON, or is compressed with something other than gzip or deflate.
-          content:
-            text/plain:
-              schema:
-                type: string
+          $ref: '#/components/responses/NotJson'
   /blocks/{hash}:
     parameters:
       - name: hash
@@ -760,7 +865,43 @@ components:
         be a number of more than ten digits. A client has one request under way at a time.
       schema:
         type: string
+    IfMatch:
+      name: If-Match
+      in: header
+      description: Write only if the key has this `ETag`, such as `"12"`. Needs feature level 2.
+      schema:
+        type: string
+    IfNoneMatch:
+      name: If-None-Match
+      in: header
+      description: Write only if the key does not exist. Needs feature level 2.
+      schema:
+        type: string
+        enum: ['*']
+  headers:
+    ETag:
+      description: The revision of the key in double quotes, from feature level 2 on.
+      schema:
+        type: string
   responses:
+    ConditionFailed:
+      description: The condition in `If-Match` or `If-None-Match` has failed; nothing was done.
+      content:
+        text/plain:
+          schema:
+            type: string
+    TooLarge:
+      description: The body, or what would be stored or returned, is larger than the server allows.
+      content:
+        text/plain:
+          schema:
+            type: string
+    NotJson:
+      description: The body is not JSON, or is compressed with something other than gzip or deflate.
+      content:
+        text/plain:
+          schema:
+            type: string
     BadRequest:
       description: The request is invalid, or does not fit the stored value; nothing was done.
       content:
@@ -769,9 +910,9 @@ components:
             type: string
     Unavailable:
       description: |
-        No majority, or this server is crashed. The text begins with a stable word: after `noLeader` and `overloaded`
-        nothing was done; after `timedOut` a write may still take effect; after `isCrashed` and the others the text says
-        whether it may.
+        No majority, or this server is crashed. The text begins with a stable word: after `noLeader`, `overloaded` and
+        `levelTooLow` nothing was done; after `timedOut` a write may still take effect; after `isCrashed` and the others
+        the text says whether it may.
       content:
         text/plain:
           schema:
@@ -831,6 +972,171 @@ components:
           type: string
           nullable: true
           description: The `after` of the next page; null when no more keys follow.
+    Revision:
+      type: integer
+      format: int64
+      minimum: 0
+      description: Rises with every change. Always below 2^53.
+    TimeoutMs:
+      type: integer
+      minimum: 1
+      maximum: 600000
+      default: 10000
+      description: How long to wait for a leader and a majority, in milliseconds.
+    HashList:
+      description: |
+        Usually a list of strings. Numbers, booleans and nested lists are kept too, and the other types of XML-RPC are
+        objects with one member, `base64`, `i8`, `double` or `struct`. A deleted file usually has `["0"]`.
+    Record:
+      type: object
+      required: [name, revision]
+      description: A file has `version` and `hashlist`, a key has `value`, and a name that does not exist has `removed`.
+      properties:
+        name:
+          type: string
+        revision:
+          $ref: '#/components/schemas/Revision'
+        version:
+          type: integer
+        hashlist:
+          $ref: '#/components/schemas/HashList'
+        value:
+          description: Any JSON.
+        ttl_ms:
+          type: integer
+          description: The time to live that the key was written with.
+        removed:
+          type: boolean
+          enum: [true]
+    RecordList:
+      type: array
+      items:
+        $ref: '#/components/schemas/Record'
+    Names:
+      type: object
+      additionalProperties: false
+      properties:
+        files:
+          $ref: '#/components/schemas/ListOfStrings'
+        keys:
+          $ref: '#/components/schemas/ListOfStrings'
+        timeout_ms:
+          $ref: '#/components/schemas/TimeoutMs'
+    Records:
+      type: object
+      required: [revision, files, keys]
+      properties:
+        revision:
+          $ref: '#/components/schemas/Revision'
+        files:
+          $ref: '#/components/schemas/RecordList'
+        keys:
+          $ref: '#/components/schemas/RecordList'
+    ChangeQuery:
+      type: object
+      required: [of]
+      additionalProperties: false
+      properties:
+        of:
+          type: string
+          enum: [files, keys]
+        prefix:
+          type: string
+        cursor:
+          type: string
+          nullable: true
+          description: The cursor of the previous page, which had the same `of` and `prefix`.
+        limit:
+          type: integer
+          minimum: 1
+          maximum: 10000
+          default: 1000
+        wait_ms:
+          type: integer
+          minimum: 0
+          maximum: 600000
+          default: 0
+          description: How long to wait if there is nothing to report, in addition to `timeout_ms`.
+        timeout_ms:
+          $ref: '#/components/schemas/TimeoutMs'
+    ChangePage:
+      type: object
+      required: [records, revision, cursor, more]
+      properties:
+        records:
+          $ref: '#/components/schemas/RecordList'
+        revision:
+          $ref: '#/components/schemas/Revision'
+        cursor:
+          type: string
+        more:
+          type: boolean
+    Step:
+      type: object
+      additionalProperties: false
+      description: |
+        Names either a `file` or a `key`, and has at most one action: `hashlist`, `value`, `delete` or `renew`. Without
+        an action it only checks its condition.
+      properties:
+        file:
+          type: string
+        key:
+          type: string
+        ifRevision:
+          type: integer
+          format: int64
+          minimum: 0
+          description: The name must have this revision; with 0 it must be absent, or be a deleted file.
+        hashlist:
+          $ref: '#/components/schemas/HashList'
+        version:
+          type: integer
+          minimum: 1
+          description: With `hashlist`, a second condition, as in `updatefile`.
+        value:
+          description: Any JSON.
+        ttl_ms:
+          type: integer
+          minimum: 1000
+          maximum: 86400000
+          description: With `value`, the key's time to live.
+        delete:
+          type: boolean
+          enum: [true]
+        renew:
+          type: boolean
+          enum: [true]
+          description: Restarts the key's time to live. Needs `ifRevision`.
+    Transaction:
+      type: object
+      required: [steps]
+      additionalProperties: false
+      properties:
+        steps:
+          type: array
+          minItems: 1
+          maxItems: 1000
+          items:
+            $ref: '#/components/schemas/Step'
+        epoch:
+          type: integer
+          minimum: 0
+          description: The epoch of `/blocks/stored`; the transaction is refused if a garbage collection has begun since.
+        request:
+          description: Instead of `Idempotency-Key`, a name for this request, or `{clientId, sequence}`.
+        timeout_ms:
+          $ref: '#/components/schemas/TimeoutMs'
+    TransactionOutcome:
+      type: object
+      required: [applied]
+      properties:
+        applied:
+          type: boolean
+        revision:
+          $ref: '#/components/schemas/Revision'
+        failed:
+          type: integer
+          description: The position, from 0, of the first step whose condition has failed.
     Message:
       type: object
       required: [type]

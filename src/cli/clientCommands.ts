@@ -1,9 +1,7 @@
-import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type FileInfo, type KeyPage, KeyValueClient, SurfStoreClient } from '../client/index.js';
+import { type FileInfo, SurfStoreClient } from '../client/index.js';
 import { requireCarried } from '../client/values.js';
 import { serverOf } from '../config/clusterFile.js';
-import { shown } from '../config/savedText.js';
 import { XmlRpcDouble } from '../wire/xmlrpc/index.js';
 import { messageOf } from '../util/errors.js';
 import {
@@ -15,7 +13,8 @@ import {
   withClientOf,
   terminalText,
 } from './command.js';
-import { givenHashes, givenItem, givenValue, type ValueFlags } from './givenValues.js';
+import { getFile, listFiles } from './fileListing.js';
+import { givenHashes, type ValueFlags } from './givenValues.js';
 import { table } from './table.js';
 
 type Format = 'table' | 'json';
@@ -23,9 +22,12 @@ type Format = 'table' | 'json';
 export function fileCommands(program: Command): void {
   clientCommand(program, 'files', 'list all files: name, version, hashes')
     .addOption(format())
-    .action((config: string, flags: { timeout: number; output: Format }) =>
-      withClient(config, flags.timeout, async ({ client }) => {
-        const files = [...(await client.getFileInfoMap())].sort(([a], [b]) => (a < b ? -1 : 1));
+    .option('--prefix <prefix>', 'only files whose names begin with this')
+    .action((config: string, flags: { timeout: number; output: Format; prefix?: string }) =>
+      withClient(config, flags.timeout, async (session) => {
+        const files = [...(await listFiles(session, flags.timeout, flags.prefix ?? ''))].sort(([a], [b]) =>
+          a < b ? -1 : 1,
+        );
         if (flags.output === 'json')
           print(terminalText(JSON.stringify(Object.fromEntries(files.map(jsonFile)))));
         else if (files.length > 0) print(table(['NAME', 'VERSION', 'HASHES'], files.map(fileRow)));
@@ -34,8 +36,8 @@ export function fileCommands(program: Command): void {
   clientCommand(program, 'get', 'show one file: its version, then its hashes, one per line')
     .argument('<name>', 'file name')
     .action((config: string, name: string, { timeout }: { timeout: number }) =>
-      withClient(config, timeout, async ({ client }) => {
-        const file = (await client.getFileInfoMap()).get(name);
+      withClient(config, timeout, async (session) => {
+        const file = await getFile(session, timeout, name);
         if (file === undefined) throw new CommandError(`there is no file ${JSON.stringify(name)}`);
         print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
       }),
@@ -146,85 +148,4 @@ function hashes({ hashList }: FileInfo): string[] {
 
 interface Flags extends ValueFlags {
   readonly timeout: number;
-}
-
-interface ListFlags extends Flags {
-  readonly after?: string;
-  readonly limit?: number;
-}
-
-export function kvCommands(program: Command): void {
-  const kv = program.command('kv').description('list, read and change keys');
-  clientCommand(kv, 'get', 'show the value of a key, as JSON')
-    .argument('<key>', 'name of the key')
-    .action((config: string, key: string, { timeout }: Flags) =>
-      withKeyValueClient(config, timeout, async (client) => {
-        const value = await client.get(key);
-        if (value === undefined) throw new CommandError(`there is no key ${JSON.stringify(key)}`);
-        print(terminalText(JSON.stringify(value)));
-      }),
-    );
-  clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
-    .argument('<key>', 'name of the key')
-    .argument('[values...]', 'the strings of the list, in order')
-    .option('--json', 'take a single value, and parse it as JSON')
-    .option('--file <file>', 'read the strings from this file, one on each line, or the JSON; - is stdin')
-    .action(async (config: string, key: string, texts: string[], flags: Flags) => {
-      const value = await givenValue(texts, flags);
-      await withKeyValueClient(config, flags.timeout, (client) => client.put(key, value));
-    });
-  clientCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
-    .argument('<key>', 'name of the key')
-    .argument('<item>', 'the string or value to add')
-    .option('--json', 'the item is JSON')
-    .action(async (config: string, key: string, text: string, flags: Flags) => {
-      const item = givenItem(text, flags);
-      await withKeyValueClient(config, flags.timeout, (client) => client.append(key, item));
-    });
-  clientCommand(kv, 'list', 'list the keys in order, one on each line')
-    .argument('[prefix]', 'only keys that begin with this', '')
-    .option('--after <key>', 'only keys that come after this one')
-    .option('--limit <count>', 'at most this many keys (default: all)', count)
-    .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
-    .action((config: string, prefix: string, flags: ListFlags) =>
-      withKeyValueClient(config, flags.timeout, (client) => printKeys(client, prefix, flags)),
-    );
-  clientCommand(kv, 'delete', 'remove a key and its value')
-    .argument('<key>', 'name of the key')
-    .action((config: string, key: string, { timeout }: Flags) =>
-      withKeyValueClient(config, timeout, async (client) => {
-        if (!(await client.delete(key))) throw new CommandError(`there is no key ${JSON.stringify(key)}`);
-      }),
-    );
-}
-
-const PAGE_KEYS = 1_000;
-
-async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlags): Promise<void> {
-  let left = flags.limit ?? Infinity;
-  for (let after: string | null = flags.after ?? ''; after !== null && left > 0;) {
-    const { keys, next }: KeyPage = await client.list({ prefix, after, limit: Math.min(left, PAGE_KEYS) });
-    const broken = flags.json === true ? undefined : keys.find((key) => /[\r\n]/.test(key));
-    // A script would mistake the lines of a key with a line break for other keys, and might delete those.
-    if (broken !== undefined && !process.stdout.isTTY)
-      throw new CommandError(`the key ${shown(broken)} has a line break in it: list the keys with --json`);
-    if (keys.length > 0)
-      print(keys.map((key) => terminalText(flags.json === true ? JSON.stringify(key) : key)).join('\n'));
-    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
-    left -= keys.length;
-    after = next;
-  }
-}
-
-function count(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
-  return Number(text);
-}
-
-function withKeyValueClient(
-  config: string,
-  deadlineMs: number,
-  action: (client: KeyValueClient) => Promise<void>,
-): Promise<void> {
-  return withClientOf(KeyValueClient, config, deadlineMs, ({ client }) => action(client));
 }

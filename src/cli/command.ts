@@ -2,6 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { ClientError, type SurfStoreClientOptions } from '../client/index.js';
 import { type ClusterConfig, readClusterFile } from '../config/clusterFile.js';
 import { escaped } from '../config/savedText.js';
+import { TTL_MS_MAX, TTL_MS_MIN } from '../protocol/records.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
@@ -78,6 +79,13 @@ export function parseDuration(text: string): number {
   const found = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text);
   if (found === null) throw new InvalidArgumentError('Write a duration such as 500ms, 5s or 2m.');
   return Number(found[1]) * (unitsMs[found[2] ?? 's'] ?? 1_000);
+}
+
+/** A key's time to live, in whole milliseconds. */
+export function parseTimeToLive(text: string): number {
+  const ms = Math.round(parseDuration(text));
+  if (ms < TTL_MS_MIN || ms > TTL_MS_MAX) throw new InvalidArgumentError('Write a duration from 1s to 24h.');
+  return ms;
 }
 
 const DAY_MS = 86_400_000;

@@ -72,6 +72,14 @@ const ofLeader: readonly Request[] = [
   ['POST', '/blocks/stored', { body: { hashes: [hashOf(BLOCK)] } }],
   ['GET', '/changes?since=0'],
   ['GET', '/changes?since=x'],
+  ['POST', '/transactions', { body: { steps: [{ key: 'owner', ifRevision: 0, value: ['Ada'] }] } }],
+  ['POST', '/transactions', { body: { steps: [{ key: 'owner', ifRevision: 0, value: ['Bo'] }] } }],
+  ['POST', '/transactions', { body: { steps: [{ key: 'owner', ifVersion: 0 }] } }],
+  ['POST', '/records', { body: { keys: ['owner'] } }],
+  ['POST', '/feed', { body: { of: 'keys' } }],
+  ['POST', '/feed', { body: { of: 'keys', cursor: 'x' } }],
+  ['POST', '/keys/owner', { ...put(['Bo']), headers: { 'If-None-Match': '*' } }],
+  ['DELETE', '/keys/owner', { headers: { 'If-Match': '"1"' } }],
 ];
 
 const ofCrashed: readonly Request[] = [...pages, ['GET', '/keys/pet'], ['GET', AT_BLOCK]];

@@ -49,8 +49,9 @@ describe('requests that a server must not execute', function () {
         ['POST /RPC2', update],
       ] as const) {
         const { status, text } = await ask(line, [header], body);
-        expect(status, line).to.equal(400);
-        expect(text).to.include('Conditional writes are not supported');
+        const isEvaluated = line.includes('/keys/') && !header.startsWith('If-Unmodified-Since');
+        expect(status, line).to.equal(isEvaluated ? 412 : 400);
+        expect(text).to.include(isEvaluated ? 'nothing was done' : 'Conditional writes are not supported');
       }
       expect((await ask('GET /keys/lock', [header])).text).to.include('["first"]');
       expect(await cluster.version(0, 'f')).to.equal(0);

@@ -21,7 +21,7 @@ export function unsupportedPrecondition(
   const header = PRECONDITIONS.find((name) => headers[name] !== undefined);
   if (header === undefined || (hasEntityTags && ENTITY_TAG_CONDITIONS.includes(header))) return undefined;
   const reason =
-    `The condition in the header ${header} is not supported here, so this request was not executed. ` +
+    `Conditional writes are not supported here with the header ${header}, so this request was not executed. ` +
     'Use If-Match or If-None-Match at /keys/KEY, or a transaction.';
   return { status: 400, reason };
 }

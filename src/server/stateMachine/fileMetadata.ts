@@ -55,7 +55,7 @@ type FileUpdate = FileRecord & { readonly name: string };
 /**
  * Whether the hash list marks a deleted file. An empty list does not, because many clients use it for an empty file.
  */
-function isTombstone(hashList: HashList): boolean {
+export function isTombstone(hashList: HashList): boolean {
   const only: unknown = Array.isArray(hashList) && hashList.length === 1 ? hashList[0] : hashList;
   return only === '0' || only === 0;
 }

@@ -4,6 +4,7 @@ import { ServiceError } from '../../../src/protocol/errors.js';
 import { StateLimit } from '../../../src/node/stateLimit.js';
 import {
   encodeAppend,
+  encodeCommand,
   encodeDelete,
   encodeOpenSession,
   encodePut,
@@ -12,6 +13,7 @@ import {
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
 import type { DiskReading } from '../../../src/server/storage/diskSpace.js';
+import { enableRevisions, transact } from '../stateMachine/revisedStates.js';
 
 const VALUE = 'x'.repeat(10_000);
 const EMPTY: DiskReading = {
@@ -111,6 +113,30 @@ describe('the limit of the disk', () => {
       encodeUpdateFile('file', 2, ['0']),
     ])
       expect(leader.write(command)).to.equal('done');
+  });
+
+  it('takes a transaction of any length that only deletes, renews or checks, when others have filled the disk', () => {
+    const leader = new Leader();
+    const keys = Array.from({ length: 20 }, (_, number) => String(number).padEnd(2_000, 'k'));
+    leader.write(encodeCommand(enableRevisions));
+    for (const key of keys) leader.write(encodePut(key, 1));
+    leader.disk.space = { ...EMPTY, freeBytes: 0, usedBytes: 400_000 };
+    const deletes = keys.map((key) => ({ key, delete: true }) as const);
+    const mixed = transact(...deletes, { key: 'new', value: 1 });
+    expect(leader.write(encodeCommand(mixed))).to.match(/too few for this write/);
+    const harmless = transact(...deletes, { key: 'a', renew: true, ifRevision: 0 }, { file: 'b' });
+    expect(leader.write(encodeCommand(harmless))).to.equal('done');
+    expect(leader.state.keys.size).to.equal(0);
+  });
+
+  it('counts the removed names, which snapshots contain', () => {
+    const leader = new Leader();
+    const key = 'k'.repeat(4_000);
+    leader.write(encodeCommand(enableRevisions));
+    leader.write(encodePut(key, 1));
+    leader.write(encodeDelete(key));
+    expect(leader.state.bytes).to.equal(0);
+    expect(leader.limit.stateBytesMax).to.be.within(95_000, 96_000);
   });
 
   it('counts the snapshot that is being written as room for the next snapshot', () => {

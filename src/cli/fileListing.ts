@@ -1,0 +1,85 @@
+// Reads files for `files` and `get`: by revision where the cluster can, and otherwise from the whole map.
+import {
+  ClientError,
+  isUnsupported,
+  MetadataClient,
+  type FileInfo,
+  type RecordOf,
+  type SurfStoreClient,
+} from '../client/index.js';
+import { REVISIONS_LEVEL } from '../protocol/records.js';
+import { hashListToXml } from '../server/api/fileXml.js';
+import type { ParsedValue } from '../wire/xmlrpc/index.js';
+import type { Session } from './command.js';
+
+const PAGE_RECORDS = 10_000;
+
+type Files = Map<string, FileInfo>;
+
+/** The files whose names begin with the prefix, tombstones included, as of one moment. */
+export async function listFiles(
+  session: Session<SurfStoreClient>,
+  deadlineMs: number,
+  prefix: string,
+): Promise<Files> {
+  const all = await readFiles(session, deadlineMs, async (client) => {
+    const files: Files = new Map();
+    for (let cursor: string | undefined, more = true; more;) {
+      const page = await client.getChanges({ of: 'files', prefix, cursor, limit: PAGE_RECORDS });
+      apply(files, page.records);
+      ({ cursor, more } = page);
+    }
+    return files;
+  });
+  return prefix === '' ? all : new Map([...all].filter(([name]) => name.startsWith(prefix)));
+}
+
+export async function getFile(
+  session: Session<SurfStoreClient>,
+  deadlineMs: number,
+  name: string,
+): Promise<FileInfo | undefined> {
+  const files = await readFiles(session, deadlineMs, async (client) =>
+    apply(new Map(), (await client.getRecords({ files: [name] })).files),
+  );
+  return files.get(name);
+}
+
+/**
+ * Below level 2 the whole map is preferred: other implementations of the assignment have nothing else, and a call by
+ * revision would raise the level of an in-memory cluster. That is accepted only if the map cannot be read.
+ */
+async function readFiles(
+  { cluster, client }: Session<SurfStoreClient>,
+  deadlineMs: number,
+  byRevision: (client: MetadataClient) => Promise<Files>,
+): Promise<Files> {
+  const { id } = await client.findLeader();
+  const { clusterLevel = 0, programLevel = 0 } = await client.status(id).catch(() => NO_LEVELS);
+  const metadata = new MetadataClient({ servers: cluster.servers, deadlineMs });
+  try {
+    if (clusterLevel >= REVISIONS_LEVEL) return await byRevision(metadata);
+    return await client.getFileInfoMap().catch((error: unknown) => {
+      if (programLevel < REVISIONS_LEVEL || !(error instanceof ClientError) || error.code !== 'refused')
+        throw error;
+      return byRevision(metadata).catch((other: unknown) =>
+        Promise.reject(isUnsupported(other) ? error : (other as Error)),
+      );
+    });
+  } finally {
+    metadata.close();
+  }
+}
+
+const NO_LEVELS = { clusterLevel: 0, programLevel: 0 };
+
+function apply(files: Files, records: readonly RecordOf<'files'>[]): Files {
+  for (const record of records)
+    if ('removed' in record) files.delete(record.name);
+    else
+      files.set(record.name, {
+        version: record.version,
+        hashList: hashListToXml(record.hashlist) as ParsedValue,
+      });
+  return files;
+}
