@@ -4,12 +4,13 @@ import { KeyValueClient } from '../../src/client/index.js';
 import { chartSvg, type Series } from './chart.js';
 import { BenchCluster } from './cluster.js';
 import { DiskSyncs } from './diskSyncs.js';
+import { compareFeeds, type FeedSettings } from './feedCases.js';
 import type { LoadProcess } from './loadProcess.js';
 import { EtcdCluster } from './peers/etcd.js';
 import { ZooKeeperCluster } from './peers/zookeeper.js';
 import { BENCH_KEY, VALUE_BYTES, valueOf } from './protocols/conversation.js';
 import type { Result, Results } from './results.js';
-import { Rounds, type RoundSettings } from './rounds.js';
+import { Rounds } from './rounds.js';
 import {
   costColumns,
   figure,
@@ -21,7 +22,7 @@ import {
   systemColumn,
 } from './tables.js';
 
-export interface ComparisonSettings extends RoundSettings {
+export interface ComparisonSettings extends FeedSettings {
   readonly servers: number;
   /** The file for a chart of write throughput. */
   readonly svg?: string;
@@ -30,6 +31,15 @@ export interface ComparisonSettings extends RoundSettings {
 const WRITE = 'durable write';
 const WRITE_IN_MEMORY = 'write';
 const READ = 'linearizable read';
+const SWAP = 'compare-and-swap';
+
+/** Our calls, for the table of ratios. */
+const OWN_CALLS: Partial<Record<Subject['operation'], string>> = {
+  putValue: 'PUT at /keys',
+  swapValue: 'POST /transactions',
+  updatefile: 'updatefile',
+  getKey: 'GET at /keys',
+};
 
 /** Clients write to the keys `client-0`, `client-1`, ... on every system. */
 const LABEL = 'client';
@@ -47,14 +57,15 @@ interface Peer {
 export async function comparePeers(settings: ComparisonSettings, load: LoadProcess): Promise<string> {
   const own = await startOwn(settings);
   const peers = [...(await startEtcd(settings)), ...(await startZooKeeper(settings))];
-  const subjects = [...own, ...peers.flatMap((peer) => peer.subjects)].toSorted(
-    (a, b) => Number(a.name === READ) - Number(b.name === READ),
-  );
+  const subjects = [...own, ...peers.flatMap((peer) => peer.subjects)].toSorted((a, b) => rank(a) - rank(b));
   const rounds = new Rounds(settings, load, subjects);
   await rounds.warmUp(warmUp);
   const syncs = new DiskSyncs();
   const results = await rounds.run(() => syncs.measure());
   if (settings.svg !== undefined) writeFileSync(settings.svg, pictureOf(own, peers, settings, results));
+  const [ours, etcd] = [own[0]?.system, peers.find(({ name }) => name === 'etcd')?.subjects[0]?.system];
+  const feeds =
+    ours === undefined || etcd === undefined ? [] : [await compareFeeds(ours, etcd, settings), ''];
   const columns = [operationColumn, systemColumn, ...latencyColumns(settings), ...costColumns];
   return [
     `clusters of ${settings.servers}, values of ${VALUE_BYTES} bytes, clients at the leader; ${legend(settings)}`,
@@ -62,12 +73,18 @@ export async function comparePeers(settings: ComparisonSettings, load: LoadProce
     subjectTable(columns, subjects, settings.clients, results),
     '',
     ...(settings.openLoop === undefined ? [ratioTable(own, peers, settings, results), ''] : []),
+    ...feeds,
     'A read of ZooKeeper is sync, then getData: sync makes a server catch up with its leader, but no majority confirms',
     'that this one still leads, as one does for a read of ours and of etcd.',
     '',
     `appending 300 bytes to a file and syncing it: median ${syncs.medianMs.toFixed(2)} ms`,
     '',
   ].join('\n');
+}
+
+/** Subjects with the same operation are measured one after another. */
+function rank({ name }: Subject): number {
+  return [SWAP, READ].indexOf(name);
 }
 
 async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subject[]> {
@@ -83,6 +100,15 @@ async function startOwn({ servers }: ComparisonSettings): Promise<readonly Subje
   return [
     { ...durable, name: WRITE, operation: 'putValue' },
     { ...inMemory, name: WRITE_IN_MEMORY, operation: 'putValue' },
+    { ...durable, name: SWAP, operation: 'swapValue' },
+    // Each measurement begins new files, at version 1.
+    {
+      system: durable.system,
+      hasRuntimeMetrics: true,
+      systemName: 'ours, updatefile',
+      name: SWAP,
+      operation: 'updatefile',
+    },
     { ...durable, name: READ, operation: 'getKey' },
   ];
 }
@@ -99,6 +125,7 @@ async function startEtcd({ servers }: ComparisonSettings): Promise<readonly Peer
       subjects: [
         { ...grpc, name: WRITE, operation: 'putOverGrpc' },
         { ...gateway, name: WRITE, operation: 'putThroughGateway' },
+        { ...grpc, name: SWAP, operation: 'swapOverGrpc' },
         { ...grpc, name: READ, operation: 'rangeOverGrpc' },
         { ...gateway, name: READ, operation: 'rangeThroughGateway' },
       ],
@@ -138,23 +165,26 @@ function ratioTable(
   { clients }: ComparisonSettings,
   results: Results,
 ): string {
-  const rows = [WRITE, READ].flatMap((name) =>
-    clients.map((count) => {
-      const ours = own.find((subject) => subject.name === name);
-      const cells = peers.flatMap((peer) => {
-        const best = fastest(peer.subjects, name, count, results);
-        if (ours === undefined || best === undefined) return ['-', '-', '-'];
-        return [
-          figure(results.ratio(ours, best, count, perSecond), 2),
-          figure(results.ratio(ours, best, count, cpuMicros), 2),
-          best.systemName,
-        ];
-      });
-      return [name, String(count), ...cells];
-    }),
-  );
+  const rows = own
+    .filter(({ name }) => name !== WRITE_IN_MEMORY)
+    .flatMap((ours) =>
+      clients.map((count) => {
+        const { name, operation } = ours;
+        const cells = peers.flatMap((peer) => {
+          const best = fastest(peer.subjects, name, count, results);
+          if (best === undefined) return ['-', '-', '-'];
+          return [
+            figure(results.ratio(ours, best, count, perSecond), 2),
+            figure(results.ratio(ours, best, count, cpuMicros), 2),
+            best.systemName,
+          ];
+        });
+        return [name, OWN_CALLS[operation] ?? '', String(count), ...cells];
+      }),
+    );
   const heads = [
     { head: 'operation', isText: true },
+    { head: 'our call', isText: true },
     { head: 'clients' },
     ...peers.flatMap(({ name }) => [
       { head: `per second, ours / ${name}` },

@@ -20,7 +20,9 @@ export class Connection {
   onReply: (isExpected: boolean) => void = () => undefined;
   /** Called when the connection ends before {@link close}. */
   onFailure: (error: Error) => void = () => undefined;
-  private received: Buffer = Buffer.alloc(0);
+  /** Begins with the part of a reply that has arrived. It grows by doubling, because a reply may have megabytes. */
+  private kept: Buffer = Buffer.alloc(0);
+  private keptBytes = 0;
   private readonly socket: Socket;
   /** The header that carries the token. */
   private readonly authorization: Buffer | undefined;
@@ -61,15 +63,19 @@ export class Connection {
   /** Makes the given number of calls on a new connection. @throws Error when one fails */
   static async exchange(server: Endpoint, conversation: Conversation, calls: number): Promise<void> {
     const connection = await Connection.open(server, conversation);
-    for (let call = 0; call < calls; call += 1) {
-      const isExpected = await new Promise<boolean>((resolve, reject) => {
-        connection.onReply = resolve;
-        connection.onFailure = reject;
-        connection.call();
-      });
-      if (!isExpected) throw new Error(`call ${call} to ${server.host}:${server.port} failed`);
-    }
+    for (let call = 0; call < calls; call += 1) await connection.callAndWait();
     await connection.close();
+  }
+
+  /** @throws Error when the call fails */
+  callAndWait(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const server = `${this.socket.remoteAddress ?? ''}:${this.socket.remotePort ?? ''}`;
+      this.onReply = (isExpected) =>
+        isExpected ? resolve() : reject(new Error(`a call to ${server} failed`));
+      this.onFailure = reject;
+      this.call();
+    });
   }
 
   call(): void {
@@ -92,12 +98,26 @@ export class Connection {
   }
 
   private receive(chunk: Buffer): void {
-    const received = this.received.length === 0 ? chunk : Buffer.concat([this.received, chunk]);
+    const received = this.keptBytes === 0 ? chunk : this.keep(chunk);
     const length = this.conversation.replyLength(received);
-    const rest = received.subarray(length ?? 0);
-    // The next read overwrites the shared buffer.
-    this.received = received === chunk && rest.length > 0 ? Buffer.from(rest) : rest;
-    if (length !== undefined) this.onReply(this.conversation.takeReply(received.subarray(0, length)));
+    if (length === undefined) {
+      // The next read overwrites the shared buffer.
+      if (received === chunk) this.keep(chunk);
+      return;
+    }
+    const isExpected = this.conversation.takeReply(received.subarray(0, length));
+    this.keptBytes = 0;
+    if (length < received.length) this.keep(received.subarray(length));
+    this.onReply(isExpected);
+  }
+
+  /** Appends to the kept bytes, and returns all of them. */
+  private keep(bytes: Buffer): Buffer {
+    const total = this.keptBytes + bytes.length;
+    if (total > this.kept.length) this.kept = Buffer.concat([this.kept], 2 * total);
+    bytes.copy(this.kept, this.keptBytes);
+    this.keptBytes = total;
+    return this.kept.subarray(0, total);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Conversation } from './protocols/conversation.js';
-import { putOverGrpc, rangeOverGrpc } from './protocols/grpc.js';
+import { putOverGrpc, rangeOverGrpc, swapOverGrpc } from './protocols/etcdCalls.js';
 import * as http from './protocols/http.js';
 import { setData, syncAndGetData } from './protocols/zookeeper.js';
 
@@ -13,11 +13,13 @@ const conversations = {
   getfileinfomap: http.getFileInfoMap,
   putKey: http.putKey,
   putValue: http.putValue,
+  swapValue: http.swapValue,
   getKey: http.getKey,
   putThroughGateway: http.putThroughGateway,
   rangeThroughGateway: http.rangeThroughGateway,
   putOverGrpc,
   rangeOverGrpc,
+  swapOverGrpc,
   setData,
   syncAndGetData,
 } satisfies Record<string, (key: string) => Conversation>;

@@ -1,5 +1,5 @@
 import type { Subject } from './results.js';
-import { KeyValueClient, SurfStoreClient } from '../../src/client/index.js';
+import { KeyValueClient, MetadataClient, SurfStoreClient } from '../../src/client/index.js';
 import { BenchCluster } from './cluster.js';
 import { DiskSyncs } from './diskSyncs.js';
 import type { LoadProcess } from './loadProcess.js';
@@ -22,6 +22,8 @@ export interface OwnCaseSettings extends RoundSettings {
   readonly against?: string;
   /** Whether this build runs with tokens and TLS. The other one, which may then be the same, never does. */
   readonly secure?: boolean;
+  /** Whether this build reaches feature level 2 in memory too, and maintains the indexes of its change feeds. */
+  readonly revisions?: boolean;
   readonly cpuProfile?: string;
 }
 
@@ -59,7 +61,7 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
   const other =
     against === undefined
       ? undefined
-      : await startBuild({ ...settings, secure: false }, 'the other build', against);
+      : await startBuild({ ...settings, secure: false, revisions: false }, 'the other build', against);
   const measured = casesOf(settings).map((one): MeasuredCase => ({
     own: own(one),
     ...(other && { other: other(one) }),
@@ -80,7 +82,7 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
 
 /** Starts the two clusters of a build; returns a function from a case to its subject. */
 async function startBuild(
-  { servers, cpuProfile, secure = false }: OwnCaseSettings,
+  { servers, cpuProfile, secure = false, revisions = false }: OwnCaseSettings,
   systemName: string,
   main?: string,
 ): Promise<(one: Case) => Subject> {
@@ -88,6 +90,7 @@ async function startBuild(
   const start = async (durable: boolean): Promise<BenchCluster> => {
     const cluster = await BenchCluster.start({ servers, durable, secure, nodeFlags, main });
     await fill(cluster);
+    if (revisions) await listOnce(cluster);
     return cluster;
   };
   const inMemory = await start(false);
@@ -110,6 +113,16 @@ async function fill(cluster: BenchCluster): Promise<void> {
   } finally {
     store.close();
     client.close();
+  }
+}
+
+/** Lists files and keys on every server, because a server builds its indexes for its first listing. */
+async function listOnce({ addresses, secrets }: BenchCluster): Promise<void> {
+  for (const address of addresses) {
+    const client = new MetadataClient({ servers: [address], ...secrets });
+    await Promise.all([client.getChanges({ of: 'files' }), client.getChanges({ of: 'keys' })]).finally(() =>
+      client.close(),
+    );
   }
 }
 

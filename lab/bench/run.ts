@@ -38,14 +38,16 @@ const program = new Command('bench')
   )
   .option('--against <main.js>', 'measure another build in turn with this one, and print the ratios')
   .option('--secure', 'with tokens and TLS; the build of --against, which may be this one, runs without')
+  .option('--revisions', 'this build serves listings first, so that it maintains revisions and their indexes')
   .option('--cpu-profile <dir>', 'write CPU profiles of the servers there')
   .option('--open-loop <rate>', 'calls per second; latencies are counted from when a call was due', Number)
   .addOption(
     new Option(
       '--peers',
       'instead: etcd and ZooKeeper in turn with this build, if they are installed',
-    ).conflicts(['cases', 'against', 'secure', 'cpuProfile']),
+    ).conflicts(['cases', 'against', 'secure', 'revisions', 'cpuProfile']),
   )
+  .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');
 program.parse();
 const flags = program.opts<Flags>();

@@ -5,7 +5,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
-import { putOverGrpc } from '../protocols/grpc.js';
+import { putOverGrpc } from '../protocols/etcdCalls.js';
 import { temporaryDirectory } from '../processes.js';
 import { rolesOf } from '../rounds.js';
 import { startLogged, whenReady } from './peerServers.js';

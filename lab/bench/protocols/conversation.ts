@@ -25,3 +25,25 @@ export const BENCH_KEY = 'bench';
 export function valueOf(call: number): string {
   return String(call).padStart(VALUE_BYTES, 'v');
 }
+
+/** The keys that are listed begin with this. */
+export const LISTED_PREFIX = 'listed/';
+
+export function listedKey(number: number): string {
+  return LISTED_PREFIX + String(number).padStart(8, '0');
+}
+
+/** The key whose changes are delivered to watchers. */
+export const WATCHED_KEY = 'watched';
+
+/** How a system lists keys and reports their changes. */
+export interface FeedProtocol {
+  /** Writes this many keys to be listed, in the returned number of calls. */
+  fill(keys: number): readonly [Conversation, calls: number];
+  /** Each call reads the next page, and updates `progress`. */
+  list(limit: number, progress: { listed: number; more: boolean }): Conversation;
+  /** Writes to {@link WATCHED_KEY}. */
+  write(): Conversation;
+  /** The first call begins to watch {@link WATCHED_KEY}, and each later call ends with its next change. */
+  watch(): Conversation;
+}

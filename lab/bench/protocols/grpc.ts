@@ -1,4 +1,4 @@
-import { BENCH_KEY, VALUE_BYTES, valueOf, type Conversation } from './conversation.js';
+import type { Conversation } from './conversation.js';
 
 // gRPC over HTTP/2 (RFC 9113) by hand: one call at a time needs a handful of frames. All systems are driven over plain
 // sockets, so that the generator takes about the same CPU time away from each of them.
@@ -41,19 +41,25 @@ function firstHeaders(path: string): Buffer {
   ]);
 }
 
-/** Unary calls of one method, each a stream of its own. */
-class GrpcConversation implements Conversation {
+/** Calls of one method, each on a stream of its own. */
+export class GrpcConversation implements Conversation {
   private calls = 0;
   /** Acknowledgements that the server waits for; they go with the next request. */
   private owed: Buffer[] = [preface];
 
+  /**
+   * @param accepts checks the message of a reply, which is empty if the call has failed
+   * @param isStreaming only the first call sends a message, and each call waits for the next message on that stream
+   */
   constructor(
     private readonly path: string,
     private readonly messageOf: (call: number) => Buffer,
-    private readonly replyBytesMin: number,
+    private readonly accepts: (reply: Buffer) => boolean,
+    private readonly isStreaming = false,
   ) {}
 
   nextRequest(): Buffer {
+    if (this.isStreaming && this.calls > 0) return Buffer.concat(this.owed.splice(0));
     this.calls += 1;
     const headers = this.calls === 1 ? firstHeaders(this.path) : indexedHeaders;
     const message = this.messageOf(this.calls);
@@ -62,7 +68,7 @@ class GrpcConversation implements Conversation {
       frame(frameTypes.headers, END_HEADERS, this.stream, headers),
       frame(
         frameTypes.data,
-        END_STREAM,
+        this.isStreaming ? 0 : END_STREAM,
         this.stream,
         Buffer.concat([Buffer.from([0]), uint32(message.length), message]),
       ),
@@ -78,13 +84,13 @@ class GrpcConversation implements Conversation {
 
   /** A call that fails is answered by headers alone. */
   takeReply(reply: Buffer): boolean {
-    let messageBytes = 0;
+    const parts: Buffer[] = [];
     for (const { type, stream, payload } of this.framesIn(reply)) {
-      if (type === frameTypes.data && stream === this.stream) messageBytes += payload.length;
+      if (type === frameTypes.data && stream === this.stream) parts.push(payload);
       if (type === frameTypes.resetStream || type === frameTypes.goAway) return false;
       this.acknowledge(type, payload);
     }
-    return messageBytes >= MESSAGE_HEAD_BYTES + this.replyBytesMin;
+    return this.accepts(Buffer.concat(parts).subarray(MESSAGE_HEAD_BYTES));
   }
 
   private get stream(): number {
@@ -108,7 +114,7 @@ class GrpcConversation implements Conversation {
       const isOfStream = type === frameTypes.data || type === frameTypes.headers;
       const ends =
         stream === this.stream && isOfStream
-          ? (flags & END_STREAM) !== 0
+          ? (flags & END_STREAM) !== 0 || (this.isStreaming && type === frameTypes.data)
           : type === frameTypes.resetStream || type === frameTypes.goAway;
       const isAck = (type === frameTypes.settings || type === frameTypes.ping) && (flags & ACK) !== 0;
       if (!isAck) yield { type, stream, payload: bytes.subarray(payloadStart, end), end, ends };
@@ -125,31 +131,6 @@ interface Frame {
   readonly end: number;
   /** Whether this frame ends the current call. */
   readonly ends: boolean;
-}
-
-/** Writes to one key of etcd. */
-export function putOverGrpc(key: string): Conversation {
-  return new GrpcConversation(
-    '/etcdserverpb.KV/Put',
-    (call) => Buffer.concat([field(1, key), field(2, valueOf(call))]),
-    1,
-  );
-}
-
-/** Reads of {@link BENCH_KEY} from etcd, which are linearizable unless a request says otherwise. */
-export function rangeOverGrpc(): Conversation {
-  const message = field(1, BENCH_KEY);
-  return new GrpcConversation('/etcdserverpb.KV/Range', () => message, VALUE_BYTES);
-}
-
-/** A field of a protobuf message that holds bytes. */
-function field(number: number, value: string): Buffer {
-  const bytes = Buffer.from(value);
-  return Buffer.concat([Buffer.from([(number << 3) | 2, ...varint(bytes.length)]), bytes]);
-}
-
-function varint(value: number): readonly number[] {
-  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)];
 }
 
 function frame(type: number, flags: number, stream: number, payload: Buffer): Buffer {

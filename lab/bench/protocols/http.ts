@@ -1,4 +1,19 @@
-import { BENCH_KEY, valueOf, type Conversation } from './conversation.js';
+import {
+  STEPS_MAX,
+  type ChangePage,
+  type KeyRecord,
+  type TransactionOutcome,
+} from '../../../src/protocol/records.js';
+import {
+  BENCH_KEY,
+  LISTED_PREFIX,
+  listedKey,
+  VALUE_BYTES,
+  valueOf,
+  WATCHED_KEY,
+  type Conversation,
+  type FeedProtocol,
+} from './conversation.js';
 
 /** The length of `HTTP/1.1 200`. */
 const STATUS_LINE_LENGTH = 12;
@@ -15,11 +30,11 @@ export class HttpConversation implements Conversation {
 
   /**
    * @param requestOf the request of a call, counted from 1
-   * @param expected a part of the status line, or of the beginning of the body, of every good reply
+   * @param expected a part of the status line, or of the beginning of the body, of every good reply; or a check of the body
    */
   constructor(
     private readonly requestOf: (call: number) => Buffer,
-    private readonly expected: string,
+    private readonly expected: string | ((body: string) => boolean),
   ) {}
 
   nextRequest(): Buffer {
@@ -38,6 +53,8 @@ export class HttpConversation implements Conversation {
   takeReply(reply: Buffer): boolean {
     const bodyStart = reply.indexOf(HEAD_END) + HEAD_END.length;
     const status = reply.toString('latin1', 0, STATUS_LINE_LENGTH);
+    if (typeof this.expected === 'function')
+      return status.endsWith('200') && this.expected(reply.toString('utf8', bodyStart));
     return `${status}\n${reply.toString('latin1', bodyStart, bodyStart + BODY_BYTES_CHECKED)}`.includes(
       this.expected,
     );
@@ -81,6 +98,57 @@ export function getKey(): Conversation {
   return new HttpConversation(() => request, '["');
 }
 
+/** Transactions that write to one key, each on the condition that the key has the revision of the write before. */
+export function swapValue(key: string): Conversation {
+  let ifRevision: number | undefined;
+  return new HttpConversation(
+    (call) => postJson('/transactions', { steps: [{ key, ifRevision, value: valueOf(call) }] }),
+    (body) => {
+      const outcome = JSON.parse(body) as TransactionOutcome;
+      if (outcome.applied) ifRevision = outcome.revision;
+      return outcome.applied;
+    },
+  );
+}
+
+export const ownFeed: FeedProtocol = {
+  fill: (keys) => {
+    const stepsOf = (call: number): object[] =>
+      Array.from({ length: STEPS_MAX }, (_, offset) => (call - 1) * STEPS_MAX + offset)
+        .filter((number) => number < keys)
+        .map((number) => ({ key: listedKey(number), value: valueOf(number) }));
+    const conversation = new HttpConversation(
+      (call) => postJson('/transactions', { steps: stepsOf(call) }),
+      '"applied":true',
+    );
+    return [conversation, Math.ceil(keys / STEPS_MAX)];
+  },
+  list: (limit, progress) =>
+    feed({ prefix: LISTED_PREFIX, limit }, ({ records, more }) => {
+      progress.listed += records.filter(({ value }) => (value as string).length === VALUE_BYTES).length;
+      progress.more = more;
+      return true;
+    }),
+  write: () => putValue(WATCHED_KEY),
+  watch: () =>
+    feed({ prefix: WATCHED_KEY, wait_ms: 10_000 }, ({ records }, isFirst) => isFirst || records.length > 0),
+};
+
+function feed(
+  query: object,
+  accepts: (page: ChangePage<KeyRecord>, isFirst: boolean) => boolean,
+): Conversation {
+  let cursor: string | undefined;
+  return new HttpConversation(
+    () => postJson('/feed', { of: 'keys', ...query, cursor }),
+    (body) => {
+      const [page, isFirst] = [JSON.parse(body) as ChangePage<KeyRecord>, cursor === undefined];
+      ({ cursor } = page);
+      return accepts(page, isFirst);
+    },
+  );
+}
+
 /** Writes to one key of etcd through its JSON gateway, which takes keys and values as base64. */
 export function putThroughGateway(key: string): Conversation {
   return new HttpConversation(
@@ -97,8 +165,7 @@ export function rangeThroughGateway(): Conversation {
 
 function put(key: string, valueOfCall: (call: number) => readonly string[]): Conversation {
   return new HttpConversation(
-    (call) =>
-      post(`/keys/${key}`, 'application/json', JSON.stringify({ type: 'PUT', value: valueOfCall(call) })),
+    (call) => postJson(`/keys/${key}`, { type: 'PUT', value: valueOfCall(call) }),
     'HTTP/1.1 204',
   );
 }
@@ -112,7 +179,11 @@ function methodCall(name: string, params: string): Buffer {
 }
 
 function gatewayRequest(method: 'put' | 'range', body: object): Buffer {
-  return post(`/v3/kv/${method}`, 'application/json', JSON.stringify(body));
+  return postJson(`/v3/kv/${method}`, body);
+}
+
+function postJson(path: string, body: object): Buffer {
+  return post(path, 'application/json', JSON.stringify(body));
 }
 
 function post(path: string, contentType: string, body: string): Buffer {

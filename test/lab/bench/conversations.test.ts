@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { VALUE_BYTES, type Conversation } from '../../../lab/bench/protocols/conversation.js';
-import { putOverGrpc, rangeOverGrpc } from '../../../lab/bench/protocols/grpc.js';
+import { putOverGrpc, rangeOverGrpc } from '../../../lab/bench/protocols/etcdCalls.js';
 import { putValue, updateFile } from '../../../lab/bench/protocols/http.js';
 import { setData, syncAndGetData } from '../../../lab/bench/protocols/zookeeper.js';
 
