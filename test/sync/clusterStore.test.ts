@@ -5,6 +5,7 @@ import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { ClusterStore } from '../../src/sync/clusterStore.js';
 import { hashOf } from '../../src/sync/fileSystem.js';
 import { Limiter } from '../../src/sync/blockTransport.js';
+import { MapCache } from '../../src/sync/mapCache.js';
 import type { UpdateResult } from '../../src/sync/store.js';
 import {
   handleXmlRpc,
@@ -14,6 +15,7 @@ import {
   type XmlRpcValue,
 } from '../../src/wire/xmlrpc/index.js';
 import { closeServers, listen } from '../../lab/cluster/xmlrpcServer.js';
+import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { Service } from '../server/api/service.js';
 
 /** A server of the course: one file map, its blocks, and none of the calls that only ours have. */
@@ -58,6 +60,7 @@ function optionsFor(port: number): ConstructorParameters<typeof ClusterStore>[0]
       () => 0,
       () => Promise.resolve(),
     ),
+    cache: new MapCache(new MemoryFileSystem(() => 0), ''),
     onWaiting: () => undefined,
     newId: () => 'an id',
   };
@@ -126,6 +129,41 @@ describe('a store whose map is too large for the client', () => {
     store.close();
     expect(String(error)).to.include('which is the limit of this client');
     expect(attempts).to.equal(1);
+  });
+});
+
+describe('a store of our servers whose map is too large for the client', () => {
+  afterEach(closeServers);
+
+  /** The result of `readMap` below feature level 2, when `/feed` has this answer. */
+  async function readWith(status: number, text: string): Promise<unknown> {
+    const service = await Service.leading();
+    const server = createServer((request, response) => {
+      const dispatch: Dispatch = (method, params, call) => {
+        if (method !== 'surfstore.getfileinfomap') return service.surface.dispatch(method, params, call);
+        response.writeHead(200, { 'Content-Length': 300 * 1024 * 1024 }).write(' ');
+        return new Promise<never>(() => undefined);
+      };
+      if (request.url === '/feed') response.writeHead(status).end(text);
+      else handleXmlRpc(new HttpCall(request, response, noCallEvents), { dispatch });
+    });
+    const store = new ClusterStore(optionsFor(await listen(server)));
+    return store
+      .readMap()
+      .then(({ files }) => [...files.keys()], String)
+      .finally(() => store.close());
+  }
+
+  it('is listed in pages', async () => {
+    const records = [{ name: 'a', revision: 1, version: 1, hashlist: [] }];
+    const page = { records, revision: 1, cursor: 'c', more: false };
+    expect(await readWith(200, JSON.stringify(page))).to.deep.equal(['a']);
+  });
+
+  it('says what to do if the cluster cannot list in pages', async () => {
+    expect(await readWith(404, 'Not found.')).to.match(
+      /limit of this client.*upgrade the cluster to feature level 2/,
+    );
   });
 });
 
