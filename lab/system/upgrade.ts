@@ -1,13 +1,11 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { isUnsupported, MetadataClient } from '../../src/client/index.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
-import { messageOf } from '../../src/util/errors.js';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
+import { Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { DurableLoad } from '../cluster/durableLoad.js';
 import { KeyLoad } from '../cluster/keyLoad.js';
 import { root, surfstore } from '../cluster/program.js';
@@ -30,7 +28,7 @@ const flags = [...slowElections, '--snapshot-entries', '300'];
 
 const NO_LEVEL_DELAY = ['--level-after', '0'];
 
-const FIRST_STEP = { key: 'first transaction', ifRevision: 0, value: 1 };
+const TRANSACTION = { steps: [{ key: 'first', ifRevision: 0, value: 1 }] };
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -83,7 +81,7 @@ export class Upgrade {
       await this.statusSays(
         `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
       );
-    if (olderLevel < REVISIONS_LEVEL) await this.expectNoRevisions();
+    if (olderLevel < REVISIONS_LEVEL) await this.expectNoRevisions(last);
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
@@ -117,37 +115,38 @@ export class Upgrade {
     await this.change(other, newer, NO_LEVEL_DELAY);
   }
 
-  /** Every server rejects a transaction as unsupported, whichever version the leader runs. */
-  private async expectNoRevisions(): Promise<void> {
+  /** Every server rejects a transaction, whichever version the leader runs. */
+  private async expectNoRevisions(older: number): Promise<void> {
     const { cluster } = this;
-    for (const leader of cluster.ids.slice(0, 2)) {
+    for (const leader of [older, ...cluster.others(older).slice(0, 1)]) {
       // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
       await surfstore(['transfer', cluster.configFile, String(leader)], { main: this.options.newer }).closed;
-      for (const id of cluster.ids) {
-        const outcome = await this.clientOf(id)
-          .transact([FIRST_STEP])
-          .catch((error: unknown) => error);
-        expect(isUnsupported(outcome), `server ${id}: ${messageOf(outcome)}`).to.equal(true);
-      }
+      await cluster.leader(LONG_TIMEOUT_MS);
+      for (const id of cluster.ids)
+        expect(await this.post(id, '/transactions', TRANSACTION), `server ${id}`).to.match(
+          id === older ? /^404 / : /^503 levelTooLow: /,
+        );
     }
   }
 
   /** A transaction works, so none has taken effect earlier, and all servers give its key the same revision. */
   private async expectRevisions(): Promise<void> {
-    const outcome = await this.clientOf(0).transact([FIRST_STEP]);
-    if (!outcome.applied) throw new Error('a rejected transaction has taken effect');
-    for (const id of this.cluster.ids) {
-      const { keys } = await this.clientOf(id).getRecords({ keys: [FIRST_STEP.key] });
-      expect(keys[0]?.revision, `the revision on server ${id}`).to.equal(outcome.revision);
-    }
-    this.options.say(`the first transaction has revision ${outcome.revision}`);
+    const outcome = await this.post(0, '/transactions', TRANSACTION);
+    expect(outcome).to.match(/^200 .*"applied":true/);
+    const [revision = ''] = /"revision":\d+/.exec(outcome) ?? [];
+    for (const id of this.cluster.ids)
+      expect(await this.post(id, '/records', { keys: ['first'] })).to.include(`{"name":"first",${revision},`);
+    this.options.say(`the first transaction: ${outcome.trim()}`);
   }
 
-  private clientOf(id: number): MetadataClient {
-    const servers = [{ id, host: '127.0.0.1', port: this.cluster.port(id) }];
-    const client = new MetadataClient({ servers, deadlineMs: LONG_TIMEOUT_MS });
-    atEnd(() => client.close());
-    return client;
+  /** The status and the body of the response. */
+  private async post(id: number, path: string, members: object): Promise<string> {
+    const response = await fetch(`http://127.0.0.1:${this.cluster.port(id)}${path}`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json' },
+      body: JSON.stringify(members),
+    });
+    return `${response.status} ${await response.text()}`;
   }
 
   private async levelIs(level: number): Promise<void> {
