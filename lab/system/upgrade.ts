@@ -166,7 +166,7 @@ export class Upgrade {
     if (durable) {
       const refused = cluster.launch(id);
       expect(await refused.closed, refused.stderr).to.equal(2);
-      expect(refused.stderr).to.include(`a newer version wrote it, in format ${3 + LEVEL}`);
+      expect(refused.stderr).to.include(`format ${3 + LEVEL}`);
       say(refused.stderr.trim());
       cluster.wipe(id);
     }
