@@ -24,6 +24,8 @@ interface Setting {
   readonly storage?: MemoryStorage;
   /** Whether its process ends before it can propose the first level. */
   readonly failsEarly?: boolean;
+  /** The peers answer no append before this, so nothing is committed. */
+  readonly appendsWaitFor?: Promise<void>;
 }
 
 /** Server 0 of three, whose peers accept everything. */
@@ -32,14 +34,24 @@ class Leader {
   readonly storage: MemoryStorage;
   readonly node: LevelledNode;
 
-  private constructor({ peers, hasDirectory = false, supported = LEVEL, storage, failsEarly }: Setting) {
+  private constructor({
+    peers,
+    hasDirectory = false,
+    supported = LEVEL,
+    storage,
+    failsEarly,
+    appendsWaitFor,
+  }: Setting) {
     const { state } = this;
     const raft = { ...defaultRaftConfig, id: 0, servers: [0, 1, 2], hasDirectory };
     const puppets = new PuppetPeers();
     const send: Transport['send'] = (request, done) =>
       puppets.send(request, (sent) => {
         const level = peers[request.to - 1];
-        if (level === undefined || !('response' in sent)) return done({ failure: 'down' });
+        if (level === undefined || !('response' in sent)) {
+          done({ failure: 'down' });
+          return;
+        }
         const sender: Sender = {
           roster: '',
           cluster: null,
@@ -49,7 +61,10 @@ class Leader {
           run: '',
           level,
         };
-        return done({ response: { ...sent.response, sender } });
+        const answer = (): void => done({ response: { ...sent.response, sender } });
+        if (request.type === 'appendEntries' && appendsWaitFor !== undefined)
+          void appendsWaitFor.then(answer);
+        else answer();
       });
     this.storage = storage ?? new MemoryStorage();
     this.node = new LevelledNode(
@@ -166,7 +181,16 @@ describe('a command that needs revisions', () => {
   it('waits until a new leader has applied the level in its log', async () => {
     const first = await Leader.elected(await upgraded([2, 2]));
     await first.outcomeOf(encodeCommand({ type: 'raiseLevel', level: 2 }));
-    const next = await Leader.elected({ peers: [2, 2], hasDirectory: true, storage: first.storage });
+    let release = (): void => undefined;
+    const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
+    const next = await Leader.elected({
+      peers: [2, 2],
+      hasDirectory: true,
+      storage: first.storage,
+      appendsWaitFor,
+    });
+    expect(next.state.level.current).to.equal(0);
+    setImmediate(release);
     expect(await next.outcomeOf(transaction)).to.deep.equal([
       'applied:5',
       ['found', 'no-op', 'level 2', 'no-op', 'transact 1'],
