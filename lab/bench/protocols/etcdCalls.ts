@@ -15,8 +15,8 @@ const TXN = '/etcdserverpb.KV/Txn';
 const RANGE = '/etcdserverpb.KV/Range';
 /** `Compare.target` for the revision of the last change. */
 const MOD = 2;
-/** etcd allows 128 operations in a transaction. */
-const PUTS_PER_TXN = 100;
+/** A request is sent as one HTTP/2 frame, which holds 16 KiB. */
+const PUTS_PER_TXN = 40;
 
 /** Writes to one key. */
 export function putOverGrpc(key: string): Conversation {
