@@ -12,6 +12,7 @@ export interface Flags {
   readonly duration: number;
   readonly clients: number;
   readonly kvClients?: number;
+  readonly revisions?: boolean;
   readonly files: number;
   readonly faults?: string;
   readonly atMostDown?: number;
@@ -40,6 +41,7 @@ export function addFlags(command: Command): Command {
       'number of clients that append to lists under keys (default: half of --clients)',
       whole(0, 200),
     )
+    .option('--revisions', 'add clients that run transactions, watch keys and take a lock, and their checks')
     .option('--files <n>', 'number of files that the clients share', whole(1, 100), 5)
     .option(
       '--faults <list>',

@@ -69,6 +69,10 @@ async function perform(config: string | undefined, flags: Flags): Promise<void> 
       ? await startCluster(flags, wanted, out)
       : attachedCluster(addresses, await findDialect(addresses));
   try {
+    if (flags.revisions === true && cluster.dialect !== 'own')
+      throw new UsageError(
+        '--revisions needs transactions and change feeds, which these servers do not have',
+      );
     const plan = cluster.dialect === 'own' ? wanted : planFrom(flags, size, seed, cluster.dialect);
     const settings = settingsOf(flags, plan, seed, cluster, interrupted);
     process.stderr.write(
@@ -140,6 +144,7 @@ function settingsOf(
     durationMs: flags.duration * 1_000,
     clients: flags.clients,
     kvClients: cluster.dialect === 'own' ? (flags.kvClients ?? Math.floor(flags.clients / 2)) : 0,
+    revisions: flags.revisions === true,
     files: Array.from({ length: flags.files }, (_, number) => nameFor(`file${number}`)),
     nameFor,
     command: commandLine(own, serverFlags, seed),

@@ -7,6 +7,7 @@ import { ClientLog, Workload, type Worker } from './clients/workload.js';
 import { fileWorkers } from './clients/fileWork.js';
 import { KeyPool } from './clients/keyClient.js';
 import { keyWorkers } from './clients/keyWork.js';
+import { RevisionWork } from './clients/revisionWork.js';
 import type { Cluster } from './cluster/cluster.js';
 import { FaultControl } from './faults/faultControl.js';
 import { countIdle, finalKeyReads, finalRead, finalReplicas } from './finalState.js';
@@ -44,6 +45,8 @@ export interface RunSettings {
   readonly clients: number;
   /** The number of key/value clients, in addition to the file clients. */
   readonly kvClients: number;
+  /** Whether to add the workloads of transactions, watchers and a lock. @default false */
+  readonly revisions?: boolean;
   /** The files that the clients write. */
   readonly files: readonly string[];
   /** Maps the name of a file, key or client to one that no earlier run has used on these servers. */
@@ -136,7 +139,13 @@ class Run {
       this.leadership.wait(LEADER_MS, settings.interrupted).catch(ignoreAbort);
     await findLeader();
     const keyPool = new KeyPool(settings.nameFor);
-    const workload = new Workload(this.workers(keyPool));
+    const revisionWork =
+      settings.revisions === true
+        ? new RevisionWork(cluster.servers, settings.nameFor, this.prng.fork(4), this.now, (at) =>
+            control.ledger.all().some(({ kind, endedAt }) => kind === 'pause' && (endedAt ?? at) >= at),
+          )
+        : undefined;
+    const workload = new Workload([...this.workers(keyPool), ...(revisionWork?.workers() ?? [])]);
     let unhealed: readonly string[];
     try {
       await this.runSteps();
@@ -150,10 +159,18 @@ class Run {
       settings.readsMap === false ? undefined : await finalRead(cluster, this.log, this.allFiles, findLeader);
     const keys = settings.kvClients === 0 ? [] : keyPool.all;
     await finalKeyReads(cluster, this.log, keys);
+    await revisionWork?.readCounter();
     const replicas = await finalReplicas(cluster, this.allFiles, keys);
     const idle = settings.isPart === true ? undefined : await this.idle();
     await this.watcher.stop();
-    return this.evaluate({ finalMap, replicas, idle, unhealed: [...unhealed, ...control.deaths()] });
+    const revisions = revisionWork?.facts;
+    return this.evaluate({
+      finalMap,
+      replicas,
+      idle,
+      revisions,
+      unhealed: [...unhealed, ...control.deaths()],
+    });
   }
 
   async close(): Promise<void> {
@@ -203,7 +220,9 @@ class Run {
     }
   }
 
-  private evaluate(finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'unhealed'>): RunResult {
+  private evaluate(
+    finalState: Pick<RunFacts, 'finalMap' | 'replicas' | 'idle' | 'revisions' | 'unhealed'>,
+  ): RunResult {
     const { settings, cluster, control, watcher } = this;
     const endedAt = this.now();
     const serverCount = cluster.servers.length;

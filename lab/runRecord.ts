@@ -69,7 +69,10 @@ export type VerdictName =
   | 'blocked calls finish'
   | 'replicas are equal'
   | 'few messages when idle'
-  | 'the story goes as expected';
+  | 'the story goes as expected'
+  | 'transfers keep their sum'
+  | 'copies equal the store'
+  | 'a fenced counter loses nothing';
 
 /** The result of a check. `unknown`: it could not be decided, or there was nothing to check. */
 export interface CheckResult {

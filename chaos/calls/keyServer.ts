@@ -91,6 +91,24 @@ export class KeyServer {
     });
   }
 
+  /** Posts a JSON body, and returns the parsed answer. */
+  async postJson(
+    path: string,
+    body: object,
+    timeoutMs: number,
+    headers: Readonly<Record<string, string>>,
+  ): Promise<unknown> {
+    const text = await this.answer({
+      ...{ method: 'POST', path, timeoutMs, body: JSON.stringify(body) },
+      headers: { 'Content-Type': 'application/json', ...headers },
+    });
+    try {
+      return JSON.parse(text);
+    } catch {
+      throw new NoAnswerError(`the answer is not JSON: ${text.slice(0, 200)}`);
+    }
+  }
+
   /** Closes the connection, which aborts any call in flight. */
   hangUp(): void {
     this.agent.destroy();

@@ -1,5 +1,5 @@
 import type { Dialect } from '../calls/server.js';
-import type { FileState } from '../../lab/linearizability/index.js';
+import type { FileState, RevisionOperation } from '../../lab/linearizability/index.js';
 import type { Attempt } from '../clients/attempts.js';
 import type { CrashObservation } from '../faults/crashedState.js';
 import type { ExpectationResult } from '../notes.js';
@@ -11,6 +11,7 @@ import type {
   ServerId,
   StatusSample,
 } from '../../lab/runRecord.js';
+import type { NamedRecord, TransactionOutcome } from '../../src/protocol/records.js';
 import type { LeaderGap } from '../watch/leaderGaps.js';
 
 /** The client that reads every key on every server, once everything is healed and all writing has stopped. */
@@ -39,6 +40,32 @@ export interface IdleTraffic {
   readonly received: readonly number[];
 }
 
+/** A write of the counter, on the condition that the lock still has the holder's fencing token. */
+export interface Increment {
+  readonly token: number;
+  readonly value: number;
+  /** The time from the first request for the lock to the answer to this write. */
+  readonly heldMs: number;
+  /** Null: unknown. */
+  readonly outcome: TransactionOutcome | null;
+}
+
+/** What the clients of `--revisions` saw. */
+export interface RevisionFacts {
+  /** The transfers, the reads of all accounts, and the watchers' complete copies. */
+  readonly accounts: RevisionOperation[];
+  readonly increments: Increment[];
+  /** The counter after healing; undefined: no server returned it. */
+  counter: number | undefined;
+  /** The message of the last call that failed. */
+  lastError: string | undefined;
+}
+
+/** The value of an account or of the counter. An absent key counts as 0. */
+export function numberIn(record: NamedRecord | undefined): number {
+  return record !== undefined && 'value' in record ? Number(record.value) : 0;
+}
+
 /** The input of the checks. */
 export interface RunFacts {
   readonly serverCount: number;
@@ -55,6 +82,8 @@ export interface RunFacts {
   readonly finalMap: Readonly<Record<string, FileState>> | undefined;
   readonly replicas: Replicas | undefined;
   readonly idle: IdleTraffic | undefined;
+  /** Undefined without `--revisions`. */
+  readonly revisions?: RevisionFacts | undefined;
   /** Faults that could not be healed at the end, and servers that died on their own, one line each. */
   readonly unhealed: readonly string[];
   /** The longest time between two polls of a server: a change may have been seen this much too late. */

@@ -10,6 +10,7 @@ import { linearizable } from './linearizable.js';
 import { noMajorityNoAnswer } from './noMajorityNoAnswer.js';
 import { nothingLost } from './nothingLost.js';
 import { replicasEqual } from './replicasEqual.js';
+import { revisionChecks } from './revisions.js';
 import { crashedStateUnchanged } from './crashedStateUnchanged.js';
 import { withSingleStops } from '../format.js';
 
@@ -26,9 +27,10 @@ export function runChecks(facts: RunFacts): CheckResult[] {
     !isOwn && facts.idle === undefined && idleTraffic,
   ];
   const applicable = checks.filter((check) => !skipped.includes(check));
-  return applicable
-    .map((check) => check(facts))
-    .map((result) => ({ ...result, summary: withSingleStops(result.summary) }));
+  return [
+    ...applicable.map((check) => check(facts)),
+    ...(facts.revisions === undefined ? [] : revisionChecks(facts.revisions)),
+  ].map((result) => ({ ...result, summary: withSingleStops(result.summary) }));
 }
 
 const checks: readonly Check[] = [

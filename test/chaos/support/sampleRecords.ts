@@ -4,7 +4,7 @@ import { calls, elections, faults, samples, steps } from './sampleRun.js';
 
 // Runs that never happened, made up so that the report has everything to show. The same seed gives the same record.
 
-const passed: Readonly<Record<VerdictName, string>> = {
+const passed: Readonly<Partial<Record<VerdictName, string>>> = {
   linearizable: 'Every history of a file has an order that explains all replies (14 files).',
   'nothing acknowledged is lost': 'All acknowledged updates are in the map at the end.',
   'no lost and no doubled element': 'Each element is in its list once, on all servers.',
@@ -26,7 +26,7 @@ export function checks(changes: Partial<Record<VerdictName, Partial<CheckResult>
   return names.map((name) => ({
     name,
     verdict: 'pass',
-    summary: passed[name],
+    summary: passed[name] ?? '',
     details: [],
     ...changes[name],
   }));
