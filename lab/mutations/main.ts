@@ -5,7 +5,7 @@ import { allMutations } from './data/index.js';
 import type { Mutation } from './mutation.js';
 import { listing, report, resultLine } from './report.js';
 import { isKilled, runMutations } from './runner.js';
-import { allSuites, explorer, type Suite } from './suites.js';
+import { allSuites, explorer, revisionSimulator, type Suite } from './suites.js';
 
 // Injects bugs, one at a time, and expects the tests to detect each. See docs/verification.md.
 
@@ -15,7 +15,7 @@ const usage = `usage: npm run mutations -- [--list] [--only ID,...] [--sample N 
   --sample  this many of them, picked at random with --seed (default: 1)
   --jobs    how many run at the same time (default: 1)
   --seeds   runs of the simulators for each (default: 150)
-  --suites  these suites (default: all but explorer, which takes the mutations that it should find)
+  --suites  these suites (default: all but "revision simulator" and explorer, which takes the mutations that it should find)
 `;
 
 if (process.argv.some((word) => word === '--help' || word === '-h')) {
@@ -72,9 +72,10 @@ function chosen(): readonly Mutation[] {
 }
 
 function chosenSuites(): Suite[] {
-  const all = allSuites(wholeNumber('seeds', values.seeds));
+  const seeds = wholeNumber('seeds', values.seeds);
+  const all = allSuites(seeds);
   return (values.suites?.split(',') ?? all.map(({ name }) => name)).map((name) => {
-    const suite = [...all, explorer].find((each) => each.name === name);
+    const suite = [...all, explorer, revisionSimulator(seeds)].find((each) => each.name === name);
     if (suite === undefined) throw new Error(`there is no suite ${name}`);
     return suite;
   });

@@ -120,6 +120,12 @@ export const explorer: Suite = {
   },
 };
 
+/** The simulator with the condition `revisions`. Like the explorer, it runs only on request. */
+export function revisionSimulator(seeds: number): Suite {
+  const args = ['lab/sim/main.ts', '--no-shrink', '--with', 'revisions,levels', '--seeds', String(seeds)];
+  return simulator('revision simulator', args);
+}
+
 /** The suites in the order of their cost. @param seeds how many the simulator may spend */
 export function allSuites(seeds: number): Suite[] {
   return [

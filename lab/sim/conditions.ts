@@ -1,7 +1,8 @@
 import { defaultRaftConfig } from '../../src/raft/config.js';
-import type { Fault } from './faults.js';
+import { SESSIONS_MAX } from '../../src/server/stateMachine/sessions.js';
+import { basicFaultKinds, type Fault } from './faults.js';
 import { moveWays, type FaultTimes, type Target } from './faultContext.js';
-import type { Plan } from './plan.js';
+import type { Plan, RevisionsPlan } from './plan.js';
 import type { Prng } from './prng.js';
 import { generateShape, shuffledIds } from './shapes.js';
 import type { NetworkBehaviour } from './simNetwork.js';
@@ -23,6 +24,7 @@ export const allConditions = [
   'handOvers',
   'levels',
   'diskless',
+  'revisions',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -47,6 +49,7 @@ const MOVES_FORK = 7;
 const TRANSFERS_FORK = 8;
 const LEVELS_FORK = 9;
 const DISKLESS_FORK = 10;
+const REVISIONS_FORK = 11;
 
 /** A plan with some of these conditions in it, each from its own random stream. */
 export function withConditions(plan: Plan, conditions: readonly Condition[], random: Prng): Plan {
@@ -63,6 +66,7 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
+  if (has('revisions')) wider = withRevisions(wider, random.fork(REVISIONS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
 
@@ -286,6 +290,51 @@ function withDiskless(plan: Plan, random: Prng): Plan {
     faults.push({ ...when, kind: 'kill', targets: others.slice(lagging.length) });
   }
   return { ...plan, faults: [...plan.faults, ...faults] };
+}
+
+/**
+ * Transactions, watchers and lock holders, beside fewer of the other clients. No session is evicted, because a client
+ * settles an unknown outcome by resending its request id.
+ */
+function withRevisions(plan: Plan, random: Prng): Plan {
+  const anyTime = (): number => random.between(1_000, plan.chaosMs - 1_000);
+  return {
+    ...plan,
+    levels: plan.levels ?? { older: [], afterMs: 0 },
+    sessionsMax: SESSIONS_MAX,
+    clients: plan.clients
+      .slice(0, 2)
+      .map((client) => ({ ...client, operations: Math.min(client.operations, 30) })),
+    revisions: {
+      writers: random.between(1, 3),
+      watchers: random.between(1, 3),
+      holders: random.between(0, 2),
+      thinkMaxMs: random.pick([400, 800, 1_500]),
+      breaks: random.pick([0, 0.02, 0.1]),
+      ...(random.chance(0.2) ? { recoverAtMs: anyTime() } : {}),
+      ...(random.chance(0.4)
+        ? { rollback: { copyAtMs: anyTime(), forMs: random.between(3_000, 8_000) } }
+        : {}),
+    },
+  };
+}
+
+/** The plan for the time after a rollback of all disks. It repeats the first of the basic faults. */
+export function afterRollback(plan: Plan, { rollback, ...clients }: RevisionsPlan, nowMs: number): Plan {
+  const forMs = rollback?.forMs ?? 0;
+  return {
+    ...plan,
+    // The servers must not generate the same ids again.
+    seed: ~plan.seed >>> 0,
+    chaosMs: nowMs + forMs,
+    isLivenessJudged: false,
+    levels: { older: [], afterMs: 0 },
+    revisions: { ...clients, recoverAtMs: undefined },
+    clients: [],
+    faults: plan.faults
+      .filter(({ kind, atMs }) => basicFaultKinds.includes(kind) && atMs < forMs)
+      .map((fault) => ({ ...fault, atMs: nowMs + fault.atMs })),
+  };
 }
 
 function withDiskFaults(

@@ -1,7 +1,7 @@
 import type { Entry, NodeId } from '../../src/raft/types.js';
 import type { CommandResult } from '../../src/protocol/command.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
-import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference, sorted } from './reference.js';
 import { contentOf, isSuccess, isWrite, markOf, type RequestOutcome, type Request } from './requests.js';
 import { SafetyViolation } from './safety.js';
@@ -17,13 +17,20 @@ export function contentsOf(state: ServiceState): string {
  * once, and the answers to clients are true.
  */
 export class Effects {
-  private readonly reference: Reference;
+  /** Called when the reference has applied the next entry. */
+  onFirstApplied: (entry: Entry, result: CommandResult) => void = () => undefined;
+  readonly reference: Reference;
   /** Entry i at position i - 1. */
   private readonly results: CommandResult[] = [];
   private readonly effective = new Set<string>();
 
-  constructor(sessionsMax: number) {
-    this.reference = new Reference(sessionsMax);
+  constructor(sessionsMax: number, removedMax?: number) {
+    this.reference = new Reference(sessionsMax, removedMax);
+  }
+
+  /** The servers begin with these entries committed. */
+  beginsWith(committed: readonly Entry[]): void {
+    for (const entry of committed) this.firstApplied(entry);
   }
 
   /** A server has applied an entry; some server has applied every entry before it. */
@@ -67,6 +74,7 @@ export class Effects {
   private firstApplied(entry: Entry): void {
     const { result, isEffective } = this.reference.apply(entry);
     this.results.push(result);
+    this.onFirstApplied(entry, result);
     const mark = isEffective ? markOfCommand(entry.command) : undefined;
     if (mark === undefined) return;
     if (this.effective.has(mark))
@@ -84,8 +92,9 @@ export function checkSnapshot(
   state: ServiceState,
   sessionsMax: number,
   covered: readonly Entry[],
+  limits?: StateLimits,
 ): void {
-  const replayed = new ServiceState(sessionsMax);
+  const replayed = new ServiceState(sessionsMax, limits);
   for (const entry of covered) replayed.apply(entry);
   if (contentsOf(state) === contentsOf(replayed)) return;
   throw new SafetyViolation(
@@ -110,12 +119,13 @@ function markOfCommand(text: string): string | undefined {
       return JSON.stringify(command.items[0]);
     case 'kvDelete':
       return markOf({ kind: command.type, key: command.key });
+    case 'transact':
+      return command.request && `transaction ${command.request.clientId} ${command.request.sequence}`;
     case 'openSession':
     case 'raiseEpoch':
     case 'raiseLevel':
     case 'dateDeletions':
     case 'forgetFiles':
-    case 'transact':
     case 'expireKeys':
     case 'beginTimeline':
     case undefined:

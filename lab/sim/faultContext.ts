@@ -227,6 +227,6 @@ export function slowLinks({ servers, network }: FaultContext, id: NodeId, extraM
 }
 
 /** Whether the server counts towards a majority: its disk was not lost, and it is a voter. */
-function isEstablished(context: FaultContext, server: SimServer): boolean {
+export function isEstablished(context: FaultContext, server: SimServer): boolean {
   return !server.isLost && server.disk.durableMemberStatus === 'voter' && !context.isDisplaced(server);
 }

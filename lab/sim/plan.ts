@@ -42,6 +42,23 @@ export interface SnapshotPlan {
   readonly tailEntriesMax: number;
 }
 
+/** The clients of transactions, change feeds and locks. Times in milliseconds. */
+export interface RevisionsPlan {
+  readonly writers: number;
+  readonly watchers: number;
+  readonly holders: number;
+  readonly thinkMaxMs: number;
+  /** The probability that the connection breaks during an attempt. */
+  readonly breaks: number;
+  /** When the revisions jump and all timelines are dropped, as by `surfstore recover`. @default never */
+  readonly recoverAtMs?: number | undefined;
+  /**
+   * All disks are copied at `copyAtMs` or soon after. After the run they are put back, and the cluster runs for another
+   * `forMs` under faults. @default no rollback
+   */
+  readonly rollback?: { readonly copyAtMs: number; readonly forMs: number } | undefined;
+}
+
 /**
  * Everything that is decided before a run. A plan determines its run completely. Its property names are a format: they
  * occur in `--plan` files and in links to the Raft page.
@@ -79,6 +96,8 @@ export interface Plan {
     readonly olderLevels?: readonly number[];
     readonly afterMs: number;
   };
+  /** Needs `levels`. @default no transactions, watchers or locks */
+  readonly revisions?: RevisionsPlan;
   readonly snapshots: SnapshotPlan;
   readonly clients: readonly ClientPlan[];
   readonly faults: readonly Fault[];

@@ -3,6 +3,7 @@ import {
   SINGLE,
   type ChangeResult,
   type CommandResult,
+  type HashList,
   type JsonValue,
   type RequestId,
   type RequestResult,
@@ -10,7 +11,7 @@ import {
 import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { Step } from '../../src/protocol/records.js';
+import type { NamedChange, NameSpace, Step } from '../../src/protocol/records.js';
 
 /** The effect of one entry. */
 interface Effect {
@@ -41,7 +42,7 @@ const NOTHING_DONE: Effect = { result: 'none', isEffective: false };
  * in one array with the least recently used first. The product is compared with it after every entry.
  */
 export class Reference {
-  readonly files = new Map<string, { readonly version: number; readonly hashList: unknown }>();
+  readonly files = new Map<string, { readonly version: number; readonly hashList: HashList }>();
   readonly keys = new Map<string, JsonValue>();
   epoch = 0;
   level = 0;
@@ -52,15 +53,22 @@ export class Reference {
   /** From level 2 on: the revision of every file and key, by `file NAME` and `key NAME`. */
   readonly revisions = new Map<string, number>();
   readonly expiries = new Map<string, { readonly ttlMs: number; readonly renewedAt: number }>();
+  /** The highest revision of a removal that is no longer remembered. */
+  readonly horizons: Record<NameSpace, number> = { files: 0, keys: 0 };
   sessions: readonly Session[] = [];
   /** Requests with a name of their own. */
   singles: readonly Session[] = [];
+  private readonly removed: Record<NameSpace, readonly NamedChange[]> = { files: [], keys: [] };
   private index = 0;
   private offset = 0;
   /** The term of the latest timeline. */
   private timelineTerm: number | undefined;
 
-  constructor(private readonly sessionsMax: number) {}
+  /** @param removedMax how many removed files, and how many removed keys, are remembered */
+  constructor(
+    private readonly sessionsMax: number,
+    private readonly removedMax = Infinity,
+  ) {}
 
   get revision(): number {
     return this.index + this.offset;
@@ -117,10 +125,11 @@ export class Reference {
           this.deletedBy.set(name, command.atMs);
       return 'applied';
     }
-    const due = [...this.deletedBy].filter(
-      ([name, ms]) => command.names.includes(name) && ms <= command.deletedByMs,
+    const due = [...new Set(command.names)].filter(
+      (name) => (this.deletedBy.get(name) ?? Infinity) <= command.deletedByMs,
     );
-    for (const [name] of due) {
+    for (const name of due) {
+      this.noteRemoval('files', name);
       this.forgotten.push(this.files.get(name)?.version ?? 0);
       this.files.delete(name);
       this.deletedBy.delete(name);
@@ -188,6 +197,7 @@ export class Reference {
       case 'kvDelete':
         this.expiries.delete(command.key);
         this.revisions.delete(`key ${command.key}`);
+        if (this.keys.has(command.key)) this.noteRemoval('keys', command.key);
         return this.keys.delete(command.key) ? 'applied' : 'missing';
       case 'transact': {
         if ((command.epoch ?? this.epoch) !== this.epoch) return 'epochMoved';
@@ -224,10 +234,21 @@ export class Reference {
     if (ttlMs !== undefined) this.expiries.set(key, { ttlMs, renewedAt: this.revision });
   }
 
-  private writeFile(name: string, hashList: unknown): void {
+  private writeFile(name: string, hashList: HashList): void {
     this.files.set(name, { version: (this.files.get(name)?.version ?? 0) + 1, hashList });
     this.deletedBy.delete(name);
     this.touch(`file ${name}`);
+  }
+
+  /** A name that exists again is no longer remembered as removed. The oldest removals are dropped first. */
+  private noteRemoval(of: NameSpace, name: string): void {
+    if (this.level < 2) return;
+    const others = this.removed[of].filter((each) => !this[of].has(each.name));
+    const all = [...others, { name, revision: this.revision }].sort(
+      (a, b) => a.revision - b.revision || (a.name < b.name ? -1 : 1),
+    );
+    if (all.length > this.removedMax) this.horizons[of] = all.shift()?.revision ?? 0;
+    this.removed[of] = all;
   }
 
   private isLive(name: string): boolean {

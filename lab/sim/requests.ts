@@ -8,6 +8,9 @@ import {
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { Prng } from './prng.js';
 
+/** The names under this prefix belong to the condition `revisions`, whose transactions have a checker of their own. */
+export const REVISION_PREFIX = 'rev/';
+
 /** File -> version and content. */
 type FileMap = ReadonlyMap<string, { readonly version: number; readonly content: string }>;
 
@@ -99,7 +102,9 @@ export function answerTo(read: Read, { files, keys }: ServiceState): RequestOutc
 /** The result of a read of the whole map. */
 function listing(files: ReturnType<ServiceState['files']['list']>): FileMap {
   return new Map(
-    files.map(([name, { version, hashList }]) => [name, { version, content: contentOf(hashList) }]),
+    files
+      .filter(([name]) => !name.startsWith(REVISION_PREFIX))
+      .map(([name, { version, hashList }]) => [name, { version, content: contentOf(hashList) }]),
   );
 }
 

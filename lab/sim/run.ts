@@ -4,12 +4,13 @@ import { bugOf } from './bugs.js';
 import { Prng } from './prng.js';
 import { SafetyViolation } from './safety.js';
 import type { ClientCounts } from './attempts.js';
-import { transferMs, catchUpMs } from './conditions.js';
+import { afterRollback, transferMs, catchUpMs } from './conditions.js';
 import { contentsOf } from './effects.js';
 import { Liveness, type LivenessCounts } from './liveness.js';
 import type { HistoryResult } from './historyCheck.js';
 import {
   KeyNames,
+  REVISION_PREFIX,
   answerTo,
   commandOf,
   isSuccess,
@@ -17,6 +18,7 @@ import {
   type RequestOutcome,
 } from './requests.js';
 import type { ClientPlan, Plan } from './plan.js';
+import { RevisionWorkload, type RevisionCounts, type Rollback } from './revisions/revisionWorkload.js';
 import { SimClient, type ClientEvents, type ClientWorld } from './simClient.js';
 import { SimCluster, type ClusterCounts } from './simCluster.js';
 import type { SimServer } from './simServer.js';
@@ -38,6 +40,8 @@ export interface RunResult {
   readonly counts: ClusterCounts;
   readonly clientCounts: ClientCounts;
   readonly livenessCounts: LivenessCounts;
+  /** Undefined without the condition `revisions`. */
+  readonly revisionCounts: RevisionCounts | undefined;
   readonly operations: readonly SimOperation[];
   /** The result of the history check; null if the check did not run, or found a violation. */
   readonly historyResult: HistoryResult | null;
@@ -87,6 +91,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     await run.chaos();
     await run.healing();
     historyResult = options.checkHistory(run.operations, run.cluster.effects.inOrder);
+    await run.rollBack();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
     const rule = error instanceof SafetyViolation ? error.rule : error.name;
@@ -101,6 +106,7 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<RunResul
     counts: run.cluster.counts,
     clientCounts: run.clientCounts,
     livenessCounts: run.livenessCounts,
+    revisionCounts: run.revisions?.counts,
     operations: run.operations,
     historyResult,
   };
@@ -128,6 +134,8 @@ const probeClientPlan: ClientPlan = {
 const settled = Promise.resolve();
 /** More links than the longest promise chain, which leads from the log through a router to the client. */
 const LINKS_MAX = 10;
+/** The same with revisions, whose readers and clients add async functions to the chain. */
+const REVISION_LINKS_MAX = 20;
 
 /** A cluster with its clients, and the steps that a run is made of. */
 export class Run {
@@ -139,16 +147,21 @@ export class Run {
   readonly clientCounts: ClientCounts = { repeats: 0, repeatedAndDone: 0, routed: 0, opened: 0, expired: 0 };
   /** Called after every event, and awaited. @default none */
   afterEvent: (() => Promise<void> | undefined) | undefined;
+  readonly revisions: RevisionWorkload | undefined;
   private readonly world: ClientWorld;
   private readonly liveness: Liveness | undefined;
   private probers = FIRST_PROBER;
 
+  /** @param restored the disks to start from. @default empty disks */
   constructor(
     private readonly plan: Plan,
     private readonly time: VirtualTime,
     private readonly trace: Trace,
+    restored?: Rollback,
   ) {
     this.cluster = new SimCluster(plan, time, trace);
+    this.revisions =
+      plan.revisions && new RevisionWorkload(plan, plan.revisions, this.cluster, time, trace, restored);
     this.record = this.recorder();
     this.world = {
       files: Array.from({ length: plan.files }, (_, index) => `f${index}`),
@@ -182,6 +195,7 @@ export class Run {
     this.cluster.startAll();
     for (const fault of this.plan.faults) this.cluster.schedule(fault);
     for (const client of this.clients) client.start();
+    this.revisions?.start();
     this.liveness?.start();
     await this.advance(this.plan.chaosMs);
   }
@@ -190,6 +204,7 @@ export class Run {
   async healing(): Promise<void> {
     this.cluster.heal();
     for (const client of this.clients) client.stop();
+    this.revisions?.heal();
     this.liveness?.stop();
     const quietAt = this.time.nowMs + QUIET_WITHIN_MS + catchUpMs(this.plan);
     const left = (): number => quietAt - this.time.nowMs;
@@ -204,8 +219,29 @@ export class Run {
     );
     await this.until(left(), 'equal logs and states within 10 s of healing', () => this.isQuiet());
     if (this.plan.levels !== undefined) await this.levelRises(this.plan.levels.afterMs);
+    if (this.revisions !== undefined) {
+      await this.revisions.finish((withinMs, rule, holds) => this.until(withinMs, rule, holds));
+      await this.until(QUIET_WITHIN_MS, 'equal logs and states in the end', () => this.isQuiet());
+    }
     this.readAllKeys();
     this.checkOutcomes();
+  }
+
+  /**
+   * If the plan says so, puts all disks back to their copies. That loses acknowledged writes, so a second run with checks
+   * of its own continues from the copies. Its watchers resume cursors of this run.
+   */
+  async rollBack(): Promise<void> {
+    const { plan, time, trace, cluster, revisions } = this;
+    const restored = revisions?.rollback;
+    if (revisions === undefined || restored === undefined) return;
+    cluster.counts.faults.set('rollbackAll', 1);
+    trace.note('fault', null, [], () => `all disks are put back to entry ${restored.copy.committed.length}`);
+    for (const server of cluster.places) server.kill();
+    const next = new Run(afterRollback(plan, revisions.plan, time.nowMs), time, trace, restored);
+    next.cluster.onStarted = cluster.onStarted;
+    await next.chaos();
+    await next.healing();
   }
 
   private levelRises(afterMs: number): Promise<void> {
@@ -285,6 +321,7 @@ export class Run {
     const state = this.cluster.servers[0]?.process?.state;
     if (state === undefined) return;
     for (const key of this.cluster.effects.keys) {
+      if (key.startsWith(REVISION_PREFIX)) continue;
       const request = { kind: 'kvGet', key } as const;
       this.record.returned(this.record.invoked(LAST_READER, request), answerTo(request, state));
     }
@@ -307,8 +344,9 @@ export class Run {
 
   /** Lets everything happen that is due by `untilMs`; promises settle between events, as they do in a process. */
   async advance(untilMs: number): Promise<void> {
+    const links = this.revisions === undefined ? LINKS_MAX : REVISION_LINKS_MAX;
     while (this.time.step(untilMs)) {
-      for (let link = 0; link < LINKS_MAX; link += 1) await settled;
+      for (let link = 0; link < links; link += 1) await settled;
       if (this.cluster.violation !== undefined) throw this.cluster.violation;
       if (this.afterEvent !== undefined) await this.afterEvent();
     }

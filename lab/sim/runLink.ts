@@ -14,7 +14,7 @@ import {
   type Check,
 } from './validators.js';
 import { isFault } from './faults.js';
-import type { Plan } from './plan.js';
+import type { Plan, RevisionsPlan } from './plan.js';
 import { pack, unpack } from '../../src/protocol/pageLinks.js';
 
 /** A reproducible run, which is determined by its plan and by the bug that is injected into the servers. */
@@ -83,6 +83,16 @@ const client = objectWith({
   attemptMs: either(ms, isNull),
 } satisfies Record<keyof Plan['clients'][number], Check>);
 
+const revisions = objectWith({
+  writers: integer(0, ITEMS_MAX),
+  watchers: integer(0, ITEMS_MAX),
+  holders: integer(0, ITEMS_MAX),
+  thinkMaxMs: ms,
+  breaks: share,
+  recoverAtMs: optional(ms),
+  rollback: optional(objectWith({ copyAtMs: ms, forMs: ms })),
+} satisfies Record<keyof RevisionsPlan, Check>);
+
 const hasPlanParts = objectWith({
   seed,
   servers: integer(1, SERVERS_MAX),
@@ -105,6 +115,7 @@ const hasPlanParts = objectWith({
       afterMs: ms,
     }),
   ),
+  revisions: optional(revisions),
   snapshots: objectWith({
     entriesMax: integer(1, Number.MAX_SAFE_INTEGER),
     chunkChars: integer(1, Number.MAX_SAFE_INTEGER),

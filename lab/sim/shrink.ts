@@ -1,6 +1,11 @@
-import type { ClientPlan, Plan } from './plan.js';
+import type { ClientPlan, Plan, RevisionsPlan } from './plan.js';
 import type { RunResult } from './run.js';
 import type { NetworkBehaviour } from './simNetwork.js';
+
+const fewerRevisions: readonly Partial<RevisionsPlan>[] = [
+  ...[{ rollback: undefined }, { recoverAtMs: undefined }, { breaks: 0 }],
+  ...[{ holders: 0 }, { writers: 1 }, { watchers: 1 }],
+];
 
 /**
  * Looks for a smaller plan that still breaks the same rule: fewer faults, fewer clients, fewer operations,
@@ -45,6 +50,10 @@ export async function shrinkPlan(
     if (best.plan.network.bytesPerSecond !== undefined)
       await tryPlan({ ...best.plan, network: unlimited(best.plan.network) });
     if (best.plan.syncMs !== undefined) await tryPlan({ ...best.plan, syncMs: [] });
+    for (const change of fewerRevisions) {
+      const { revisions } = best.plan;
+      if (revisions !== undefined) await tryPlan({ ...best.plan, revisions: { ...revisions, ...change } });
+    }
     smaller = sizeOf(best.plan) < sizeOf(before.plan);
   }
   return best;

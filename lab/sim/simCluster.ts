@@ -6,11 +6,12 @@ import { counted } from '../../src/util/format.js';
 import { describeMessage, hashOf, type Trace } from './trace.js';
 import { checkSnapshot, Effects } from './effects.js';
 import { definitionOfFault, type Fault } from './faults.js';
-import { healAll, type FaultContext, type FaultTimes } from './faultContext.js';
+import { healAll, isEstablished, type FaultContext, type FaultTimes } from './faultContext.js';
 import type { Plan } from './plan.js';
 import { Prng } from './prng.js';
 import { LevelReports } from './versions.js';
 import { Repetition } from './repetition.js';
+import { REMOVED_NAMES_MAX, tinyLimits } from './revisions/limits.js';
 import { Safety, SafetyViolation } from './safety.js';
 import { SimDisk, type DiskCopy } from './simDisk.js';
 import { SimNetwork } from './simNetwork.js';
@@ -31,6 +32,12 @@ export interface ClusterCounts {
   snapshots: number;
   installed: number;
   readonly faults: Map<string, number>;
+}
+
+/** The disks of all servers at one moment, and the entries that were committed then. */
+export interface ClusterCopy {
+  readonly disks: readonly DiskCopy[];
+  readonly committed: readonly Entry[];
 }
 
 /** A listener for the events of a cluster that the Raft page displays. */
@@ -122,7 +129,7 @@ export class SimCluster implements FaultContext {
     this.places = [...this.servers];
     this.safety = new Safety(this.places);
     this.safety.onCommitted = (id, entry) => this.observer?.committed(id, entry);
-    this.effects = new Effects(plan.sessionsMax);
+    this.effects = new Effects(plan.sessionsMax, plan.revisions && REMOVED_NAMES_MAX);
   }
 
   /** @param stream the number of the server's own random stream */
@@ -229,6 +236,27 @@ export class SimCluster implements FaultContext {
 
   get lastCommitted(): EntryId {
     return this.safety.committedEntries.at(-1) ?? NOTHING_COMMITTED;
+  }
+
+  /** Whether a fault has begun and not ended. */
+  get hasFaults(): boolean {
+    return this.ends.size > 0;
+  }
+
+  /** Undefined while a server is not a voter, or lacks entries that were lost with its disk. */
+  copy(): ClusterCopy | undefined {
+    if (!this.servers.every((server) => isEstablished(this, server))) return undefined;
+    return {
+      disks: this.servers.map(({ disk }) => disk.copy()),
+      committed: [...this.safety.committedEntries],
+    };
+  }
+
+  /** Before the servers start: gives them the disks of another cluster. */
+  restore({ disks, committed }: ClusterCopy): void {
+    disks.forEach((disk, id) => this.servers[id]?.disk.putBack(disk));
+    this.safety.beginsWith(committed, Math.max(...disks.map(({ hardState }) => hardState.term)));
+    this.effects.beginsWith(committed);
   }
 
   copyDisksAt(atMs: number, fault: FaultTimes): void {
@@ -345,7 +373,13 @@ export class SimCluster implements FaultContext {
         this.trace.note('install', id, [index], () => `snapshot up to ${index}`);
         this.counts.installed += 1;
         this.safety.installedSnapshot(id, index);
-        checkSnapshot(id, state, this.plan.sessionsMax, this.safety.committedEntries.slice(0, index));
+        checkSnapshot(
+          id,
+          state,
+          this.plan.sessionsMax,
+          this.safety.committedEntries.slice(0, index),
+          this.settings.stateLimits,
+        );
       },
       snapshotTaken: (id, index) => {
         this.trace.note('snapshot', id, [index], () => `up to ${index}`);
@@ -393,6 +427,7 @@ function settingsOf(plan: Plan): SimServerSettings {
     snapshots: { ...plan.snapshots, bytesMax: Number.POSITIVE_INFINITY },
     sessionsMax: plan.sessionsMax,
     levelAfterMs: plan.levels?.afterMs,
+    stateLimits: plan.revisions && tinyLimits,
   };
 }
 

@@ -10,7 +10,9 @@ import type { RaftConfig } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import { LEVEL, type CommandResult } from '../../src/protocol/command.js';
-import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { ChangeWaiters } from '../../src/server/revisions/changeWaiters.js';
+import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
+import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
 import { levelOfLog, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
@@ -33,6 +35,8 @@ export interface SimServerSettings {
   readonly sessionsMax: number;
   /** As `--level-after`. @default servers have no levels */
   readonly levelAfterMs?: number | undefined;
+  /** For servers with feature levels. @default as in production */
+  readonly stateLimits?: StateLimits | undefined;
   /** @default majority */
   readonly replyAfter?: ReplyAfter;
   /** Follows the calls of clients on every server. */
@@ -88,6 +92,7 @@ export interface SimProcess {
   readonly node: RaftNode<CommandResult>;
   readonly state: ServiceState;
   readonly router: LeaderRouter<CommandResult>;
+  readonly waiters: ChangeWaiters;
 }
 
 /** A simulated server: a persistent disk, and a process that can be killed and restarted. */
@@ -272,8 +277,19 @@ export class SimServer implements WatchedServer, AtPlace {
       callsMax: settings.waitingCallsMax,
       charsMax: Number.POSITIVE_INFINITY,
     });
-    follow = () => router.reconsider();
-    this.current = { host, node, state, router };
+    const waiters = new ChangeWaiters({
+      changes: state.changes,
+      clock: host.clock,
+      defer: (run) => host.after(0, run),
+      requireRunning: () => node.requireRunning(),
+    });
+    const expiry = new ExpiryTimer(state.keys, node, host.clock);
+    follow = () => {
+      router.reconsider();
+      waiters.reconsider();
+      expiry.reconsider();
+    };
+    this.current = { host, node, state, router, waiters };
     this.network.connect(this.place, {
       server: this,
       host,
@@ -301,11 +317,11 @@ export class SimServer implements WatchedServer, AtPlace {
   }
 
   private versionOn(host: SimHost): ServerVersion {
-    const { sessionsMax, levelAfterMs } = this.settings;
+    const { sessionsMax, levelAfterMs, stateLimits } = this.settings;
     if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
     const level = this.isOlder ? Math.max(this.olderLevel, levelOfLog(this.durableLog)) : LEVEL;
     this.isOlder = level < LEVEL;
-    return versionOfLevel(level, sessionsMax, host, levelAfterMs);
+    return versionOfLevel(level, sessionsMax, host, levelAfterMs, stateLimits);
   }
 
   private get hasDirectory(): boolean {

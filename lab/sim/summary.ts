@@ -1,4 +1,5 @@
 import type { Request } from './requests.js';
+import { revisionEvents } from './revisions/revisionClient.js';
 import type { RunResult } from './run.js';
 
 /** The summary of a number of runs. */
@@ -18,6 +19,8 @@ export class Summary {
   private readonly servers = new Map<string, number>();
   private readonly faults = new Map<string, number>();
   private readonly outcomes = new Map<string, number>();
+  /** Undefined if no run had the condition `revisions`. */
+  private revisions: Map<string, number> | undefined;
   private readonly violations = new Map<string, number[]>();
   private readonly startedAt = performance.now();
 
@@ -28,6 +31,7 @@ export class Summary {
     counts,
     clientCounts,
     livenessCounts,
+    revisionCounts,
     operations,
     traceEvents,
     historyResult,
@@ -54,6 +58,10 @@ export class Summary {
     count(this.servers, String(plan.servers));
     for (const [kind, times] of counts.faults) count(this.faults, kind, times);
     for (const { request, outcome } of operations) count(this.outcomes, outcomeName(request.kind, outcome));
+    if (revisionCounts !== undefined) {
+      this.revisions ??= new Map();
+      for (const [event, times] of revisionCounts) count(this.revisions, event, times);
+    }
     if (violation !== null) {
       this.violations.set(violation.rule, [...(this.violations.get(violation.rule) ?? []), plan.seed]);
     }
@@ -77,11 +85,22 @@ export class Summary {
       `sent to any server ${this.clients.routed} attempts`,
       `write retries      ${this.clients.repeats} attempts; ${this.clients.repeatedAndDone} writes were answered after an attempt with an unknown outcome`,
       `sessions           ${this.clients.opened} opened, ${this.clients.expired} found expired`,
+      ...this.revisionLines(),
       `histories          ${this.runs - this.violated()} linearizable, ${this.searched} of them in an order other than the log order`,
       `violations         ${this.violated()}`,
       ...[...this.violations].map(([rule, seeds]) => `  ${rule}: seeds ${seeds.slice(0, 20).join(' ')}`),
     ];
     return lines.join('\n');
+  }
+
+  /** Lists every event, so that one that never happened shows as 0. */
+  private revisionLines(): string[] {
+    const { revisions } = this;
+    if (revisions === undefined) return [];
+    return Object.entries(revisionEvents).map(
+      ([title, events]) =>
+        title.padEnd(19) + events.map((event) => `${revisions.get(event) ?? 0} ${event}`).join(', '),
+    );
   }
 
   private hours(): string {

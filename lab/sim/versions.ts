@@ -10,7 +10,7 @@ import { LevelledNode, needsRevisions } from '../../src/server/upgrade/levelledN
 import { Levels } from '../../src/server/upgrade/levels.js';
 import { LEVEL, levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
 import { ServiceError } from '../../src/protocol/errors.js';
-import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
+import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { NewerVersionError } from '../../src/server/stateMachine/stateMachine.js';
 import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
@@ -42,10 +42,11 @@ export function versionOfLevel(
   sessionsMax: number,
   host: SimHost,
   afterMs: number,
+  limits?: StateLimits,
 ): ServerVersion {
   if (level === 0)
     return { state: new LevelZeroState(sessionsMax), node: (options) => new LevelZeroNode(options) };
-  const state = level === 1 ? new LevelOneState(sessionsMax) : new ServiceState(sessionsMax);
+  const state = level === 1 ? new LevelOneState(sessionsMax) : new ServiceState(sessionsMax, limits);
   const nowMs = (): number => host.clock.now();
   return {
     state,

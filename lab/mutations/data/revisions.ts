@@ -3,6 +3,7 @@ import type { Mutation } from '../mutation.js';
 const feed = 'src/server/stateMachine/changeFeed.ts';
 const revisions = 'src/server/stateMachine/revisions.ts';
 const keys = 'src/server/stateMachine/keyValue.ts';
+const expiry = 'src/server/revisions/expiry.ts';
 
 /** New rows go at the end: a row's position is its id. */
 const bugs: readonly (readonly [title: string, file: string, find: string, replace: string])[] = [
@@ -81,6 +82,30 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'src/server/stateMachine/changeIndex.ts',
     '        this.orders = undefined;\n',
     '',
+  ],
+  [
+    'an empty answer after a wait comes without a second read',
+    'src/server/revisions/changeReader.ts',
+    'if (leftMs <= 0 && isConfirmed) return page;',
+    'if (leftMs <= 0) return page;',
+  ],
+  [
+    'an election restarts the time to live',
+    expiry,
+    'reconsider(): void {',
+    'reconsider(): void {\n    for (const each of this.deadlines.values()) this.order.delete(each);\n    this.deadlines.clear();\n    this.changed(undefined);',
+  ],
+  [
+    'records from before level 2 keep their true index',
+    'src/server/stateMachine/changeIndex.ts',
+    'return this.revisions.isEnabled ? this.revisions.current : undefined;',
+    'return this.revisions.current;',
+  ],
+  [
+    'a renewal keeps the old deadline',
+    expiry,
+    'atMs: this.clock.now() +',
+    'atMs: noted?.atMs ?? this.clock.now() +',
   ],
 ];
 

@@ -9,6 +9,7 @@ import {
 } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { namesOf } from '../../wire/slices/values.js';
+import { InputError } from './inputError.js';
 
 /**
  * Returns the result of a command that was applied, or rejected because of its content.
@@ -61,10 +62,7 @@ export const TIMEOUT_MS_MAX = 600_000;
 const PAGE_KEYS = 1_000;
 const PAGE_KEYS_MAX = 10_000;
 
-/** Invalid input of a client; nothing was done. The message states the problem and the allowed values. */
-export class InputError extends Error {
-  override readonly name: string = 'InputError';
-}
+export { InputError };
 
 /** Input larger than this server accepts; nothing was done. */
 export class TooLargeError extends InputError {

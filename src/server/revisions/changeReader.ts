@@ -4,9 +4,8 @@ import type { PendingCall } from '../../node/pendingRequests.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
-import type { Caller } from '../../wire/http/httpCall.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import { InputError } from '../api/commands.js';
+import { InputError } from '../api/inputError.js';
 import { changePage, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import { CursorError } from '../stateMachine/cursor.js';
@@ -24,7 +23,12 @@ interface ReaderParts {
   readonly inSlices: (work: Sliced<unknown>) => unknown;
 }
 
-interface ReadLimits {
+/** The `Caller` of `wire/http`, which this file cannot import because the simulator also runs it in a browser. */
+interface Caller {
+  onHangUp(listener: () => void): void;
+}
+
+export interface ReadLimits {
   /** The time in which a majority must confirm the read. */
   readonly timeoutMs: number;
   readonly caller: Caller;

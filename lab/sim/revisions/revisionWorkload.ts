@@ -1,0 +1,205 @@
+import { checkRevisions, type RevisionOperation } from '../../linearizability/index.js';
+import type { CommandResult } from '../../../src/protocol/command.js';
+import type { Entry } from '../../../src/raft/types.js';
+import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
+import { errorOf } from '../../../src/util/errors.js';
+import { catchUpMs } from '../conditions.js';
+import type { Plan, RevisionsPlan } from '../plan.js';
+import { Prng } from '../prng.js';
+import { REVISION_PREFIX } from '../requests.js';
+import { SafetyViolation } from '../safety.js';
+import type { ClusterCopy, SimCluster } from '../simCluster.js';
+import type { VirtualTime } from '../simHost.js';
+import type { Trace } from '../trace.js';
+import { ExpiryCheck } from './expiryCheck.js';
+import { RevisionClient, type RevisionEvent, type RevisionWorld } from './revisionClient.js';
+import { SimWatcher, type Position } from './simWatcher.js';
+import { StoreHistory } from './storeHistory.js';
+import { holdLocks, LEASE_MS, leaseAndPurge, runTransactions } from './writers.js';
+
+export type RevisionCounts = Map<RevisionEvent, number>;
+
+/** What a run hands to the run that continues from copies of all its disks. */
+export interface Rollback {
+  readonly copy: ClusterCopy;
+  /** The positions of the watchers shortly before and after the copies were taken. */
+  readonly positions: readonly Position[];
+  readonly counts: RevisionCounts;
+}
+
+const POLL_MS = 250;
+const SETTLED_WITHIN_MS = 15_000;
+const CLIENTS_FORK = 2000;
+/** The shares of a watcher's calls that resume an earlier position of this run, or one from before a rollback. */
+const RESUME_SHARE = 0.1;
+const RESUME_LOST_SHARE = 0.5;
+/** How many positions before and after the copies of the disks are resumed after the rollback. */
+const POSITIONS_AROUND_COPY = 12;
+/** Far above any log index, as after `surfstore recover`. */
+const RECOVERED_REVISION = 1e15;
+
+/** The clients and the checks of the condition `revisions`. */
+export class RevisionWorkload implements RevisionWorld {
+  readonly history = new StoreHistory();
+  readonly counts: RevisionCounts;
+  isHealed = false;
+  private readonly expiry: ExpiryCheck;
+  private readonly operations: RevisionOperation[] = [];
+  private readonly positions: Position[] = [];
+  private readonly watchers: SimWatcher[] = [];
+  private copied: { readonly copy: ClusterCopy; readonly positions: number } | undefined;
+  private clients = 0;
+  private writing = 0;
+  private cancelPoll = (): void => undefined;
+
+  /** @param restored given if this run continues after a rollback of all disks */
+  constructor(
+    private readonly runPlan: Plan,
+    readonly plan: RevisionsPlan,
+    readonly cluster: SimCluster,
+    readonly time: VirtualTime,
+    readonly trace: Trace,
+    private readonly restored?: Rollback,
+  ) {
+    this.counts = restored?.counts ?? new Map<RevisionEvent, number>();
+    this.expiry = new ExpiryCheck(runPlan, cluster, this.history);
+    cluster.effects.onFirstApplied = (entry, result) => this.applied(entry, result);
+    if (restored !== undefined) cluster.restore(restored.copy);
+  }
+
+  /** Undefined if the plan has no rollback, or if there was no moment at which all servers were voters. */
+  get rollback(): Rollback | undefined {
+    if (this.copied === undefined) return undefined;
+    const { copy, positions: at } = this.copied;
+    const positions = this.positions.slice(
+      Math.max(0, at - POSITIONS_AROUND_COPY),
+      at + POSITIONS_AROUND_COPY,
+    );
+    return { copy, positions, counts: this.counts };
+  }
+
+  start(): void {
+    const { writers, holders, watchers, recoverAtMs } = this.plan;
+    // The checker needs names that are absent at first.
+    const prefix = `${REVISION_PREFIX}${this.restored === undefined ? 1 : 2}/`;
+    for (let left = writers; left > 0; left -= 1)
+      this.write(runTransactions(this.client(), prefix, this.operations));
+    for (let left = holders; left > 0; left -= 1) this.write(holdLocks(this.client()));
+    if (holders > 0) this.write(leaseAndPurge(this.client()));
+    for (let left = watchers; left > 0; left -= 1) this.watch(this.client(), prefix);
+    if (recoverAtMs !== undefined) this.cluster.after(recoverAtMs, () => this.write(this.recover()));
+    this.poll();
+  }
+
+  /** The faults have ended. */
+  heal(): void {
+    this.isHealed = true;
+    for (const watcher of this.watchers) watcher.reconnect();
+  }
+
+  /**
+   * Waits until all transactions are settled, all keys with a time to live are gone and all watchers have seen that,
+   * and then checks the history of the transactions.
+   *
+   * @throws SafetyViolation
+   */
+  async finish(
+    until: (withinMs: number, rule: string, holds: () => boolean) => Promise<void>,
+  ): Promise<void> {
+    const withinMs = SETTLED_WITHIN_MS + catchUpMs(this.runPlan);
+    await until(withinMs, 'transactions are answered after healing', () => this.writing === 0);
+    await until(
+      withinMs + LEASE_MS,
+      'keys expire after healing',
+      () => this.history.latest.expiries.size === 0,
+    );
+    await until(withinMs, 'watchers catch up after healing', () =>
+      this.watchers.every((each) => each.isCurrent),
+    );
+    for (const watcher of this.watchers) watcher.stop();
+    this.cancelPoll();
+    const verdict = checkRevisions(this.operations);
+    if (verdict.ok === true) return;
+    const shown = verdict.ok === false ? verdict.operations.map((each) => JSON.stringify(each)) : [];
+    throw new SafetyViolation('transactions are linearizable', [verdict.reason, ...shown].join('\n  '));
+  }
+
+  count(event: RevisionEvent, times = 1): void {
+    this.counts.set(event, (this.counts.get(event) ?? 0) + times);
+  }
+
+  fail(error: unknown): void {
+    this.cluster.violation ??= errorOf(error);
+  }
+
+  private client(): RevisionClient {
+    this.clients += 1;
+    const name = `${this.restored === undefined ? 'r' : 's'}${this.clients}`;
+    return new RevisionClient(name, this, new Prng(this.runPlan.seed).fork(CLIENTS_FORK + this.clients));
+  }
+
+  private write(work: Promise<unknown>): void {
+    this.writing += 1;
+    work.then(
+      () => (this.writing -= 1),
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  private watch(client: RevisionClient, transactions: string): void {
+    const { random } = client;
+    const own = [REVISION_PREFIX, transactions, `${transactions}a`, `${REVISION_PREFIX}l`];
+    // The other clients' large values would take long to compare.
+    const prefixes = this.runPlan.itemChars === 0 ? ['', ...own] : own;
+    const [earlier, share] = this.restored
+      ? [this.restored.positions, RESUME_LOST_SHARE]
+      : [this.positions, RESUME_SHARE];
+    const resume = (): Position | undefined =>
+      earlier.length > 0 && random.chance(share) ? random.pick(earlier) : undefined;
+    const watcher = new SimWatcher(client, prefixes, this.positions, resume);
+    this.watchers.push(watcher);
+    watcher.run().catch((error: unknown) => this.fail(error));
+  }
+
+  /** Commits the entry that `surfstore recover` writes, which raises the revisions and drops all timelines. */
+  private recover(): Promise<unknown> {
+    const client = this.client();
+    return client.propose({ type: 'beginTimeline', id: client.name, atLeast: RECOVERED_REVISION });
+  }
+
+  private applied(entry: Entry, result: CommandResult): void {
+    const { history, cluster } = this;
+    const before = history.latest;
+    history.add(entry, result.startsWith('applied'), cluster.effects.reference, this.time.nowMs);
+    const isReplayed = entry.index <= (this.restored?.copy.committed.length ?? 0);
+    if (!isReplayed && result === 'applied' && decodeCommand(entry.command)?.type === 'expireKeys')
+      this.count('keys expired', this.expiry.checkExpired(before));
+  }
+
+  private poll(): void {
+    const { cluster, time } = this;
+    this.cancelPoll = time.after(POLL_MS, () => this.poll());
+    this.expiry.poll(time.nowMs);
+    this.checkNumbering();
+    if (this.copied !== undefined || this.isHealed || time.nowMs < (this.plan.rollback?.copyAtMs ?? Infinity))
+      return;
+    const copy = cluster.copy();
+    this.copied = copy && { copy, positions: this.positions.length };
+  }
+
+  /** Every server has the revision and the horizons that the reference had after the same entry. */
+  private checkNumbering(): void {
+    for (const { id, process } of this.cluster.places) {
+      if (process === undefined) continue;
+      const { lastApplied, revisions, changes } = process.state;
+      const wanted = this.history.atIndex(lastApplied);
+      const held = [revisions.current, changes.files.horizon, changes.keys.horizon].join();
+      const expected = wanted && [wanted.revision, wanted.horizons.files, wanted.horizons.keys].join();
+      if (expected !== undefined && held !== expected)
+        throw new SafetyViolation(
+          'revisions and horizons are equal on all servers',
+          `server ${id} has ${held} instead of ${expected} after entry ${lastApplied}`,
+        );
+    }
+  }
+}
