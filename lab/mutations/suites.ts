@@ -87,13 +87,19 @@ const levels = mochaSuite(
   ['test/server/upgrade'],
 );
 
-/** Revisions, change feeds and transactions in the state machine. */
+/** Revisions, change feeds, transactions and expiry. */
 const revisions = mochaSuite(
   'revisions',
-  ['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
-    (name) => `src/server/stateMachine/${name}`,
-  ),
-  ['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+  [
+    'src/server/revisions/',
+    ...['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
+      (name) => `src/server/stateMachine/${name}`,
+    ),
+  ],
+  [
+    ...['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+    'test/lab/sim/revisions.test.ts',
+  ],
 );
 
 /** Data of earlier versions. */

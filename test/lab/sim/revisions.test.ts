@@ -1,0 +1,61 @@
+import { expect } from 'chai';
+import type { Fault } from '../../../lab/sim/faults.js';
+import { noSnapshots } from '../../../lab/sim/generatePlan.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
+import type { Plan } from '../../../lab/sim/plan.js';
+import { runPlan, type RunResult } from '../../../lab/sim/run.js';
+import { Summary } from '../../../lab/sim/summary.js';
+import { pinnedPlan } from './pinnedPlan.js';
+
+const options = { checkHistory: checkClientHistory };
+
+/** Each server is cut off in turn while watchers wait, and the leader crashes late in the life of some keys. */
+function busyPlan(seed: number): Plan {
+  const isolations = [0, 1, 2].map((id): Fault => ({
+    kind: 'isolate',
+    targets: [id],
+    atMs: 2_000 + 4_000 * id,
+    forMs: 3_500,
+  }));
+  return {
+    ...pinnedPlan(seed, { conditions: ['revisions'], servers: 3 }),
+    chaosMs: 16_000,
+    network: { latencyMinMs: 1, latencyMaxMs: 10, tail: 0, tailMs: 0, loss: 0, duplication: 0 },
+    disk: { writeMinMs: 0, writeMaxMs: 5 },
+    snapshots: { ...noSnapshots, entriesMax: 50, chunkChars: 10_000 },
+    waitingCallsMax: 100,
+    clients: [],
+    revisions: {
+      ...{ writers: 2, watchers: 6, holders: 2, thinkMaxMs: 300, breaks: 0.05 },
+      ...{ recoverAtMs: 4_000, rollback: { copyAtMs: 14_000, forMs: 3_000 } },
+    },
+    faults: [...isolations, { kind: 'crash', targets: ['leader'], atMs: 15_500, forMs: 400 }],
+  };
+}
+
+describe('the simulator with the condition revisions', function () {
+  this.timeout(60_000);
+  const results: RunResult[] = [];
+
+  before(async () => {
+    const upgrade = pinnedPlan(2, { conditions: ['revisions', 'levels', 'lostDisks'], servers: 3 });
+    for (const plan of [busyPlan(1), busyPlan(2), upgrade]) results.push(await runPlan(plan, options));
+  });
+
+  it('finds nothing wrong', () => {
+    for (const { violation } of results) expect(violation?.message).to.equal(undefined);
+  });
+
+  it('exercises everything that its summary counts', () => {
+    const summary = new Summary();
+    for (const result of results) summary.add(result);
+    const lines = summary.text().match(/^(?:transactions|change feeds|refused cursors|locks) .*/gm);
+    expect(lines).to.have.length(4);
+    for (const line of lines ?? []) expect(line).not.to.match(/ 0 /);
+    expect(summary.text()).to.contain('rollbackAll');
+  });
+
+  it('gives the same events for the same plan', async () => {
+    expect((await runPlan(busyPlan(1), options)).traceHash).to.equal(results[0]?.traceHash);
+  });
+});
