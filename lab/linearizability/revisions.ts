@@ -7,7 +7,7 @@ import type {
   TransactionOutcome,
 } from '../../src/protocol/records.js';
 import { canonicalJson } from './canonicalJson.js';
-import { violation, type RecordedValue, type Verdict } from './history.js';
+import { violation, type Verdict } from './history.js';
 
 interface Timed {
   /** A whole number, unique in its history. */
@@ -271,7 +271,7 @@ function firstOf<T>(items: readonly T[], check: (item: T) => Result | undefined)
 }
 
 function textOf(record: NamedRecord): string {
-  return canonicalJson({ ...record } as RecordedValue);
+  return canonicalJson({ ...record });
 }
 
 function labelOf({ kind, id }: RevisionOperation): string {

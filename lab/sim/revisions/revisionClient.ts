@@ -1,4 +1,4 @@
-import { canonicalJson, type RecordedValue } from '../../linearizability/index.js';
+import { canonicalJson } from '../../linearizability/index.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { NamedRecord, NameSpace, Step, TransactionOutcome } from '../../../src/protocol/records.js';
@@ -144,7 +144,10 @@ export class RevisionClient {
       time.after(LATENCY_MAX_MS * random.next(), () => {
         const { process } = server;
         // An older version does not have these calls.
-        if (process === undefined || server.isOlder) return end();
+        if (process === undefined || server.isOlder) {
+          end();
+          return;
+        }
         if (!isEnded) onEnd.push(process.host.onKill(() => end()));
         const caller: ReadLimits['caller'] = {
           onHangUp: (listener) => {
@@ -205,7 +208,7 @@ export function stateShown(history: StoreHistory, revision: number, floor: numbe
 /** @throws SafetyViolation unless the record is that of its name in this state */
 export function checkRecord(state: StoreState, of: NameSpace, record: NamedRecord): void {
   const [seen, wanted] = ['removed' in record ? undefined : record, state.records[of].get(record.name)].map(
-    (each) => (each === undefined ? 'absent' : canonicalJson({ ...each } as RecordedValue)),
+    (each) => (each === undefined ? 'absent' : canonicalJson({ ...each })),
   );
   if (seen !== wanted)
     throw new SafetyViolation(
