@@ -3,10 +3,16 @@ import type { RevisionCall } from '../../lab/linearizability/index.js';
 import type { RunMs } from '../../lab/runRecord.js';
 import type { Prng } from '../../lab/sim/prng.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
-import { TTL_MS_MIN, type NamedRecord, type Step } from '../../src/protocol/records.js';
+import { TTL_MS_MIN, type ChangePage, type NamedRecord, type Step } from '../../src/protocol/records.js';
 import { numberIn, type RevisionFacts } from '../checks/facts.js';
 import { RecordClient } from './recordClient.js';
 import type { Worker } from './workload.js';
+
+interface WatcherStyle {
+  readonly limit: number;
+  /** How many complete copies it reads without a pause, as long as there are changes. */
+  readonly copiesPerTurn: number;
+}
 
 const ACCOUNTS = 6;
 /** Amounts are small, so that an account often reaches 0 and is deleted. */
@@ -17,6 +23,10 @@ const WAIT_MS = 2_000;
 const TIMER_SLACK_MS = 5;
 /** The share of a watcher's complete copies after which it starts over with a listing. */
 const RELIST_SHARE = 0.05;
+/** A watcher that falls behind, and reads small pages. */
+const LAGGING: WatcherStyle = { limit: 2, copiesPerTurn: 1 };
+/** A watcher that is nearly always waiting at a server, and so also when that server is cut off. */
+const EAGER: WatcherStyle = { limit: 1_000, copiesPerTurn: 20 };
 /** The holder that pauses does so on every third turn. */
 const PAUSE_EVERY = 3;
 const LAST_READ_MS = 7_000;
@@ -47,11 +57,11 @@ export class RevisionWork {
   workers(): Worker[] {
     return [
       ...[1, 2, 3].map((number) => new Transfers(this.client(number), this)),
-      new Watcher(this.client(4), this, 2),
-      new Watcher(this.client(5), this, 1_000),
-      new LockHolder(this.client(6), this, true),
-      new LockHolder(this.client(7), this, false),
-      new LockHolder(this.client(8), this, false),
+      new Watcher(this.client(4), this, LAGGING),
+      ...[5, 6, 7].map((number) => new Watcher(this.client(number), this, EAGER)),
+      new LockHolder(this.client(8), this, true),
+      new LockHolder(this.client(9), this, false),
+      new LockHolder(this.client(10), this, false),
     ];
   }
 
@@ -129,28 +139,32 @@ class Watcher extends RecordWorker {
   constructor(
     client: RecordClient,
     shared: RevisionWork,
-    private readonly limit: number,
+    private readonly style: WatcherStyle,
   ) {
     super(client, shared);
   }
 
   async work(): Promise<void> {
-    while (await this.readPage());
+    for (let left = this.style.copiesPerTurn; left > 0;) {
+      const page = await this.readPage();
+      if (page === undefined || (page.records.length === 0 && !page.more)) return;
+      if (!page.more) left -= 1;
+    }
   }
 
-  /** @returns whether more pages follow */
-  private async readPage(): Promise<boolean> {
-    const { shared, copy, cursor, limit } = this;
+  /** Undefined: there was no page. */
+  private async readPage(): Promise<ChangePage | undefined> {
+    const { shared, copy, cursor } = this;
     const { prefix } = shared;
     const sentAt = shared.now();
-    const page = await this.client.getChanges({ prefix, cursor, limit, waitMs: WAIT_MS });
+    const page = await this.client.getChanges({ prefix, cursor, limit: this.style.limit, waitMs: WAIT_MS });
     if (page === 'cursorRefused') this.startOver();
-    if (typeof page !== 'object') return false;
+    if (typeof page !== 'object') return undefined;
     for (const record of page.records)
       if ('removed' in record) copy.delete(record.name);
       else copy.set(record.name, record);
     this.cursor = page.cursor;
-    if (page.more) return true;
+    if (page.more) return page;
     // An empty answer after a wait claims that nothing had changed by the end of the wait. A paused server may
     // have answered late without waiting.
     const waitedUntil = sentAt + WAIT_MS - TIMER_SLACK_MS;
@@ -164,7 +178,7 @@ class Watcher extends RecordWorker {
       ...{ revision: page.revision, records: [...copy.values()] },
     });
     if (this.prng.chance(RELIST_SHARE)) this.startOver();
-    return false;
+    return page;
   }
 
   private startOver(): void {
