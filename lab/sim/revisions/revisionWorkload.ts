@@ -24,17 +24,18 @@ export interface Rollback {
   readonly copy: ClusterCopy;
   /** The positions of the watchers shortly before and after the copies were taken. */
   readonly positions: readonly Position[];
+  readonly history: StoreHistory;
   readonly counts: RevisionCounts;
 }
 
 const POLL_MS = 250;
 const SETTLED_WITHIN_MS = 15_000;
 const CLIENTS_FORK = 2000;
-/** The shares of a watcher's calls that resume an earlier position of this run, or one from before a rollback. */
+/** The shares of a watcher's calls that resume an earlier position: normally, and around a rollback. */
 const RESUME_SHARE = 0.1;
-const RESUME_LOST_SHARE = 0.5;
+const RESUME_NEAR_ROLLBACK_SHARE = 0.7;
 /** How many positions before and after the copies of the disks are resumed after the rollback. */
-const POSITIONS_AROUND_COPY = 12;
+const POSITIONS_AROUND_COPY = 16;
 /** Far above any log index, as after `surfstore recover`. */
 const RECOVERED_REVISION = 1e15;
 
@@ -75,7 +76,7 @@ export class RevisionWorkload implements RevisionWorld {
       Math.max(0, at - POSITIONS_AROUND_COPY),
       at + POSITIONS_AROUND_COPY,
     );
-    return { copy, positions, counts: this.counts };
+    return { copy, positions, history: this.history, counts: this.counts };
   }
 
   start(): void {
@@ -151,14 +152,22 @@ export class RevisionWorkload implements RevisionWorld {
     const own = [REVISION_PREFIX, transactions, `${transactions}a`, `${REVISION_PREFIX}l`];
     // The other clients' large values would take long to compare.
     const prefixes = this.runPlan.itemChars === 0 ? ['', ...own] : own;
-    const [earlier, share] = this.restored
-      ? [this.restored.positions, RESUME_LOST_SHARE]
-      : [this.positions, RESUME_SHARE];
-    const resume = (): Position | undefined =>
-      earlier.length > 0 && random.chance(share) ? random.pick(earlier) : undefined;
-    const watcher = new SimWatcher(client, prefixes, this.positions, resume);
+    const watcher = new SimWatcher(client, prefixes, this.positions, () => this.earlierPosition(random));
     this.watchers.push(watcher);
     watcher.run().catch((error: unknown) => this.fail(error));
+  }
+
+  /**
+   * Sometimes returns a position for a watcher to resume. Just after the disks were copied, watchers often step back, so
+   * that some cursors have seen the history that will be lost, but have not reached it in the feed.
+   */
+  private earlierPosition(random: Prng): Position | undefined {
+    const { positions, copied, restored } = this;
+    const isAfterCopy = copied !== undefined && positions.length < copied.positions + POSITIONS_AROUND_COPY;
+    const nearRollback = restored?.positions ?? (isAfterCopy ? this.rollback?.positions : undefined);
+    const earlier = nearRollback ?? positions;
+    const share = nearRollback === undefined ? RESUME_SHARE : RESUME_NEAR_ROLLBACK_SHARE;
+    return earlier.length > 0 && random.chance(share) ? random.pick(earlier) : undefined;
   }
 
   /** Commits the entry that `surfstore recover` writes, which raises the revisions and drops all timelines. */
@@ -168,10 +177,12 @@ export class RevisionWorkload implements RevisionWorld {
   }
 
   private applied(entry: Entry, result: CommandResult): void {
-    const { history, cluster } = this;
+    const { history, cluster, restored } = this;
     const before = history.latest;
-    history.add(entry, result.startsWith('applied'), cluster.effects.reference, this.time.nowMs);
-    const isReplayed = entry.index <= (this.restored?.copy.committed.length ?? 0);
+    const isReplayed = entry.index <= (restored?.copy.committed.length ?? 0);
+    // A replayed write keeps its time, because the copies may hold an uncommitted entry that expires it.
+    const atMs = (isReplayed ? restored?.history.atIndex(entry.index)?.atMs : undefined) ?? this.time.nowMs;
+    history.add(entry, result.startsWith('applied'), cluster.effects.reference, atMs);
     if (!isReplayed && result === 'applied' && decodeCommand(entry.command)?.type === 'expireKeys')
       this.count('keys expired', this.expiry.checkExpired(before));
   }
