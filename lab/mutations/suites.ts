@@ -98,6 +98,7 @@ const revisions = mochaSuite(
   ],
   [
     ...['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+    'test/server/revisions',
     'test/lab/sim/revisions.test.ts',
   ],
 );
