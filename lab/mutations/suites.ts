@@ -87,13 +87,20 @@ const levels = mochaSuite(
   ['test/server/upgrade'],
 );
 
-/** Revisions, change feeds and transactions in the state machine. */
+/** Revisions, change feeds, transactions and expiry. */
 const revisions = mochaSuite(
   'revisions',
-  ['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
-    (name) => `src/server/stateMachine/${name}`,
-  ),
-  ['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+  [
+    'src/server/revisions/',
+    ...['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
+      (name) => `src/server/stateMachine/${name}`,
+    ),
+  ],
+  [
+    ...['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+    'test/server/revisions',
+    'test/lab/sim/revisions.test.ts',
+  ],
 );
 
 /** Data of earlier versions. */
@@ -119,6 +126,12 @@ export const explorer: Suite = {
     return ended.exitCode === 0 ? { kind: 'passed' } : { ...unfinished(ended, 'no test'), kind: 'broken' };
   },
 };
+
+/** The simulator with the condition `revisions`. Like the explorer, it runs only on request. */
+export function revisionSimulator(seeds: number): Suite {
+  const args = ['lab/sim/main.ts', '--no-shrink', '--with', 'revisions,levels', '--seeds', String(seeds)];
+  return simulator('revision simulator', args);
+}
 
 /** The suites in the order of their cost. @param seeds how many the simulator may spend */
 export function allSuites(seeds: number): Suite[] {
