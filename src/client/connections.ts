@@ -181,7 +181,7 @@ function textOf(message: KeyValueMessage, timeoutMs: number): string {
   return `{"type":"${type}","payload":{"key":${JSON.stringify(key)}${value}},${request}${limits}}`;
 }
 
-/** A call of `/records`, `/feed` or `/transactions`. */
+/** A call of a path that every server answers, whether it leads or not. */
 export interface RecordCall {
   readonly path: keyof typeof RESULT_MEMBERS;
   /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
@@ -192,40 +192,38 @@ export interface RecordCall {
 }
 
 /** A member that every result of a path has. */
-const RESULT_MEMBERS = { '/records': 'revision', '/feed': 'cursor', '/transactions': 'applied' } as const;
+const RESULT_MEMBERS = {
+  '/sessions': 'clientId',
+  '/records': 'revision',
+  '/feed': 'cursor',
+  '/transactions': 'applied',
+} as const;
 
-/** The HTTP connections for calls that use revisions. Sessions are opened by a message. */
-export class RecordConnections implements Carrier<RecordCall | KeyValueMessage, MessageAnswer> {
-  private readonly messages: MessageConnections;
+/** The HTTP connections for calls that use revisions, and for their sessions. */
+export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
+  constructor(private readonly http: HttpClient) {}
 
-  constructor(private readonly http: HttpClient) {
-    this.messages = new MessageConnections(http);
-  }
-
-  async attempt(
-    server: ServerInfo,
-    call: RecordCall | KeyValueMessage,
-    usual: AttemptLimits,
-  ): Promise<Attempt<MessageAnswer>> {
-    if (!('path' in call)) return this.messages.attempt(server, call, usual);
+  async attempt(server: ServerInfo, call: RecordCall, usual: AttemptLimits): Promise<Attempt<MessageAnswer>> {
     const { path, members, request, waitMs = 0 } = call;
     const limits = limitsFor(members.length, usual);
+    const timeoutMs = serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs));
     const others = JSON.stringify({
       request,
       wait_ms: waitMs === 0 ? undefined : waitMs,
-      timeout_ms: serverTimeoutMs(Math.min(limits.headMs, limits.timeoutMs - waitMs)),
+      timeout_ms: timeoutMs,
     });
+    const target = { ...server, path: path === '/sessions' ? `${path}?timeout_ms=${timeoutMs}` : path };
     const text = members === '' ? others : `{${members},${others.slice(1)}`;
     const headMs = limits.headMs + waitMs;
     let page: Page;
     try {
-      page = await postJson(this.http, { ...server, path }, text, { ...limits, headMs });
+      page = await postJson(this.http, target, text, { ...limits, headMs });
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       return { failure: denialOf(error) ?? lostCall(error) };
     }
     if (page.status === 404) return { failure: missingPath(server, path) };
-    if (page.status !== 200) return { failure: failedCall(page) };
+    if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
     const result = parsed(page.text);
     if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
     return { value: result as MessageAnswer };

@@ -1,12 +1,6 @@
 import type { ChangePage, NameSpace, Records, Step, TransactionOutcome } from '../protocol/records.js';
 import { ClusterCaller } from './clusterCaller.js';
-import {
-  RecordConnections,
-  sessionIdIn,
-  type KeyValueMessage,
-  type MessageAnswer,
-  type RecordCall,
-} from './connections.js';
+import { RecordConnections, sessionIdIn, type MessageAnswer, type RecordCall } from './connections.js';
 import { credentialsOf } from './credentials.js';
 import { ClientError } from './errors.js';
 import { batchesOf, followPages, type FollowedPage, type RecordOf, type WatchBatch } from './feed.js';
@@ -57,12 +51,15 @@ const POLL_MS = 10_000;
  *   ```
  */
 export class MetadataClient {
-  private readonly caller: ClusterCaller<RecordCall | KeyValueMessage, MessageAnswer>;
+  private readonly caller: ClusterCaller<RecordCall, MessageAnswer>;
   private readonly locks = new Set<HeldLock>();
 
   constructor(options: MetadataClientOptions) {
-    const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
-    this.caller = new ClusterCaller<RecordCall | KeyValueMessage, MessageAnswer>(
+    const opening = {
+      call: { path: '/sessions', members: '' } as const,
+      idIn: (answer: MessageAnswer): string => sessionIdIn((answer as { clientId: string }).clientId),
+    };
+    this.caller = new ClusterCaller<RecordCall, MessageAnswer>(
       options,
       (http) => new RecordConnections(http),
       opening,

@@ -87,9 +87,11 @@ export class MessageCluster {
       createServer((request, response) => {
         void textOf(request).then((text) => {
           const message = JSON.parse(text) as ReceivedMessage;
-          if (message.type === 'openSession') {
-            this.opened.push(message);
-            this.play(this.openings.shift() ?? session(`s${this.opened.length}`), response);
+          const isOverHttp = request.url?.startsWith('/sessions?') === true;
+          if (isOverHttp || message.type === 'openSession') {
+            const clientId = `s${this.opened.push(message)}`;
+            const opened = isOverHttp ? { status: 201, json: { clientId } } : session(clientId);
+            this.play(this.openings.shift() ?? opened, response);
             return;
           }
           this.asked.push(id);

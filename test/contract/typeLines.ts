@@ -165,7 +165,8 @@ export class TypeLines {
       return `(${parameters.join(', ')}) => ${this.text(signature.getReturnType(), inside)}`;
     }
     if (given.length === 0) return checker.typeToString(type, undefined, FORMAT);
-    return `${type.symbol.name}<${given.map((argument) => this.text(argument, inside)).join(', ')}>`;
+    const parts = given.map((argument) => this.text(argument, inside)).join(', ');
+    return checker.isTupleType(type) ? `[${parts}]` : `${type.symbol.name}<${parts}>`;
   }
 
   private elementOf(type: ts.Type): ts.Type | undefined {

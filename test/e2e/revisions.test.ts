@@ -11,6 +11,7 @@ import {
 import { DescribedApi, type ApiRequest } from '../../lab/cluster/describedApi.js';
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
+import { MetadataClient } from '../../src/client/index.js';
 import type { ChangePage, Records } from '../../src/protocol/records.js';
 
 describe('revisions on a cluster', function () {
@@ -100,10 +101,17 @@ describe('revisions on a cluster', function () {
     const next = post<ChangePage>('/feed', { ...query, cursor, wait_ms: 30_000 });
     await cluster.crash(leader);
     // On a slow machine the key may have expired before it was listed.
-    if (records.length > 0)
-      expect((await next).records[0]).to.include({ name: 'session/1', removed: true });
+    if (records.length > 0) expect((await next).records[0]).to.include({ name: 'session/1', removed: true });
     else await Promise.all([next, post('/transactions', { steps: [{ key: 'session/2', value: null }] })]);
     expect(await exists('session/1')).to.equal(false);
+  });
+
+  it('serves a client that knows only a follower', async () => {
+    const client = new MetadataClient({
+      servers: [{ id: 0, host: '127.0.0.1', port: cluster.port(follower) }],
+    });
+    const outcome = await client.transact([{ key: 'k', value: 1 }]).finally(() => client.close());
+    expect(outcome).to.include({ applied: true });
   });
 
   it('counts the calls in metrics whose labels hold no revisions', async () => {
