@@ -79,7 +79,7 @@ export async function openBlockService(
         throw new Error('this server knows of no files');
       }
       await router.read(BACKFILL_MS).promise;
-      return referencedBlocks(state.files.list());
+      return referencedBlocks(state.files.view());
     },
     copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
   });

@@ -80,7 +80,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'an installed snapshot keeps the orders of the state before it',
     'src/server/stateMachine/changeIndex.ts',
-    '        this.orders = undefined;\n',
+    '        [this.byName, this.byRevision] = [undefined, undefined];\n',
     '',
   ],
   [

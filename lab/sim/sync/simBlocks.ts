@@ -21,7 +21,7 @@ import type { Prng } from '../prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
 import type { SimProcess } from '../simServer.js';
-import type { FileList } from '../../../src/server/stateMachine/fileMetadata.js';
+import type { FileView } from '../../../src/server/stateMachine/fileMetadata.js';
 import { SharedMemory } from './sharedMemory.js';
 import { serveHttp, type SimAnswer, type SimRequest } from './servedHttp.js';
 
@@ -165,7 +165,7 @@ export class SimBlocks {
       read: () => undefined,
       repaired: () => (this.counts.repaired += 1),
     });
-    const listed = (): FileList => this.marked(state.files.list());
+    const listed = (): FileView => this.marked(state.files.view());
     const backfill = new Backfill({
       ...{ own, blocks },
       needed: async () => {
@@ -180,7 +180,7 @@ export class SimBlocks {
     if (!own.isShared) look();
     return [
       new Collections(
-        { node, router, state: { files: { list: listed }, epoch: state.epoch } },
+        { node, router, state: { files: { view: listed }, epoch: state.epoch } },
         own,
         backfill,
         () => undefined,
@@ -190,14 +190,10 @@ export class SimBlocks {
   }
 
   /** A list that notices when it is iterated. */
-  private marked(files: FileList): FileList {
-    const change = (by: number): void => void (this.marking += by);
-    function* noticing(): Generator<FileList[number]> {
-      change(1);
-      yield* files;
-      change(-1);
-    }
-    return Object.defineProperty([...files], Symbol.iterator, { value: noticing });
+  private *marked(files: FileView): FileView {
+    this.marking += 1;
+    yield* files;
+    this.marking -= 1;
   }
 
   private holdersOf(hash: string): Map<number, number> {

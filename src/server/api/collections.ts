@@ -8,7 +8,7 @@ import { waitFor } from '../../node/pendingRequests.js';
 import { SLICE_CHARS } from '../../wire/slices/sliced.js';
 import type { CommandResult, HashList } from '../../protocol/command.js';
 import { encodeRaiseEpoch } from '../stateMachine/commandText.js';
-import type { FileList } from '../stateMachine/fileMetadata.js';
+import type { FileMetadata, FileView } from '../stateMachine/fileMetadata.js';
 import { answerError, jsonObjectIn } from './blocksHttp.js';
 import { readJson, sendJson } from './jsonCall.js';
 import { InputError, TIMEOUT_MS } from './commands.js';
@@ -23,7 +23,7 @@ interface CollectingReplica {
   readonly node: { requireRunning(): void };
   readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read'>;
   readonly state: {
-    readonly files: { list(): FileList };
+    readonly files: Pick<FileMetadata, 'view'>;
     readonly epoch: { readonly current: number };
   };
 }
@@ -159,7 +159,7 @@ export class Collections implements Route {
     const { router, state } = this.replica;
     await waitFor(router.read(TIMEOUT_MS), call);
     check?.();
-    return referencedBlocks(state.files.list());
+    return referencedBlocks(state.files.view());
   }
 
   private swept(call: HttpCall, isDry: boolean, result: SweepResult): void {
@@ -211,7 +211,7 @@ const BASE64 = /[A-Za-z0-9+/_-]{43}/g;
  * The mark phase: the keys of all blocks that files refer to. Hash lists are opaque, so marking is conservative:
  * anything that looks like a hash counts. A false match keeps an extra block, but never loses one.
  */
-export async function referencedBlocks(files: FileList): Promise<ReadonlySet<string>> {
+export async function referencedBlocks(files: FileView): Promise<ReadonlySet<string>> {
   const keys = new Set<string>();
   let turnEndsAt = performance.now() + TURN_MS_MAX;
   let found = 0;
@@ -231,7 +231,7 @@ const KEYS_PER_LOOK = 64;
 /** Undefined marks a part that had no key but still took time. */
 type Keys = Generator<string | undefined, void, undefined>;
 
-function* keysOfFiles(files: FileList): Keys {
+function* keysOfFiles(files: FileView): Keys {
   for (const [, { hashList }] of files) yield* keysOf(hashList);
 }
 

@@ -75,8 +75,9 @@ async function forgetDeleted(
 function* dueNames(files: FileMetadata, deletedByMs: number, undatedMs: number): Sliced<string[][]> {
   const batches: string[][] = [];
   let chars = Infinity;
-  for (const [place, [name, { deletion }]] of files.list().entries()) {
-    if (place % NAMES_PER_SLICE === 0) yield;
+  let visited = 0;
+  for (const [name, { deletion }] of files.view()) {
+    if (visited++ % NAMES_PER_SLICE === 0) yield;
     if (deletion === undefined || (deletion.byMs ?? undatedMs) > deletedByMs) continue;
     if (chars > ENTRY_CHARS) {
       batches.push([]);

@@ -6,7 +6,8 @@ import { ServiceError } from '../../protocol/errors.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { InputError } from '../api/inputError.js';
-import { changePage, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { changePage, needOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -71,8 +72,8 @@ class CallScope {
 
 /** Linearizable reads by revision, on any server. Keeps no state per reader between calls. */
 export class ChangeReader {
-  /** The jobs that sort the names for the first listing. All readers share them. */
-  private readonly indexing = new Map<NameSpace, Promise<unknown>>();
+  /** The jobs that build the indexes. Readers share them, but a change feed does not wait for the sorting of names. */
+  private readonly indexing = new Map<string, Promise<unknown>>();
 
   constructor(private readonly parts: ReaderParts) {}
 
@@ -101,8 +102,13 @@ export class ChangeReader {
     let { cursor } = query;
     await this.read(scope);
     for (let isConfirmed = true; ;) {
-      while (!state.changes[of].isPrepared) await scope.runUntimed(this.index(of));
-      const page = pageOf(state, { ...query, cursor });
+      const asked = { ...query, cursor };
+      const need = withServiceErrors(() => needOf(state, asked));
+      if (!state.changes[of].isPrepared(need)) {
+        await scope.runUntimed(this.index(of, need));
+        continue;
+      }
+      const page = changePage(state, asked);
       if (page === undefined) {
         await this.beginTimeline(scope);
         await this.read(scope);
@@ -152,12 +158,13 @@ export class ChangeReader {
     }
   }
 
-  private index(of: NameSpace): PendingCall<unknown> {
+  private index(of: NameSpace, need: IndexNeed): PendingCall<unknown> {
     const { state, inSlices } = this.parts;
+    const job = `${of} ${need.isListing ? 'names' : 'revisions'}`;
     const promise =
-      this.indexing.get(of) ??
-      Promise.resolve(inSlices(state.changes[of].prepare())).finally(() => this.indexing.delete(of));
-    this.indexing.set(of, promise);
+      this.indexing.get(job) ??
+      Promise.resolve(inSlices(state.changes[of].prepare(need))).finally(() => this.indexing.delete(job));
+    this.indexing.set(job, promise);
     return { promise, cancel: () => undefined };
   }
 }
@@ -166,9 +173,10 @@ function levelTooLow(reason: string): ServiceError {
   return new ServiceError('levelTooLow', `this call needs feature level ${REVISIONS_LEVEL}, and ${reason}`);
 }
 
-function pageOf(state: ServiceState, query: ChangeQuery): ChangePage | undefined {
+/** Translates the errors of a cursor. */
+function withServiceErrors<T>(read: () => T): T {
   try {
-    return changePage(state, query);
+    return read();
   } catch (error) {
     if (!(error instanceof CursorError)) throw error;
     throw error.kind === 'invalid'

@@ -1,5 +1,6 @@
 // Reads by revision: the records of given names, and the pages of a listing that continues as a change feed.
 import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
+import type { IndexNeed } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
 import type { ServiceState } from './serviceState.js';
 
@@ -49,6 +50,13 @@ export function changePage(state: ServiceState, query: ChangeQuery): ChangePage 
   const stoppedAt = after === undefined ? page.addChanges(began) : began;
   const next = writeCursor({ timeline, seen: revision, since: stoppedAt ?? revision, after }, query);
   return { records: page.records, revision, cursor: next, more: stoppedAt !== undefined };
+}
+
+/** What to pass to `ChangeIndex.prepare`, so that {@link changePage} is fast. @throws CursorError */
+export function needOf(state: ServiceState, query: ChangeQuery): IndexNeed {
+  if (query.cursor === undefined) return { since: state.revisions.current, isListing: true };
+  const { since, after } = usableCursor(state, query.cursor, query);
+  return { since, isListing: after !== undefined };
 }
 
 function usableCursor({ revisions, changes }: ServiceState, text: string, query: ChangeQuery): Cursor {

@@ -37,27 +37,39 @@ export type RemovalRecord =
   | { readonly removed: NameSpace; readonly name: string; readonly r: number }
   | { readonly removed: NameSpace; readonly horizon: number };
 
-interface Orders {
-  readonly byName: SortedKeys;
-  /** Omits the records without a revision of their own, which are older than every cursor. */
-  readonly byRevision: SortedSet<NamedChange>;
-  /** The names that have not been indexed yet. */
-  readonly pending: Iterator<string>;
-  isComplete?: true;
+/** What a page needs: the changes after a revision, and during a listing also the order of names. */
+export interface IndexNeed {
+  readonly since: number;
+  readonly isListing: boolean;
+}
+
+interface NameOrder {
+  readonly names: SortedKeys;
+  /** The names that have not been sorted in yet. */
+  pending: Iterator<string> | undefined;
+}
+
+interface RevisionOrder {
+  readonly writes: SortedSet<NamedChange>;
+  /** `writes` has all names that were last written after this revision. */
+  since: number;
+  /** The scan of the table that will lower `since`. */
+  scan?: { readonly pending: Iterator<string>; readonly since: number } | undefined;
 }
 
 /**
  * The names of one name space in the two orders that listings and change feeds need, and its removed names.
  *
  * Only the removed names are replicated state. The orders are derived from the table, and are built when they are first
- * needed. Raising the feature level and loading a snapshot therefore sort nothing, and a server that serves no listing
- * pays neither time nor memory for the orders.
+ * needed; the order of revisions only as far back as a cursor has asked. Raising the feature level and loading a snapshot
+ * therefore sort nothing, and a server without readers pays neither time nor memory for the orders.
  */
 export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   /** Called for each name that is about to change, or without a name if any may have changed. */
   onChange: ((name?: string) => void) | undefined;
   private removed = new RemovedNames();
-  private orders: Orders | undefined;
+  private byName: NameOrder | undefined;
+  private byRevision: RevisionOrder | undefined;
 
   constructor(
     private readonly space: NameSpace,
@@ -80,50 +92,39 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     return this.removed.bytes;
   }
 
-  /** Whether {@link prepare} has no work left. */
-  get isPrepared(): boolean {
-    return this.orders?.isComplete === true;
-  }
-
   changing(name: string, before: Revised | undefined, exists: boolean): void {
     this.onChange?.(name);
-    const { orders, removed } = this;
+    const { byName, byRevision, removed } = this;
     const revision = this.revisions.current;
     if (before === undefined) removed.delete(name);
     if (!exists) {
       removed.add(name, revision);
       removed.trim(this.removedBytesMax);
     }
-    if (orders === undefined) return;
-    if (before?.revision !== undefined) orders.byRevision.delete({ name, revision: before.revision });
-    if (exists) orders.byRevision.add({ name, revision });
-    if (!exists) orders.byName.delete(name);
-    else if (before === undefined) orders.byName.add(name);
+    if (before?.revision !== undefined) byRevision?.writes.delete({ name, revision: before.revision });
+    if (exists) byRevision?.writes.add({ name, revision });
+    if (!exists) byName?.names.delete(name);
+    else if (before === undefined) byName?.names.add(name);
+  }
+
+  /** Whether {@link prepare} has no work left. */
+  isPrepared({ since, isListing }: IndexNeed): boolean {
+    const isSorted = this.byName !== undefined && this.byName.pending === undefined;
+    return (isSorted || !isListing) && (this.byRevision?.since ?? Infinity) <= since;
   }
 
   /**
    * Builds the orders in slices, so that the two methods below are fast. Entries may be applied and snapshots installed
    * between the slices. This is only an optimization: those methods finish whatever work remains.
    */
-  *prepare(): Sliced<Orders> {
-    for (;;) {
-      const table = this.table();
-      this.orders ??= { byName: new SortedKeys(), byRevision: changeOrder(), pending: table.names() };
-      const { byName, byRevision, pending } = this.orders;
-      for (let count = 0; count < NAMES_PER_SLICE; count += 1) {
-        const next = pending.next();
-        if (next.done === true) return Object.assign(this.orders, { isComplete: true });
-        const [name, revision] = [next.value, table.recordOf(next.value)?.revision];
-        byName.add(name);
-        if (revision !== undefined) byRevision.add({ name, revision });
-      }
-      yield;
-    }
+  *prepare({ since, isListing }: IndexNeed): Sliced<void> {
+    yield* this.writesSince(since);
+    if (isListing) yield* this.sortedNames();
   }
 
   /** The existing names with this prefix that sort after `after`, in the order of their code points. */
   namesAfter(prefix: string, after: string | undefined): Iterable<string> {
-    return completed(this.prepare()).byName.after(prefix, after);
+    return completed(this.sortedNames()).after(prefix, after);
   }
 
   /** The names whose last change, which may be their removal, is after this revision; in the order of revisions. */
@@ -131,7 +132,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     const first = { name: '', revision: revision + 1 };
     const removals = this.removed.order.from(first);
     let removal = removals.next();
-    for (const write of completed(this.prepare()).byRevision.from(first)) {
+    for (const write of completed(this.writesSince(revision)).from(first)) {
       for (; removal.done !== true && removal.value.revision <= write.revision; removal = removals.next())
         yield removal.value;
       yield write;
@@ -164,9 +165,50 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       },
       install: () => {
         this.removed = removed;
-        this.orders = undefined;
+        [this.byName, this.byRevision] = [undefined, undefined];
         this.onChange?.();
       },
     };
   }
+
+  private *sortedNames(): Sliced<SortedKeys> {
+    for (;;) {
+      const order = (this.byName ??= { names: new SortedKeys(), pending: this.table().names() });
+      if (order.pending === undefined || visitSome(order.pending, (name) => order.names.add(name))) {
+        order.pending = undefined;
+        return order.names;
+      }
+      yield;
+    }
+  }
+
+  /** Records without a revision of their own are omitted, because they are older than every cursor. */
+  private *writesSince(since: number): Sliced<SortedSet<NamedChange>> {
+    for (;;) {
+      const [table, { current }] = [this.table(), this.revisions];
+      const order = (this.byRevision ??= { writes: changeOrder(), since: current });
+      if (order.since <= since) return order.writes;
+      // Each scan at least doubles the covered range, so ever older cursors cause only a few scans.
+      const scan = (order.scan ??= {
+        pending: table.names(),
+        since: Math.min(since, 2 * order.since - current),
+      });
+      const isDone = visitSome(scan.pending, (name) => {
+        const revision = table.recordOf(name)?.revision;
+        if (revision !== undefined && revision > scan.since) order.writes.add({ name, revision });
+      });
+      if (isDone) [order.since, order.scan] = [scan.since, undefined];
+      else yield;
+    }
+  }
+}
+
+/** Visits one slice's worth of names. Returns true at the end. */
+function visitSome(names: Iterator<string>, visit: (name: string) => void): boolean {
+  for (let count = 0; count < NAMES_PER_SLICE; count += 1) {
+    const next = names.next();
+    if (next.done === true) return true;
+    visit(next.value);
+  }
+  return false;
 }

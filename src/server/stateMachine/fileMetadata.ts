@@ -65,6 +65,9 @@ type NamedRecord = readonly [string, FileRecord];
 /** Names and records, in order of the first update. */
 export type FileList = readonly NamedRecord[];
 
+/** Names and records, which can be read only once. */
+export type FileView = Iterable<NamedRecord>;
+
 /**
  * The file map: name -> version and hash list. An update is applied only if its version is exactly one above the stored
  * version (0 for a file never written). This is checked when the entry is applied, so exactly one of two concurrent
@@ -210,6 +213,14 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     this.listed ??= [...this.files.entries()];
     this.isListShared = true;
     return this.listed;
+  }
+
+  /**
+   * Like {@link list}, for a single pass in slices. Nothing is copied, whereas the first list of a million files takes a
+   * second and 70 MiB. The view must be read to its end, or closed.
+   */
+  view(): FileView {
+    return this.files.freeze();
   }
 
   records(): Iterator<unknown> {

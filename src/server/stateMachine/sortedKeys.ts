@@ -48,17 +48,23 @@ export class SortedKeys {
 }
 
 const HIGH_UNITS = /[\ud800-\uffff]/g;
+/** A test is several times faster than a replacement that finds nothing. */
+const HAS_HIGH_UNIT = new RegExp(HIGH_UNITS.source);
 
 /**
  * Makes keys sort by code point. JavaScript compares code units, which puts surrogates before U+E000 to U+FFFF, so this
  * swaps the two ranges.
  */
 function sortable(key: string): string {
-  return key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\ue000' ? 0x2000 : -0x800));
+  return !HAS_HIGH_UNIT.test(key)
+    ? key
+    : key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\ue000' ? 0x2000 : -0x800));
 }
 
 function original(key: string): string {
-  return key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\uf800' ? 0x800 : -0x2000));
+  return !HAS_HIGH_UNIT.test(key)
+    ? key
+    : key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\uf800' ? 0x800 : -0x2000));
 }
 
 function shifted(unit: string, by: number): string {

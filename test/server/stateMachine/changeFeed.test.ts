@@ -157,8 +157,12 @@ describe('a listing', () => {
     const store = new Store().apply(...puts(...names));
     const rollBack = store.backUp();
     let slices = 0;
-    for (const work = store.state.changes.keys.prepare(); work.next().done !== true; slices += 1) {
-      if (slices === 2) rollBack();
+    for (
+      const work = store.state.changes.keys.prepare({ since: 0, isListing: true });
+      work.next().done !== true;
+      slices += 1
+    ) {
+      if (slices === 2 || slices === 12) rollBack();
       store.apply(remove(`k${slices}`), put(`k${2_999 - slices}`, 2), put(`new${slices}`, 1));
     }
     expect(slices).to.be.greaterThan(5);
@@ -166,6 +170,18 @@ describe('a listing', () => {
     expect([...store.state.changes.keys.changesAfter(0)]).to.deep.equal([
       ...copyOf(store.state).changes.keys.changesAfter(0),
     ]);
+  });
+
+  it('indexes only as much as its readers need', () => {
+    const { state } = new Store().apply(...puts(...Array.from({ length: 100 }, (_, number) => `k${number}`)));
+    const { keys } = state.changes;
+    const { current } = state.revisions;
+    const covers = (behind: number, isListing = false) =>
+      keys.isPrepared({ since: current - behind, isListing });
+    expect([...keys.changesAfter(current - 10)]).to.have.lengthOf(10);
+    expect([covers(10), covers(11), covers(0, true)]).to.deep.equal([true, false, false]);
+    expect([...keys.changesAfter(current - 11)]).to.have.lengthOf(11);
+    expect([covers(20), covers(21)]).to.deep.equal([true, false]);
   });
 });
 
