@@ -12,7 +12,7 @@ import { DescribedApi, type ApiRequest } from '../../lab/cluster/describedApi.js
 import { endProgramsWithTheirTest, surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { MetadataClient } from '../../src/client/index.js';
-import type { ChangePage, Records } from '../../src/protocol/records.js';
+import type { ChangePage, KeyRecord, Records } from '../../src/protocol/records.js';
 
 describe('revisions on a cluster', function () {
   this.timeout(60_000);
@@ -104,6 +104,16 @@ describe('revisions on a cluster', function () {
     if (records.length > 0) expect((await next).records[0]).to.include({ name: 'session/1', removed: true });
     else await Promise.all([next, post('/transactions', { steps: [{ key: 'session/2', value: null }] })]);
     expect(await exists('session/1')).to.equal(false);
+  });
+
+  it('sends a long page of text beyond ASCII intact', async () => {
+    const steps = Array.from({ length: 300 }, (_, number) => ({
+      key: `long/${1000 + number}`,
+      value: 'é😀'.repeat(200),
+    }));
+    await post('/transactions', { steps });
+    const { records } = await post<ChangePage<KeyRecord>>('/feed', { of: 'keys', prefix: 'long/' });
+    expect(records.map(({ name: key, value }) => ({ key, value }))).to.deep.equal(steps);
   });
 
   it('serves a client that knows only a follower', async () => {

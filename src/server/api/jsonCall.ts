@@ -1,6 +1,5 @@
 import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
-import { bytesOf } from '../../wire/http/body.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices, whenReady } from '../../wire/http/inSlices.js';
 import { mediaTypeOf, tooMuchUnread } from '../../wire/http/message.js';
@@ -88,7 +87,7 @@ export function sendJsonPieces(
   headers?: OutgoingHttpHeaders,
 ): void {
   if (isShortText(pieces)) call.send(status, JSON_TYPE, pieces.join(''), headers);
-  else if (!call.sendPieces(status, JSON_TYPE, pieces.map(bytesOf), false, headers))
+  else if (!call.sendPieces(status, JSON_TYPE, pieces, false, headers))
     call.text(503, `overloaded: ${tooMuchUnread}`);
 }
 

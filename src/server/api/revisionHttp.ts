@@ -79,11 +79,11 @@ export class RevisionHttp implements Route {
 }
 
 /** The JSON of a result and a line feed. A short result takes a single slice. */
-function* piecesOf(result: object): Sliced<(string | Buffer)[]> {
-  const pieces: (string | Buffer)[] = [];
+function* piecesOf(result: object): Sliced<string[]> {
+  const pieces: string[] = [];
   for (const piece of jsonPieces(result)) {
     if (pieces.length > 0) yield;
-    pieces.push(pieces.length === 0 ? piece : Buffer.from(piece));
+    pieces.push(piece);
   }
   return [...pieces, '\n'];
 }

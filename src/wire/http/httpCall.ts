@@ -1,6 +1,6 @@
 import { STATUS_CODES } from 'node:http';
 import { ignore } from '../net/connections.js';
-import { codingOf, readRequestBody, gzipped } from './body.js';
+import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
 import { openReplies, receivingBytes, sliceQueue, type ByteBudget } from './limits.js';
 import {
   lengthMissing,
@@ -155,6 +155,8 @@ const COPIED_BYTES_MAX = 16 * 1024;
 /** Long bodies are written in slices of about this size. */
 const SLICE_BYTES = 64 * 1024;
 
+type Piece = string | Uint8Array;
+
 /** The limits of a body. */
 interface BodyLimits {
   readonly bytesMax: number;
@@ -229,7 +231,8 @@ export class HttpCall extends ClientCall {
 
   /**
    * Responds with the concatenated pieces, respecting backpressure and yielding to other work.
-   * @param pieces must not change from now on
+   * @param pieces must not change from now on. Text that is sent only once is best left as text: V8 runs a full garbage
+   *   collection for every 64 MiB of new buffers
    * @param shared whether other replies hold the same pieces: then it is worth compressing them for clients that accept
    *   gzip
    * @returns false if the limit on unread responses is reached; nothing is sent then
@@ -237,7 +240,7 @@ export class HttpCall extends ClientCall {
   sendPieces(
     status: number,
     contentType: string,
-    pieces: readonly Uint8Array[],
+    pieces: readonly Piece[],
     shared = false,
     headers = NO_HEADERS,
   ): boolean {
@@ -245,18 +248,20 @@ export class HttpCall extends ClientCall {
       this.send(
         status,
         contentType,
-        pieces.length === 1 ? (pieces[0] ?? '') : Buffer.concat(pieces),
+        pieces.length === 1 ? (pieces[0] ?? '') : Buffer.concat(pieces.map(bytesOf)),
         headers,
       );
       return true;
     }
     // The reply has already closed, so its pieces would never be released.
     if (this.isGone) return true;
-    const release = openReplies.open(pieces);
+    const release = openReplies.open(
+      pieces.map((piece) => (typeof piece === 'string' ? { length: piece.length } : piece)),
+    );
     if (release === null) return false;
     this.reply.once('close', release);
     if (shared && this.acceptsGzip()) {
-      gzipped(pieces).then(
+      gzipped(pieces.map(bytesOf)).then(
         (stream) => this.writePieces(status, contentType, stream, { 'Content-Encoding': 'gzip' }),
         () => this.writePieces(status, contentType, pieces),
       );
@@ -283,7 +288,7 @@ export class HttpCall extends ClientCall {
   private writePieces(
     status: number,
     contentType: string,
-    pieces: readonly Uint8Array[],
+    pieces: readonly Piece[],
     headers = NO_HEADERS,
   ): void {
     if (this.isGone) return;
@@ -310,7 +315,7 @@ type Output = Pick<ServerReply, 'destroyed' | 'write' | 'cork' | 'uncork' | 'on'
  *
  * @param finish called after the last piece, unless the client is gone by then
  */
-export function writeInSlices(output: Output, pieces: readonly Uint8Array[], finish: () => void): void {
+export function writeInSlices(output: Output, pieces: readonly Piece[], finish: () => void): void {
   let next = 0;
   const slice = (): boolean => {
     if (output.destroyed) return false;
@@ -347,6 +352,6 @@ function awaitDrain(output: Output, resume: () => void): void {
   output.on('close', settle);
 }
 
-function lengthOf(pieces: readonly Uint8Array[]): number {
-  return pieces.reduce((sum, piece) => sum + piece.length, 0);
+function lengthOf(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, piece) => sum + Buffer.byteLength(piece), 0);
 }

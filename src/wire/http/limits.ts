@@ -57,13 +57,18 @@ export const receivingBytes = new ByteBudget(RECEIVING_BYTES_MAX);
 /** The limit on the total size of the replies that clients have not read yet. */
 export const OPEN_BYTES_MAX = 256 * 1024 * 1024;
 
+/** A piece of a reply, identified by its object. */
+interface Sized {
+  readonly length: number;
+}
+
 /**
  * A limit on the bytes that wait to be read by clients. Bytes that several replies share count once, because they are
  * in memory once.
  */
 export class OpenReplies {
   /** How many open replies hold each of the pieces. */
-  private readonly holders = new Map<Uint8Array, number>();
+  private readonly holders = new Map<Sized, number>();
   private total = 0;
 
   constructor(private readonly bytesMax = OPEN_BYTES_MAX) {}
@@ -79,7 +84,7 @@ export class OpenReplies {
    * @param ownBytes the bytes that the same reply already holds
    * @returns a function to call once the reply is written or its client has disconnected; null if over the limit
    */
-  open(pieces: readonly Uint8Array[], ownBytes = 0): (() => void) | null {
+  open(pieces: readonly Sized[], ownBytes = 0): (() => void) | null {
     let added = 0;
     for (const piece of pieces) if (!this.holders.has(piece)) added += piece.length;
     if (this.total > ownBytes && this.total + added > this.bytesMax) return null;
@@ -91,13 +96,13 @@ export class OpenReplies {
     };
   }
 
-  private hold(piece: Uint8Array): void {
+  private hold(piece: Sized): void {
     const holders = this.holders.get(piece) ?? 0;
     if (holders === 0) this.total += piece.length;
     this.holders.set(piece, holders + 1);
   }
 
-  private release(piece: Uint8Array): void {
+  private release(piece: Sized): void {
     const holders = (this.holders.get(piece) ?? 1) - 1;
     if (holders > 0) {
       this.holders.set(piece, holders);
