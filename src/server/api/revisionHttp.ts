@@ -1,6 +1,7 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
+import { isShort } from '../../wire/slices/values.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { Route } from './apis.js';
 import { InputError } from './commands.js';
@@ -73,17 +74,16 @@ export class RevisionHttp implements Route {
       throw new InputError('this call takes no query; put its parameters, such as timeout_ms, into the body');
     const body = inSlices(jsonObjectOf(text, example));
     const result = await run(this.service, body instanceof Promise ? await body : body, call);
-    const pieces = inSlices(piecesOf(result));
-    sendJsonPieces(call, 200, pieces instanceof Promise ? await pieces : pieces);
+    const pieces = isShort(result) ? [JSON.stringify(result)] : await inSlices(piecesOf(result));
+    sendJsonPieces(call, 200, [...pieces, '\n']);
   }
 }
 
-/** The JSON of a result and a line feed. A short result takes a single slice. */
 function* piecesOf(result: object): Sliced<string[]> {
   const pieces: string[] = [];
   for (const piece of jsonPieces(result)) {
-    if (pieces.length > 0) yield;
     pieces.push(piece);
+    yield;
   }
-  return [...pieces, '\n'];
+  return pieces;
 }

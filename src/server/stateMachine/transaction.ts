@@ -20,11 +20,11 @@ export const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'r
 
 /** The step as it is written to the log, so that equal steps have equal texts. */
 export function writtenStep(step: Step): Step {
-  const members = new Map<string, unknown>(Object.entries(step));
-  const names = ('file' in step ? FILE_MEMBERS : KEY_MEMBERS).filter(
-    (name) => members.get(name) !== undefined,
-  );
-  return Object.fromEntries(names.map((name) => [name, members.get(name)])) as unknown as Step;
+  const members = step as unknown as Readonly<Record<string, unknown>>;
+  const written: Record<string, unknown> = {};
+  for (const name of 'file' in step ? FILE_MEMBERS : KEY_MEMBERS)
+    if (members[name] !== undefined) written[name] = members[name];
+  return written as unknown as Step;
 }
 
 /** Whether parsed JSON is a list of valid steps in which no name occurs twice. */
