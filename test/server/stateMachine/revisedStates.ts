@@ -13,9 +13,9 @@ export function keepingRemoved(count: number): StateLimits {
   return { removedBytesMax: count * bytesOfRecord('ab', 0) };
 }
 
-/** An empty state machine that supports level 2. */
+/** An empty state machine. */
 export function newState(limits: StateLimits = {}): ServiceState {
-  return new ServiceState(undefined, { levelMax: 2, ...limits });
+  return new ServiceState(undefined, limits);
 }
 
 /** A state machine at level 2 since entry 1, after these commands. */
