@@ -11,7 +11,9 @@ const BURST_MAX_MS = 20_000;
 /** The capacity of one semi-space. `space_size` would not do: newer versions of V8 commit pages as they need them. */
 function newSpaceMib(): number {
   const newSpace = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space');
-  return Math.round(((newSpace?.space_used_size ?? Number.NaN) + (newSpace?.space_available_size ?? 0)) / MIB);
+  return Math.round(
+    ((newSpace?.space_used_size ?? Number.NaN) + (newSpace?.space_available_size ?? 0)) / MIB,
+  );
 }
 
 /** Makes objects of which some live for a while, as those of calls do, until there is much room for new ones. */
