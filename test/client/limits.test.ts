@@ -26,8 +26,9 @@ describe('client: the deadline', () => {
     const client = (await clusterOf(follower, 'absent', follower)).client({
       backoff: { minMs: 10, maxMs: 60_000, random: () => 1 },
     });
+    // A read, because the deadline may cut an attempt short, which would rightly leave the outcome of a write unknown.
     const took = await msOf(() =>
-      clientErrorOf(client.updateFile('a', 1, [], { deadlineMs: 900 })).then((error) => {
+      clientErrorOf(client.getFileInfoMap({ deadlineMs: 900 })).then((error) => {
         expect(error).to.include({ code: 'noLeader', outcome: 'notDone' });
         expect(error.message).to.match(/^no leader was found within the deadline; the last answer was: /);
       }),
