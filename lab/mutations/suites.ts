@@ -110,7 +110,9 @@ const migration = mochaSuite('migration', 'src/server/upgrade/leveldb/', ['test/
 const sync = mochaSuite('sync', 'src/sync/', ['test/sync']);
 
 /** The public interface. */
-const contract = afterBuild(mochaSuite('contract', ['src/cli/', 'src/client/index.ts'], ['test/contract']));
+const contract = afterBuild(
+  mochaSuite('contract', ['src/cli/', 'src/client/index.ts', 'src/config/flags.ts'], ['test/contract']),
+);
 
 /**
  * The searches of `lab/mutations/searches.ts`. They limit their own processor time, so on a loaded machine they may take
