@@ -8,7 +8,7 @@ import { ConfigError, readClusterFile } from '../config/clusterFile.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
-import { parseAddress } from '../client/serverList.js';
+import { parseServerAddresses } from '../client/addresses.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
 import { systemCodeOf } from '../sync/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../sync/folder.js';
@@ -264,7 +264,7 @@ async function serversFor(
   onWaiting: (reason: string | undefined) => void,
 ): Promise<readonly ServerInfo[]> {
   if (existsSync(text)) return readClusterFile(text).servers;
-  if (parseAddress(text) === undefined)
+  if (parseServerAddresses(text) === undefined)
     throw new CommandError(
       `${redactUrls(text)} is neither the host:port of a server nor a cluster file`,
       EXIT.usage,

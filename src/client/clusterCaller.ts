@@ -10,6 +10,8 @@ import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
 import { LeaderWatch } from './leaderWatch.js';
 import {
   ClientOperation,
+  DEFAULT_BACKOFF,
+  DEFAULT_DEADLINE_MS,
   type Effect,
   type OperationDefaults,
   type OperationOptions,
@@ -63,8 +65,8 @@ export class ClusterCaller<Call, Answer> {
     this.carrier = carrierOver(this.http);
     this.watch = new LeaderWatch(this.servers, this.http);
     this.defaults = {
-      deadlineMs: options.deadlineMs ?? 30_000,
-      backoff: { minMs: 50, maxMs: 1_000, random: Math.random, ...options.backoff },
+      deadlineMs: options.deadlineMs ?? DEFAULT_DEADLINE_MS,
+      backoff: { ...DEFAULT_BACKOFF, ...options.backoff },
       servers: this.servers,
     };
     this.attemptMs = options.attemptMs ?? 3_000;

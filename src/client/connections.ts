@@ -1,6 +1,7 @@
 import { codeOf } from '../util/errors.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { addressOf } from '../wire/net/connections.js';
+import { lineOf } from '../wire/http/idleTimeoutRequest.js';
+import { addressOf, endpointOf, type Endpoint } from '../wire/net/connections.js';
 import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../protocol/errors.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
@@ -70,8 +71,7 @@ export class Connections implements Carrier<RpcCall, ParsedValue> {
   }
 
   private connect(server: ServerInfo): XmlRpcClient {
-    const { host, port } = server;
-    const client = new XmlRpcClient({ host, port, http: this.http });
+    const client = new XmlRpcClient({ ...endpointOf(server), http: this.http });
     this.clients.set(server, client);
     return client;
   }
@@ -143,7 +143,7 @@ export class MessageConnections implements Carrier<KeyValueMessage, MessageAnswe
   constructor(private readonly http: HttpClient) {}
 
   async attempt(
-    { host, port }: ServerInfo,
+    server: ServerInfo,
     message: KeyValueMessage,
     usual: AttemptLimits,
   ): Promise<Attempt<MessageAnswer>> {
@@ -152,7 +152,7 @@ export class MessageConnections implements Carrier<KeyValueMessage, MessageAnswe
     try {
       page = await postJson(
         this.http,
-        { host, port, path: '/messages' },
+        { ...server, path: '/messages' },
         textOf(message, limits.headMs),
         limits,
       );
@@ -264,10 +264,7 @@ function serverTimeoutMs(timeoutMs: number): number {
 /** The size limit of a response. */
 const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 
-/** Where a request goes. */
-interface HttpTarget {
-  readonly host: string;
-  readonly port: number;
+interface HttpTarget extends Endpoint {
   readonly path: string;
 }
 
@@ -352,7 +349,7 @@ function replyIn({ status, text }: Page): Fields | undefined {
 }
 
 function failedPage({ status, text }: Page): Failure {
-  const reason = text.trim().slice(0, ERROR_TEXT_LENGTH);
+  const reason = lineOf(text, ERROR_TEXT_LENGTH);
   const error = new Error(reason === '' ? `HTTP status ${status}` : `HTTP status ${status}: ${reason}`);
   return denialOf(error, status) ?? errorPage(error, status);
 }

@@ -1,4 +1,5 @@
 import { type FailureOutcome, errorTable, leaderIn, type ErrorKind } from '../protocol/errors.js';
+import { addressOf, type Endpoint } from '../wire/net/connections.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /**
@@ -42,6 +43,18 @@ export function isUnsupported(error: unknown): boolean {
 /** Whether a cursor was refused because it is too old or from another history. Drop the copy, and list again. */
 export function isCursorRefused(error: unknown): boolean {
   return isRefusedWith(error, 'cursorRefused');
+}
+
+const NOTHING_LISTENING = 'nothing is listening at ';
+
+/** The reason for a failure when every server has refused the connection. */
+export function nothingListeningAt(servers: readonly Endpoint[]): string {
+  return `${NOTHING_LISTENING}${servers.map(addressOf).join(', ')}`;
+}
+
+/** Whether an operation failed because no server is running at any of the client's addresses. */
+export function isNothingListening(error: unknown): boolean {
+  return error instanceof ClientError && error.message.includes(`; ${NOTHING_LISTENING}`);
 }
 
 function isRefusedWith(error: unknown, kind: ErrorKind): boolean {

@@ -10,6 +10,9 @@ import { ServerFailures } from './serverFailures.js';
  */
 const ATTEMPT_MS_MIN = 20;
 
+export const DEFAULT_DEADLINE_MS = 30_000;
+export const DEFAULT_BACKOFF: BackoffOptions = { minMs: 50, maxMs: 1_000, random: () => Math.random() };
+
 /** The limits of one operation. */
 export interface OperationOptions {
   /** @default the client's */
@@ -120,6 +123,20 @@ export class ClientOperation {
     if (isLast) throw this.expired();
   }
 
+  /** The result of shared work, or undefined if the deadline passes or the caller gives up first. */
+  async within<T>(work: Promise<T>): Promise<T | undefined> {
+    const over = new AbortController();
+    const end = (): void => over.abort();
+    this.signal.addEventListener('abort', end);
+    try {
+      const timeout = sleep(timerMs(this.remainingMs()), over.signal);
+      return await Promise.race([work, timeout.then(() => undefined)]);
+    } finally {
+      this.signal.removeEventListener('abort', end);
+      end();
+    }
+  }
+
   /** The error for a failure that further attempts would only repeat. */
   refused({ error, outcome }: Failure): ClientError {
     const isEarlier = this.mayBeDone && outcome === 'notDone';
@@ -136,7 +153,7 @@ export class ClientOperation {
     if (this.mayBeDone) parts.push('it may have been done, or may still be');
     if (diagnosis !== undefined) parts.push(diagnosis.text);
     const last = this.mayBeDone || !isSilent ? lastFailure?.error.message : undefined;
-    if (last !== undefined && diagnosis?.text.includes(last) !== true)
+    if (last !== undefined && diagnosis?.isComplete !== true && diagnosis?.text.includes(last) !== true)
       parts.push(`the last answer was: ${last}`);
     const code = this.mayBeDone || isSilent ? 'deadline' : 'noLeader';
     return new ClientError(code, parts.join('; '), outcome, lastFailure?.error);

@@ -1,7 +1,8 @@
 import { majorityOf } from '../raft/config.js';
+import { codeOf } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { ErrorKind } from '../protocol/errors.js';
-import type { Failure } from './errors.js';
+import { nothingListeningAt, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /** Why an operation has had no answer, as text for the user. */
@@ -9,6 +10,8 @@ interface Diagnosis {
   /** Whether a leader was found, and the text says what is wrong with it. */
   readonly isOfLeader: boolean;
   readonly text: string;
+  /** Whether the last failure would add nothing to the text. */
+  readonly isComplete?: boolean;
 }
 
 /** The errors of a server that takes no part in its cluster. */
@@ -36,6 +39,8 @@ export class ServerFailures {
 
   /** Undefined if the failures together say no more than the last one does. */
   diagnosis(): Diagnosis | undefined {
+    if (this.servers.every(({ id }) => codeOf(this.failures.get(id)?.error) === 'ECONNREFUSED'))
+      return { isOfLeader: false, text: nothingListeningAt(this.servers), isComplete: true };
     const [leader, majority] = [this.leaderProblem(), this.majorityProblem()];
     if (leader === undefined)
       return majority === undefined ? undefined : { isOfLeader: false, text: majority };

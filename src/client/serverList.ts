@@ -1,9 +1,10 @@
 import { areSameServers } from '../config/clusterFile.js';
 import { isMove } from '../config/moves.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
+import { questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
+import { adminStatusIn } from './adminStatus.js';
 import type { Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 
@@ -74,7 +75,8 @@ export class ServerList {
     const answer = await requestWithIdleTimeout(this.http, question, { silenceMs: SILENCE_MS });
     // A server that is busy or stopping may answer next time.
     if (answer instanceof HttpError || answer.status >= 500) return;
-    const theirs = clusterIn(membersOf(answer), server) ?? [];
+    const status = adminStatusIn(answer, server);
+    const theirs = status?.members.with(status.id, server) ?? [];
     const isInOrder = this.servers.every(({ id }, position) => id === position);
     if (!isInOrder || !isMove(this.servers.map(addressOf), theirs.map(addressOf))) {
       this.foreign.add(named);
@@ -83,7 +85,7 @@ export class ServerList {
     for (const [id, own] of this.servers.entries()) {
       const { host, port } = theirs[id] ?? own;
       if (!areSameServers([addressOf(own)], [addressOf({ host, port })]))
-        this.servers[id] = { id, host, port };
+        this.servers[id] = { ...own, host, port };
     }
   }
 }
@@ -91,27 +93,4 @@ export class ServerList {
 /** The leader's address in a leader hint. */
 function namedAddressIn({ message }: Error): string | undefined {
   return /server \d+ at (\S+:\d+)/.exec(message)?.[1];
-}
-
-/** Parses `host:port`, with an IPv6 address in brackets; undefined when the text is not an address. */
-export function parseAddress(text: string): { readonly host: string; readonly port: number } | undefined {
-  const found = /^(?:\[(?<six>[0-9a-fA-F:.%]+)\]|(?<host>[^\s:/@[\]]+)):(?<port>\d{1,5})$/.exec(text);
-  const { six, host = six, port } = found?.groups ?? {};
-  const number = Number(port);
-  return host === undefined || number < 1 || number > 65_535 ? undefined : { host, port: number };
-}
-
-const PARTNER = 'partner_node_status_server_';
-
-/** The servers in an `/admin/status` page, which lists the peers by id; undefined for any other page. */
-export function clusterIn(page: object, self: Omit<ServerInfo, 'id'>): ServerInfo[] | undefined {
-  if (!('id' in page)) return undefined;
-  const own = Number(page.id);
-  const partners = Object.keys(page)
-    .filter((key) => key.startsWith(PARTNER))
-    .map((key) => parseAddress(key.slice(PARTNER.length)));
-  const servers: ServerInfo[] = [];
-  for (const at of [...partners.slice(0, own), self, ...partners.slice(own)])
-    if (at !== undefined) servers.push({ id: servers.length, ...at });
-  return servers;
 }

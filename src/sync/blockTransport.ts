@@ -12,9 +12,10 @@ import {
   membersOf,
   questionTo,
   reasonIn,
+  TRANSIENT_STATUSES,
   requestWithIdleTimeout,
 } from '../wire/http/idleTimeoutRequest.js';
-import { addressOf } from '../wire/net/connections.js';
+import { addressOf, endpointOf } from '../wire/net/connections.js';
 import { transferMsOf } from '../wire/net/silence.js';
 import { hashOf } from './fileSystem.js';
 import type { StoredBlocks } from './store.js';
@@ -39,9 +40,6 @@ const SILENCE_MS = 30_000;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
 const CONNECTIONS = 16;
-
-/** Statuses of temporary failure, from a server or its proxy: they say nothing about what the server supports. */
-export const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 429, 502, 503, 504]);
 
 /** Cycles through the servers until one has an answer; a server that failed is not asked first again. */
 class Rounds {
@@ -200,9 +198,9 @@ export class HttpBlocks implements BlockTransport {
 }
 
 /** A PUT of the bytes, or a GET if there are none. */
-function transferOf({ host, port }: ServerInfo, name: string, bytes?: Uint8Array): HttpRequest {
+function transferOf(server: ServerInfo, name: string, bytes?: Uint8Array): HttpRequest {
   return {
-    ...{ host, port, path: `/blocks/${name}`, headers: {}, bodyBytesMax: () => BLOCK_BYTES_MAX },
+    ...{ ...endpointOf(server), path: `/blocks/${name}`, headers: {}, bodyBytesMax: () => BLOCK_BYTES_MAX },
     method: bytes === undefined ? 'GET' : 'PUT',
     body: bytes === undefined ? [] : [Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)],
   };

@@ -2,8 +2,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Batches } from '../util/concurrency.js';
 import { codeOf } from '../util/errors.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
-import { credentialsOf } from '../client/credentials.js';
+import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
 import { Denials } from '../client/denials.js';
+import { discoverServers } from '../client/discovery.js';
 import {
   ClientError,
   type ForgottenNames,
@@ -13,17 +14,8 @@ import {
   type ServerInfo,
   SurfStoreClient,
 } from '../client/index.js';
-import { clusterIn, parseAddress } from '../client/serverList.js';
-import { HttpClient, HttpError } from '../wire/http/client.js';
-import { membersOf, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf } from '../wire/net/connections.js';
-import {
-  type BlockTransport,
-  TRANSIENT_STATUSES,
-  CourseBlocks,
-  HttpBlocks,
-  type Limiter,
-} from './blockTransport.js';
+import { type BlockTransport, CourseBlocks, HttpBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';
 import { isSame } from './plan.js';
 import {
@@ -380,41 +372,26 @@ function refusalOf(error: unknown): UpdateResult {
  * All servers of the cluster that one of these addresses belongs to, as reported by that server. A server of another
  * implementation counts as a cluster of one. Waits until one answers or the signal is aborted.
  *
- * @param remembered addresses from an earlier sync, tried when the first one does not answer
+ * @param remembered addresses from an earlier sync, tried when the given ones do not answer
  */
 export async function findServers(
-  first: string,
+  given: string,
   remembered: readonly string[],
   signal: AbortSignal,
   onWaiting: (reason: string | undefined) => void,
-): Promise<ServerInfo[]> {
+): Promise<readonly ServerInfo[]> {
   const startedAt = performance.now();
-  const addresses = [first, ...remembered.filter((address) => address !== first)];
-  const client = new HttpClient({ keepAlive: false, credentials: credentialsOf() });
-  for (let silenceMs = STATUS_MS; ;) {
-    const failures: HttpError[] = [];
-    // The size of the cluster is not known yet: one denial is enough when no other server answers.
-    const denials = new Denials(1);
-    for (const at of addresses.flatMap((address) => parseAddress(address) ?? [])) {
-      const answer = await requestWithIdleTimeout(client, questionTo(at, '/admin/status'), {
-        silenceMs,
-        signal,
-      });
-      signal.throwIfAborted();
-      if (denials.addIfDenial(at, answer)) continue;
-      if (answer instanceof HttpError) failures.push(answer);
-      else if (!TRANSIENT_STATUSES.has(answer.status)) {
-        onWaiting(undefined);
-        // An answer that is not a status comes from another implementation.
-        return clusterIn(membersOf(answer), at) ?? [{ id: 0, ...at }];
-      } else failures.push(new HttpError('EPROTO', `${addressOf(at)}: ${reasonIn(answer)}`, true));
-    }
-    denials.check();
-    if (failures.some(({ code }) => code === 'ETIMEDOUT')) silenceMs = doubled(silenceMs);
-    const seconds = Math.round((performance.now() - startedAt) / 1_000);
-    onWaiting(`no server has answered for ${seconds} s (${failures[0]?.message ?? 'none is known'})`);
-    await sleep(STATUS_MS, undefined, { signal });
-  }
+  const servers = await discoverServers(parseServerAddresses(given) ?? [], {
+    deadlineMs: Number.POSITIVE_INFINITY,
+    signal,
+    fallbacks: remembered.flatMap((address) => parseServerAddress(address) ?? []),
+    onFailure: (reason) => {
+      const seconds = Math.round((performance.now() - startedAt) / 1_000);
+      if (!signal.aborted) onWaiting(`no server has answered for ${seconds} s (${reason})`);
+    },
+  });
+  onWaiting(undefined);
+  return servers;
 }
 
 /** The addresses in the form in which the folder's state records them. */

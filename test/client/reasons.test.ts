@@ -30,7 +30,10 @@ describe('client: the reason for an operation without an answer', () => {
       'no leader was found within the deadline; 1 of 3 servers is up, and 2 are needed (down: server 1 at h:9001, ' +
         'crashed by its hook, server 2 at h:9002); the last answer was: ECONNREFUSED',
     );
-    expect(await reasonAfter(refused, refused, refused)).to.contain(
+    expect(await reasonAfter(refused, refused, refused)).to.equal(
+      'no leader was found within the deadline; nothing is listening at h:9000, h:9001, h:9002',
+    );
+    expect(await reasonAfter(refused, says('crashed'), refused)).to.contain(
       '; 0 of 3 servers are up, and 2 are needed',
     );
   });

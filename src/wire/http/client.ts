@@ -1,6 +1,6 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
-import { addressOf, connectionFailureText } from '../net/connections.js';
+import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import { SlotMap } from '../../util/slotMap.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
 import { lookupOptions } from '../net/lookup.js';
@@ -37,11 +37,9 @@ export interface HttpClientOptions {
 }
 
 /** A request, sent once. */
-export interface HttpRequest {
+export interface HttpRequest extends Endpoint {
   /** @default 'POST' */
   readonly method?: 'GET' | 'POST' | 'PUT';
-  readonly host: string;
-  readonly port: number;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   /** In pieces, which must not change until the request is done. */
@@ -109,11 +107,11 @@ export class HttpClient {
 
   request(request: HttpRequest, done: HttpDone): HttpExchange {
     const token = this.options.credentials?.token?.();
-    const address = addressOf(request);
-    let pool = this.pools.get(address);
+    const key = poolKeyOf(request);
+    let pool = this.pools.get(key);
     if (pool === undefined) {
-      pool = new Pool(request.host, request.port, this.options);
-      this.pools.set(address, pool);
+      pool = new Pool(request.host, request.port, request.isTls === true, this.options);
+      this.pools.set(key, pool);
     }
     const exchange = new Exchange(request, pool, this.options.keepAlive ?? true, (outcome) => {
       this.open.take(number);
@@ -131,8 +129,8 @@ export class HttpClient {
   }
 
   /** Closes the most recently used idle connection to this server, so that the next request uses another one. */
-  closeLastUsed(server: Pick<HttpRequest, 'host' | 'port'>): void {
-    this.pools.get(addressOf(server))?.takeIdle()?.release(false);
+  closeLastUsed(server: Endpoint): void {
+    this.pools.get(poolKeyOf(server))?.takeIdle()?.release(false);
   }
 
   /** Aborts all requests and closes the connections. Later requests fail with `EABORTED`. */
@@ -141,6 +139,10 @@ export class HttpClient {
     for (const [, exchange] of this.open.all()) exchange.abort('the client was closed');
     for (const pool of this.pools.values()) pool.close();
   }
+}
+
+function poolKeyOf(server: Endpoint): string {
+  return server.isTls === true ? `https://${addressOf(server)}` : addressOf(server);
 }
 
 /** One request and its response. */
@@ -274,6 +276,7 @@ class Pool {
   constructor(
     private readonly host: string,
     private readonly port: number,
+    private readonly isTls: boolean,
     private readonly options: HttpClientOptions,
   ) {
     // Headers are ASCII, so other characters are Punycode-encoded, as for the DNS lookup (RFC 5890).
@@ -318,7 +321,7 @@ class Pool {
    */
   fallsBack(exchange: Exchange): boolean {
     const onPlain = this.options.credentials?.onPlain;
-    if (onPlain === undefined) return false;
+    if (onPlain === undefined || this.isTls) return false;
     onPlain(this.hostHeader);
     this.size -= 1;
     this.open(exchange, true);
@@ -351,7 +354,7 @@ class Pool {
     };
     let socket: Socket;
     try {
-      socket = ca === undefined ? connect(target) : connectSecurely(target, ca());
+      socket = ca === undefined && !this.isTls ? connect(target) : connectSecurely(target, ca?.());
     } catch (error) {
       exchange.failedToStart(error);
       return;

@@ -1,4 +1,4 @@
-import { addressOf } from '../net/connections.js';
+import { addressOf, endpointOf, type Endpoint } from '../net/connections.js';
 import { SilenceWatch, type SilenceLimit } from '../net/silence.js';
 import { HttpError, type HttpClient, type HttpRequest } from './client.js';
 import type { HttpResponse } from './message.js';
@@ -43,16 +43,15 @@ export async function isAnswered(
   return !((await requestWithIdleTimeout(client, request, idleTimeout)) instanceof HttpError);
 }
 
+/** Statuses of temporary failure, from a server or its proxy: they say nothing about what the server supports. */
+export const TRANSIENT_STATUSES: ReadonlySet<number> = new Set([408, 429, 502, 503, 504]);
+
 /** The size limit of error pages and other short answers. */
 const SHORT_BYTES_MAX = 1024 * 1024;
 
 /** A request with a short answer: a GET, or a POST when there is a JSON body. */
-export function questionTo(
-  { host, port }: { readonly host: string; readonly port: number },
-  path: string,
-  json?: object,
-): HttpRequest {
-  const common = { host, port, path, bodyBytesMax: () => SHORT_BYTES_MAX };
+export function questionTo(server: Endpoint, path: string, json?: object): HttpRequest {
+  const common = { ...endpointOf(server), path, bodyBytesMax: () => SHORT_BYTES_MAX };
   if (json === undefined) return { ...common, method: 'GET', headers: {}, body: [] };
   const body = [Buffer.from(JSON.stringify(json))];
   return { ...common, method: 'POST', headers: { 'Content-Type': 'application/json' }, body };
@@ -71,7 +70,14 @@ export function membersOf({ body }: HttpResponse): Readonly<Record<string, unkno
 /** One line for the user. Our servers answer in plain text, proxies with whole pages. */
 export function reasonIn({ status, body }: HttpResponse): string {
   const text = body.toString('utf8', 0, 2_000).trim();
-  if (text !== '' && !text.startsWith('<')) return text.replaceAll(/\s+/g, ' ').slice(0, 400);
-  const [, title] = /<title>([^<]{1,100})/i.exec(text) ?? [];
-  return `status ${status}${title === undefined ? '' : ` with the web page "${title.trim()}"`}, as from a proxy`;
+  if (text !== '' && !text.startsWith('<')) return lineOf(text, 400);
+  const title = lineOf(text, 100);
+  return `status ${status}${title === '' ? '' : ` with the web page "${title}"`}, as from a proxy`;
+}
+
+/** The body of an error response as one line. Of an HTML page, that is its title or its first heading, if it has one. */
+export function lineOf(body: string, lengthMax: number): string {
+  const text = body.trim();
+  const shown = text.startsWith('<') ? (/<(?:title|h1)\b[^<>]*>([^<]+)/i.exec(text)?.[1] ?? '') : text;
+  return shown.replaceAll(/\s+/g, ' ').trim().slice(0, lengthMax);
 }

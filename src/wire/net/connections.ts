@@ -1,3 +1,16 @@
+/** Where a request goes. */
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+  /** Use TLS even if the credentials have no CA; the system's CAs are trusted then. */
+  readonly isTls?: boolean;
+}
+
+/** The endpoint of a server, without its other members. */
+export function endpointOf({ host, port, isTls }: Endpoint): Endpoint {
+  return isTls === true ? { host, port, isTls } : { host, port };
+}
+
 /** An address as in a URL: `host:port`, with an IPv6 address in brackets. */
 export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;

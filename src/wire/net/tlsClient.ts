@@ -4,19 +4,19 @@ import { Duplex, PassThrough } from 'node:stream';
 import { connect, createSecureContext, TLSSocket, type PeerCertificate, type SecureContext } from 'node:tls';
 
 /** Cached, because a context takes almost a millisecond to create and a process rarely trusts several sets of CAs. */
-let latest: { readonly ca: string; readonly context: SecureContext } | undefined;
+let latest: { readonly ca: string | undefined; readonly context: SecureContext } | undefined;
 
 /**
  * Connects with TLS. Writes are held back until the server's certificate has been verified. Session resumption is never
  * used: Node does not check the host name of a resumed session, and the session would outlive a CA rotation.
  *
- * @param ca the only trusted CA certificates, in PEM
+ * @param ca the only trusted CA certificates, in PEM; undefined for the CAs that Node trusts by default
  */
 export function connectSecurely(
   options: TcpNetConnectOpts & { host: string; socket?: Duplex },
-  ca: string,
+  ca: string | undefined,
 ): Socket {
-  if (latest?.ca !== ca) latest = { ca, context: createSecureContext({ ca }) };
+  if (latest === undefined || latest.ca !== ca) latest = { ca, context: createSecureContext({ ca }) };
   const socket = connect({
     ...options,
     // The SNI server name must not be an IP address (RFC 6066, section 3).

@@ -1,7 +1,8 @@
 import type { LookupFunction } from 'node:net';
 import { HttpClient, HttpError, type HttpExchange } from '../http/client.js';
+import { lineOf } from '../http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../http/message.js';
-import { addressOf, connectionFailureText } from '../net/connections.js';
+import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import { SlotMap } from '../../util/slotMap.js';
 import type { Credentials } from '../net/credentials.js';
 import { decodeBody, readStringResponse } from './encoding.js';
@@ -25,9 +26,7 @@ const RESPONSE_BYTES_MAX = 256 * 1024 * 1024;
 const ERROR_PAGE_BYTES_MAX = 4096;
 const ERROR_TEXT_LENGTH = 200;
 
-export interface XmlRpcClientOptions {
-  readonly host: string;
-  readonly port: number;
+export interface XmlRpcClientOptions extends Endpoint {
   /** @default '/RPC2' */
   readonly path?: string;
   /** Whether connections are kept for the next call. @default true */
@@ -143,6 +142,7 @@ export class XmlRpcClient {
     const {
       host,
       port,
+      isTls = false,
       path = '/RPC2',
       bodyBytesMax = RESPONSE_BYTES_MAX,
       limits,
@@ -152,6 +152,7 @@ export class XmlRpcClient {
       {
         host,
         port,
+        isTls,
         path,
         headers: { ...headers, 'Content-Type': 'text/xml', Accept: 'text/xml' },
         body: methodCallBody(methodName, params),
@@ -182,7 +183,7 @@ function read(
 ): Outcome {
   const { status, headers, body } = response;
   if (status !== 200) {
-    const text = reasonOfPage(body.toString('utf8').trim()).slice(0, ERROR_TEXT_LENGTH);
+    const text = lineOf(reasonOfPage(body.toString('utf8').trim()), ERROR_TEXT_LENGTH);
     return { error: errorPage(addressOf(server), text === '' ? '' : `: ${text}`, status) };
   }
   try {
