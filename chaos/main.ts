@@ -36,7 +36,7 @@ function createProgram(): Command {
       'Inject faults into a SurfStore cluster while clients use it, and check whether the cluster kept its guarantees. ' +
         'With --managed, flags after -- are passed to the servers.',
     )
-    .configureHelp({ commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
+    .configureHelp({ helpWidth: 80, commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
     .argument('[config]', 'cluster file of a running cluster; its existing files and keys are not touched')
     .configureOutput({
       outputError: (text, write) => write(`chaos: ${text.trim().replace(/^error: /, '')} (see --help)\n`),

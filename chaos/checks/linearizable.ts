@@ -1,4 +1,9 @@
-import { checkHistory, isFileOperation, type Operation } from '../../lab/linearizability/index.js';
+import {
+  checkHistory,
+  isFileOperation,
+  type Operation,
+  type SearchOptions,
+} from '../../lab/linearizability/index.js';
 import type { CheckResult } from '../../lab/runRecord.js';
 import { counted } from '../../src/util/format.js';
 import type { RunFacts } from './facts.js';
@@ -6,8 +11,17 @@ import { seconds, sentence } from '../format.js';
 
 /** Whether one server without faults, taking the calls one at a time, could have given the same answers. */
 export function linearizable({ operations }: RunFacts): CheckResult {
+  return checkLinearizability(operations, runTimeText);
+}
+
+/** The same check for any history. `timeText` formats a time on the history's clock. */
+export function checkLinearizability(
+  operations: readonly Operation[],
+  timeText: (time: number) => string,
+  options?: SearchOptions,
+): CheckResult {
   const name = 'linearizable';
-  const verdict = checkHistory(operations);
+  const verdict = checkHistory(operations, options);
   const answered = operations.filter(({ outcome }) => outcome.status === 'ok').length;
   const unknown = operations.filter(({ outcome }) => outcome.status === 'unknown').length;
   const onKeys = operations.filter((operation) => !isFileOperation(operation)).length;
@@ -17,7 +31,7 @@ export function linearizable({ operations }: RunFacts): CheckResult {
       name,
       verdict: 'fail',
       summary: sentence(verdict.reason),
-      details: [figures, ...verdict.operations.map(operationText)],
+      details: [figures, ...verdict.operations.map((operation) => describeOperation(operation, timeText))],
       operations: verdict.operations.map(({ id }) => id),
     };
   }
@@ -35,9 +49,17 @@ export function linearizable({ operations }: RunFacts): CheckResult {
 
 /** As in `#12 c3 update "file0" to version 4 ["c3-2"], 1.203 s to 1.210 s: applied`. */
 export function operationText(operation: Operation): string {
+  return describeOperation(operation, runTimeText);
+}
+
+function runTimeText(ms: number): string {
+  return seconds(ms, 3);
+}
+
+function describeOperation(operation: Operation, timeText: (time: number) => string): string {
   const { id, client, invokedAt, returnedAt } = operation;
-  const until = returnedAt === null ? 'never answered' : seconds(returnedAt, 3);
-  return `#${id} ${client} ${callText(operation)}, ${seconds(invokedAt, 3)} to ${until}: ${outcomeText(operation)}`;
+  const until = returnedAt === null ? 'never answered' : timeText(returnedAt);
+  return `#${id} ${client} ${callText(operation)}, ${timeText(invokedAt)} to ${until}: ${outcomeText(operation)}`;
 }
 
 function callText(operation: Operation): string {

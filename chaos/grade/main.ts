@@ -41,7 +41,7 @@ function createProgram(): Command {
       'Grade a server for the assignment, written in any language: start a cluster, crash its servers, ' +
         'call it from many clients at once, and report which assertions pass, which fail, and why.',
     )
-    .configureHelp({ commandUsage: () => `${calledAs} --start LINE [options]` })
+    .configureHelp({ helpWidth: 80, commandUsage: () => `${calledAs} --start LINE [options]` })
     .configureOutput({
       outputError: (text, write) => write(`grade: ${text.trim().replace(/^error: /, '')} (see --help)\n`),
     })

@@ -3,15 +3,24 @@ import type { FileState, RecordedValue, Operation } from './history.js';
 /** The format's name, on the first line. */
 const format = 'surfstore-history';
 const formatVersion = 1;
+const headerLine = JSON.stringify({ format, version: formatVersion });
+
+const ADD_HEADER = `make this the first line: ${headerLine}`;
+const ONE_PER_LINE =
+  "write one JSON object per line, without comments, trailing commas or NaN (jq -c . converts indented JSON, and jq -c '.[]' an array)";
 
 /** Thrown for a text that is not a valid history. The message names the line and the problem. */
 export class HistoryFormatError extends Error {
   override readonly name = 'HistoryFormatError';
 
-  /** @param line counted from 1 */
+  /**
+   * @param line counted from 1
+   * @param fix how to correct the line
+   */
   constructor(
     readonly line: number,
     readonly problem: string,
+    readonly fix = 'chaos/README.md lists the members of each kind of operation',
   ) {
     super(`line ${line}: ${problem}`);
   }
@@ -19,8 +28,7 @@ export class HistoryFormatError extends Error {
 
 /** The history as JSON Lines (`chaos/README.md`): a header, then one operation per line, each line ended. */
 export function encodeHistory(operations: readonly Operation[]): string {
-  const header = { format, version: formatVersion };
-  return [header, ...operations].map((line) => `${JSON.stringify(line)}\n`).join('');
+  return `${headerLine}\n${operations.map((operation) => `${JSON.stringify(operation)}\n`).join('')}`;
 }
 
 /**
@@ -32,34 +40,41 @@ export function decodeHistory(text: string): Operation[] {
   const operations: Operation[] = [];
   const ids = new Set<number>();
   let isHeaderRead = false;
-  for (const [index, line] of text.split('\n').entries()) {
+  for (const [index, line] of text.split(/\r*\n|\r/).entries()) {
     if (line.trim() === '') continue;
     try {
-      const value = parseLine(line);
+      const value = parseLine(line.trim());
       if (!isHeaderRead) {
         checkHeader(value);
         isHeaderRead = true;
         continue;
       }
       const operation = operationIn(value);
-      must(!ids.has(operation.id), `id ${operation.id} was used before`);
+      must(!ids.has(operation.id), `id ${operation.id} was used before`, 'give each operation its own id');
       ids.add(operation.id);
       operations.push(operation);
     } catch (error) {
-      if (error instanceof Wrong) throw new HistoryFormatError(index + 1, error.message);
+      if (error instanceof Wrong) throw new HistoryFormatError(index + 1, error.message, error.fix);
       throw error;
     }
   }
-  if (!isHeaderRead) throw new HistoryFormatError(1, `the header of a ${format} is missing`);
+  if (!isHeaderRead) throw new HistoryFormatError(1, `the header of a ${format} is missing`, ADD_HEADER);
   return operations;
 }
 
-class Wrong extends Error {}
+class Wrong extends Error {
+  constructor(
+    problem: string,
+    readonly fix?: string,
+  ) {
+    super(problem);
+  }
+}
 
 type Members = Readonly<Record<string, RecordedValue | undefined>>;
 
-function must(condition: boolean, problem: string): asserts condition {
-  if (!condition) throw new Wrong(problem);
+function must(condition: boolean, problem: string, fix?: string): asserts condition {
+  if (!condition) throw new Wrong(problem, fix);
 }
 
 function parseLine(line: string): Members {
@@ -67,26 +82,43 @@ function parseLine(line: string): Members {
   try {
     value = JSON.parse(line) as RecordedValue;
   } catch {
-    throw new Wrong('not JSON');
+    throw new Wrong('not JSON', ONE_PER_LINE);
   }
-  return members(value, 'the line');
+  return members(value, 'the line', ONE_PER_LINE);
 }
 
 function checkHeader(header: Members): void {
-  must(header['format'] === format, `the header of a ${format} is missing`);
-  must(header['version'] === formatVersion, `only version ${formatVersion} of the format is supported`);
+  must(header['format'] === format, `the header of a ${format} is missing`, ADD_HEADER);
+  must(
+    header['version'] === formatVersion,
+    `only version ${formatVersion} of the format is supported`,
+    ADD_HEADER,
+  );
 }
 
 function operationIn(line: Members): Operation {
+  must(line['format'] !== format, 'a second header', 'check each history separately');
   const id = integer(line, 'id');
   const client = text(line, 'client');
   const invokedAt = time(line, 'invokedAt');
   const returnedAt = line['returnedAt'] === null ? null : time(line, 'returnedAt');
-  must(returnedAt === null || returnedAt >= invokedAt, 'returnedAt is before invokedAt');
+  must(
+    returnedAt === null || returnedAt >= invokedAt,
+    'returnedAt is before invokedAt',
+    'take both times from one monotonic clock',
+  );
   const outcome = members(line['outcome'], 'outcome');
   const status = text(outcome, 'status');
-  must(status === 'ok' || status === 'failed' || status === 'unknown', `no such status: ${status}`);
-  must(status === 'unknown' || returnedAt !== null, 'only an unknown outcome may lack returnedAt');
+  must(
+    status === 'ok' || status === 'failed' || status === 'unknown',
+    `no such status: ${JSON.stringify(status)}`,
+    'use ok, failed or unknown',
+  );
+  must(
+    status === 'unknown' || returnedAt !== null,
+    'only an unknown outcome may lack returnedAt',
+    'give the time of the answer, or the status unknown',
+  );
   const timed = { id, client, invokedAt, returnedAt };
   return { ...timed, ...callIn(line), outcome: outcomeIn(text(line, 'kind'), status, outcome) } as Operation;
 }
@@ -114,7 +146,10 @@ function callIn(line: Members): object {
     case 'kvGet':
       return { kind, key: text(line, 'key') };
     default:
-      throw new Wrong(`no such kind: ${kind}`);
+      throw new Wrong(
+        `no such kind: ${JSON.stringify(kind)}`,
+        'use update, readFile, readVersion, readMap, kvPut, kvAppend, kvDelete or kvGet',
+      );
   }
 }
 
@@ -161,27 +196,47 @@ function filesIn(files: Members): Record<string, FileState> {
   );
 }
 
-function members(value: RecordedValue | undefined, what: string): Members {
-  must(typeof value === 'object' && value !== null && !Array.isArray(value), `${what} must be an object`);
+function members(value: RecordedValue | undefined, what: string, fix?: string): Members {
+  must(
+    typeof value === 'object' && value !== null && !Array.isArray(value),
+    `${what} must be an object`,
+    fix,
+  );
   return value as Members;
 }
 
 function text(from: Members, name: string): string {
   const value = from[name];
-  must(typeof value === 'string', `${name} must be a string`);
+  must(
+    typeof value === 'string',
+    `${name} must be a string`,
+    fixOf(name, value, 'put its value in double quotes'),
+  );
   return value;
 }
 
 function time(from: Members, name: string): number {
   const value = from[name];
-  must(typeof value === 'number' && Number.isFinite(value), `${name} must be a number`);
+  must(
+    typeof value === 'number' && Number.isFinite(value),
+    `${name} must be a number`,
+    fixOf(name, value, 'write the time without quotes, in one unit throughout'),
+  );
   return value;
 }
 
 function integer(from: Members, name: string): number {
   const value = from[name];
-  must(typeof value === 'number' && Number.isSafeInteger(value), `${name} must be a whole number`);
+  must(
+    typeof value === 'number' && Number.isSafeInteger(value),
+    `${name} must be a whole number`,
+    fixOf(name, value, 'write it without quotes or a fraction'),
+  );
   return value;
+}
+
+function fixOf(name: string, value: RecordedValue | undefined, ifPresent: string): string {
+  return value === undefined ? `add the member "${name}"` : ifPresent;
 }
 
 function versionIn(from: Members, least: number): number {

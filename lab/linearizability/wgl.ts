@@ -30,7 +30,7 @@ export interface SearchOptions {
   readonly budgetSteps?: number;
 }
 
-const defaultBudgetSteps = 1_000_000;
+export const DEFAULT_BUDGET_STEPS = 1_000_000;
 
 interface Frame<State> {
   readonly operation: number;
@@ -66,7 +66,7 @@ interface Frame<State> {
 export function searchLinearization<State, Op extends Interval>(
   model: Model<State, Op>,
   history: readonly Op[],
-  { budgetSteps = defaultBudgetSteps }: SearchOptions = {},
+  { budgetSteps = DEFAULT_BUDGET_STEPS }: SearchOptions = {},
 ): Verdict<Op> {
   const line = new TimeLine(history.filter(({ outcome }) => outcome.status !== 'failed'));
   const placed = new LinearizedSet(line.unplacedAnswered);

@@ -42,6 +42,7 @@ Error.stackTraceLimit = 1;
 
 const program = new Command('sim')
   .description('deterministic simulation: run the production code in simulated clusters under random faults')
+  .configureHelp({ helpWidth: 80 })
   .addHelpText('after', '\n`surfstore sim --open LINK` replays a link to raft.html.')
   .option('--seeds <n>', 'how many seeds to run', wholeNumber, 1000)
   .option('--seed <n>', 'the first seed', wholeNumber, 1)

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import {
   graderProgram,
+  historyCheckerProgram,
   linkPlayerProgram,
   monkeyProgram,
   raftPage,
@@ -18,6 +19,11 @@ export function chaosCommand(program: Command): void {
     program.command('chaos').description(what),
     'cluster file and flags of the chaos monkey',
     monkeyProgram,
+  );
+  delegate(
+    program.command('check-history').description('check whether a recorded history is linearizable'),
+    'the history, and flags of the checker',
+    historyCheckerProgram,
   );
 }
 

@@ -3,6 +3,7 @@
 import { fileURLToPath } from 'node:url';
 
 export const monkeyProgram = fileURLToPath(new URL('../../chaos/main.js', import.meta.url));
+export const historyCheckerProgram = fileURLToPath(new URL('../../chaos/history/main.js', import.meta.url));
 export const graderProgram = fileURLToPath(new URL('../../chaos/grade/main.js', import.meta.url));
 export const simulatorProgram = fileURLToPath(new URL('../../lab/sim/main.js', import.meta.url));
 export const linkPlayerProgram = fileURLToPath(new URL('../../lab/openLink.js', import.meta.url));

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 
 /** Flags and arguments that take a path are recognized by the name of their value. */
 const PATH_FLAG = /<(?:dir|file)>$/;
-const PATH_ARGUMENTS: readonly string[] = ['backup', 'config', 'folder', 'server'];
+const PATH_ARGUMENTS: readonly string[] = ['backup', 'config', 'folder', 'history', 'server'];
 /** A flag that accepts `-` says so in its help. */
 const READS_STDIN = '- is stdin';
 

@@ -90,9 +90,9 @@ describe('a history as JSON Lines', () => {
     expect(problem(line({ returnedAt: null }))).to.equal(
       'line 2: only an unknown outcome may lack returnedAt',
     );
-    expect(problem(line({ kind: 'delete' }))).to.equal('line 2: no such kind: delete');
+    expect(problem(line({ kind: 'delete' }))).to.equal('line 2: no such kind: "delete"');
     expect(problem(line({ kind: 'kvPut', key: 'k' }))).to.equal('line 2: value is missing');
-    expect(problem(line({ outcome: { status: 'maybe' } }))).to.equal('line 2: no such status: maybe');
+    expect(problem(line({ outcome: { status: 'maybe' } }))).to.equal('line 2: no such status: "maybe"');
     expect(problem(line({ outcome: 'ok' }))).to.equal('line 2: outcome must be an object');
     expect(problem(line({ outcome: { status: 'ok', version: -1 } }))).to.equal(
       'line 2: version must be at least 0',
