@@ -1,10 +1,13 @@
 #!/usr/bin/env node
 import { Command, CommanderError } from 'commander';
 import { randomInt } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { counted } from '../src/util/format.js';
 import { dateText } from './format.js';
+import { parseServerAddresses } from '../src/client/addresses.js';
+import { discoverServers } from '../src/client/discovery.js';
+import { ClientError } from '../src/client/errors.js';
 import { credentialsOf } from '../src/client/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
 import { expandHomePaths } from '../src/config/homePaths.js';
@@ -37,7 +40,10 @@ function createProgram(): Command {
         'With --managed, flags after -- are passed to the servers.',
     )
     .configureHelp({ helpWidth: 80, commandUsage: (command) => `${monkeyCommand()} ${command.usage()}` })
-    .argument('[config]', 'cluster file of a running cluster; its existing files and keys are not touched')
+    .argument(
+      '[config]',
+      'cluster file, HOST:PORT or URL of a running cluster; its existing files and keys are not touched',
+    )
     .configureOutput({
       outputError: (text, write) => write(`chaos: ${text.trim().replace(/^error: /, '')} (see --help)\n`),
     })
@@ -47,16 +53,26 @@ function createProgram(): Command {
   );
 }
 
-function serversIn(config: string): CalledServer[] {
+/** @throws UsageError, ConfigError, ClientError */
+async function serversIn(config: string): Promise<CalledServer[]> {
   const credentials = credentialsOf();
-  return readClusterFile(config).servers.map((server) => ({ ...server, credentials }));
+  const addresses = existsSync(config) ? undefined : parseServerAddresses(config);
+  if (addresses === undefined)
+    return readClusterFile(config).servers.map((server) => ({ ...server, credentials }));
+  // The monkey's clients use TLS only if they have a CA certificate.
+  if (addresses.some(({ isTls }) => isTls) && credentials.ca?.() === undefined)
+    throw new UsageError("an https address needs SURFSTORE_CA, set to the cluster's CA certificate");
+  const servers = await discoverServers(addresses);
+  if (servers.some(({ id }, place) => id !== place))
+    throw new UsageError(`not all servers can be found from ${config}: give a cluster file`);
+  return servers.map(({ id, host, port }) => ({ id, label: `metadata${id}`, host, port, credentials }));
 }
 
 async function perform(config: string | undefined, flags: Flags): Promise<void> {
   if (flags.list === true) return void process.stdout.write(`${scenarioList()}\n`);
   checkUsage(config, flags);
   const seed = flags.seed ?? randomInt(SEED_MAX);
-  const addresses = config === undefined ? undefined : serversIn(config);
+  const addresses = config === undefined ? undefined : await serversIn(config);
   const size = addresses?.length ?? flags.servers ?? SERVERS;
   const wanted = planFrom(flags, size, seed, 'own');
   const out = flags.out ?? join('chaos-results', `${dateText(new Date())}-${wanted.scenario}-${seed}`);
@@ -192,7 +208,11 @@ function report(error: unknown): number {
   // A cluster file that cannot be read is a usage error.
   if (error instanceof UsageError || (error instanceof Error && error.name === 'ConfigError'))
     return EXIT.usage;
-  if (!(error instanceof ClusterError) && error instanceof Error && error.stack !== undefined)
+  if (
+    !(error instanceof ClusterError || error instanceof ClientError) &&
+    error instanceof Error &&
+    error.stack !== undefined
+  )
     process.stderr.write(`${error.stack}\n`);
   return EXIT.noRun;
 }

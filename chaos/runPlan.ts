@@ -86,6 +86,7 @@ function randomPlan(flags: Flags, servers: number, seed: number, dialect: Dialec
     seconds: flags.duration,
     faults,
     atMostDown: flags.atMostDown,
+    crashesLeaderFirst: flags.faults === undefined,
   });
   return {
     scenario: RANDOM,

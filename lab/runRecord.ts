@@ -78,6 +78,8 @@ export type VerdictName =
 export interface CheckResult {
   readonly name: VerdictName;
   readonly verdict: 'pass' | 'fail' | 'unknown';
+  /** Present, with the verdict `unknown`, if the run had nothing for this check to examine, such as no crash. */
+  readonly exercised?: false;
   /** One sentence with the figures. */
   readonly summary: string;
   /** The details of a failure, or other useful facts, one line each. */
@@ -85,6 +87,20 @@ export interface CheckResult {
   /** For a failure of linearizability: the shortest bad history, ids of operations in `history`. */
   readonly operations?: readonly number[];
 }
+
+/** A check's result as people are shown it: a check that was not exercised is not undecided. */
+export type CheckStatus = CheckResult['verdict'] | 'skipped';
+
+export function statusOf({ verdict, exercised }: CheckResult): CheckStatus {
+  return exercised === false ? 'skipped' : verdict;
+}
+
+export const statusWords: Readonly<Record<CheckStatus, string>> = {
+  pass: 'PASS',
+  fail: 'FAIL',
+  unknown: 'UNKNOWN',
+  skipped: 'NOT EXERCISED',
+};
 
 /** An operation, with the details that only this run knows. */
 export type RunOperation = Operation & {

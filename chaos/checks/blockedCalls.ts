@@ -49,7 +49,13 @@ export function blockedCalls(facts: RunFacts): CheckResult {
     return { name, verdict: 'fail', summary, details };
   }
   if (blocked.length === 0)
-    return { name, verdict: 'unknown', summary: 'No call had to wait for a majority.', details: [] };
+    return {
+      name,
+      verdict: 'unknown',
+      exercised: false,
+      summary: 'No call had to wait for a majority.',
+      details: [],
+    };
   const answered = blocked.filter(({ attempt }) => attempt.answered);
   const longestMs = Math.max(0, ...answered.map(({ afterMs }) => afterMs));
   const longestWaitMs = Math.max(...blocked.map(({ blockedMs }) => blockedMs));

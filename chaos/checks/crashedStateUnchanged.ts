@@ -11,6 +11,7 @@ export function crashedStateUnchanged({ crashObservations }: RunFacts): CheckRes
     return {
       name,
       verdict: 'unknown',
+      exercised: false,
       summary: 'No server was crashed and restored through its hooks.',
       details: [],
     };

@@ -51,6 +51,7 @@ export function elementsOnce({ operations, replicas }: RunFacts): CheckResult {
     return {
       name,
       verdict: 'unknown',
+      ...(writes.length === 0 && { exercised: false }),
       summary: 'No write to a key was acknowledged.',
       details: [],
     };

@@ -11,7 +11,7 @@ export function idleTraffic({ idle }: RunFacts): CheckResult {
   if (idle === undefined) {
     const summary =
       'Not measured: messages are counted only with --managed, by a proxy in front of each server.';
-    return { name, verdict: 'unknown', summary, details: [] };
+    return { name, verdict: 'unknown', exercised: false, summary, details: [] };
   }
   const rates = idle.received.map((count) => (1_000 * count) / idle.durationMs);
   const most = Math.max(...rates);

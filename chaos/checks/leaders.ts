@@ -114,7 +114,8 @@ export function leaderInTime({ gaps, pollGapMs, allowance }: RunFacts): CheckRes
   }
   const elections = gaps.filter(({ elected }) => elected !== null);
   const lengths = quantiles(elections.map(lengthOf));
-  if (lengths === undefined) return { name, verdict: 'unknown', summary: 'No election was needed.', details };
+  if (lengths === undefined)
+    return { name, verdict: 'unknown', exercised: false, summary: 'No election was needed.', details };
   const { p50, p95, max } = lengths;
   const summary =
     `${counted(elections.length, 'election')}: p50 ${duration(p50)}, p95 ${duration(p95)}, longest ${duration(max)}` +

@@ -37,6 +37,7 @@ export function noMajorityNoAnswer(facts: RunFacts): CheckResult {
     return {
       name,
       verdict: 'unknown',
+      exercised: false,
       summary: 'No call was sent to a server without a majority.',
       details: [],
     };

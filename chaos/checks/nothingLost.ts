@@ -21,7 +21,13 @@ export function nothingLost({ operations, finalMap, replicas }: RunFacts): Check
       details: [],
     };
   if (acknowledged.length === 0)
-    return { name, verdict: 'unknown', summary: 'No update was acknowledged.', details: [] };
+    return {
+      name,
+      verdict: 'unknown',
+      ...(!operations.some(({ kind }) => kind === 'update') && { exercised: false }),
+      summary: 'No update was acknowledged.',
+      details: [],
+    };
 
   const seen = contentsSeen(operations);
   for (const [file, { version, content }] of Object.entries(finalMap ?? {}))

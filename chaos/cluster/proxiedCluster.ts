@@ -76,6 +76,10 @@ export abstract class ProxiedCluster<Server extends ProcessGroup> extends LocalC
   }
 
   protected logFile(server: ServerId): string {
-    return join(this.logDir, `server${server}.log`);
+    return join(this.logDir, logNameOf(server));
   }
+}
+
+export function logNameOf(server: ServerId): string {
+  return `server${server}.log`;
 }

@@ -1,9 +1,10 @@
-import { accessSync, constants, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeHistory } from '../../lab/linearizability/index.js';
 import { renderReport } from '../report/index.js';
 import { REPLAY_FILE, replayPage } from '../report/replay.js';
 import type { RunRecord } from '../../lab/runRecord.js';
+import { logNameOf } from '../cluster/proxiedCluster.js';
 import { UsageError } from '../flags.js';
 import { junitXml } from './junit.js';
 
@@ -22,6 +23,13 @@ export function createFolder(folder: string): void {
   }
 }
 
+/** The logs of the servers that the run started. An empty log is removed when the cluster stops. */
+function logsIn(folder: string, { managed, servers }: RunRecord): string[] {
+  const isKept = (name: string): boolean =>
+    (statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0) > 0;
+  return managed ? servers.map(({ id }) => logNameOf(id)).filter(isKept) : [];
+}
+
 /** The built Raft page, which can replay a run. */
 const page = new URL('../../web/raft.html', import.meta.url);
 
@@ -34,7 +42,7 @@ export function writeRun(folder: string, record: RunRecord): string[] {
     ['result.json', `${JSON.stringify(rest, null, 2)}\n`],
     ['history.jsonl', encodeHistory(operations)],
     ['junit.xml', junitXml(record)],
-    ['report.html', renderReport(record, hasPage ? REPLAY_FILE : undefined)],
+    ['report.html', renderReport(record, hasPage ? REPLAY_FILE : undefined, logsIn(folder, record))],
     ...(hasPage ? [[REPLAY_FILE, replayPage(readFileSync(page, 'utf8'), record)] as const] : []),
   ];
   return contents.map(([name, text]) => {

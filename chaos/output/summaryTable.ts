@@ -1,16 +1,16 @@
 import { coloured, table, wrapped } from '../../src/cli/table.js';
-import type { CheckResult, RunRecord } from '../../lab/runRecord.js';
+import { statusOf, statusWords, type CheckResult, type RunRecord } from '../../lab/runRecord.js';
 
 const DETAILS_MAX = 12;
-const STYLES = { pass: 'green', fail: 'red', unknown: 'yellow' } as const;
+const STYLES = { pass: 'green', fail: 'red', unknown: 'yellow', skipped: 'dim' } as const;
 const FIGURES_WIDTH = 76;
 
 /** The check results in a table, and the evidence for each failure. */
 export function summaryTable({ checks }: RunRecord): string {
-  const rows = checks.map(({ name, verdict, summary }) => [
-    coloured(STYLES[verdict], verdict.toUpperCase()),
-    name,
-    wrapped(summary, FIGURES_WIDTH).join('\n'),
+  const rows = checks.map((check) => [
+    coloured(STYLES[statusOf(check)], statusWords[statusOf(check)]),
+    check.name,
+    wrapped(check.summary, FIGURES_WIDTH).join('\n'),
   ]);
   const failures = checks.filter(({ verdict }) => verdict === 'fail').map(failureText);
   return [table(['RESULT', 'CHECK', 'SUMMARY'], rows), ...failures].join('\n');

@@ -13,6 +13,8 @@ interface PlanOptions {
    * then a majority on purpose.
    */
   readonly atMostDown: number | undefined;
+  /** Whether the run begins with a crash of the leader, so that even a short run has a failover. */
+  readonly crashesLeaderFirst?: boolean;
 }
 
 /**
@@ -24,6 +26,7 @@ export function generateSteps(prng: Prng, options: PlanOptions): Step[] {
   const faults = options.faults.filter((fault) => generator.isAllowed(fault));
   const steps: Step[] = [];
   if (faults.length === 0) return steps;
+  if (options.crashesLeaderFirst === true && faults.includes('leader')) steps.push(...LEADER_CRASH);
   for (let seconds = 0; seconds < options.seconds;) {
     const faultSteps = [...generator.stepsFor(prng.pick(faults)), generator.pause(1, 2.5)];
     steps.push(...faultSteps);
@@ -173,6 +176,15 @@ class StepGenerator {
 }
 
 const heal: Step = { heal: 'links' };
+
+/** The first wait lets the clients write something that the crash could lose. */
+const LEADER_CRASH: readonly Step[] = [
+  { wait: 0.5 },
+  { crash: 'leader' },
+  { wait: 1.5 },
+  { restore: 'all' },
+  { wait: 1 },
+];
 
 /** The faults of random mode, as typed after `--faults`. */
 export const randomFaults = [

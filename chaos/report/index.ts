@@ -18,8 +18,9 @@ import { wholeRun, type TimeAxis } from './chart.js';
  * Equal records make equal pages.
  *
  * @param replay the file beside it in which the run can be watched, if there is one
+ * @param logs the servers' log files beside it
  */
-export function renderReport(record: RunRecord, replay?: string): string {
+export function renderReport(record: RunRecord, replay?: string, logs: readonly string[] = []): string {
   const axis = wholeRun(record);
   const noMajority = withoutMajority(record, axis.endMs);
   const summary = summarize(record, axis.endMs);
@@ -38,7 +39,7 @@ ${titled('Throughput', throughput(record, axis, noMajority))}
 <body>${patterns}<main>
 ${resultHeader(record)}
 ${badHistories(record, axis)}
-${runDetails(record)}
+${runDetails(record, logs)}
 ${figures(record, axis, summary, noMajority)}
 ${section('checks', 'Checks', checkList(record))}
 ${timeline}

@@ -1,5 +1,6 @@
 import { deflateRawSync } from 'node:zlib';
 import type { RunOperation, RunRecord, ReplayedCall, Replay } from '../../lab/runRecord.js';
+import { injectedFaults, purposeOf } from './injected.js';
 import { isWrite, outcomeClass } from './summary.js';
 import { replyInWords, shortened } from './words.js';
 
@@ -20,7 +21,8 @@ export function replayPage(page: string, record: RunRecord): string {
 }
 
 export function replayOf(record: RunRecord): Replay {
-  const { scenario, shows, seed, startedAt, durationMs, servers } = record;
+  const { scenario, seed, startedAt, durationMs, servers } = record;
+  const shows = `${purposeOf(record)} ${injectedFaults(record)}`;
   const { steps, faults, samples, elections, checks } = record;
   const operations = [...record.operations].sort((one, other) => one.invokedAt - other.invokedAt);
   const clients = [...new Set(operations.map(({ client }) => client))].sort((one, other) =>

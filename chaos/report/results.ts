@@ -1,13 +1,25 @@
 import { counted } from '../../src/util/format.js';
 import { count, type Quantiles, rounded, scaledDuration, utcText } from '../format.js';
-import type { RunRecord, CheckResult } from '../../lab/runRecord.js';
+import {
+  statusOf,
+  statusWords,
+  type CheckResult,
+  type CheckStatus,
+  type RunRecord,
+} from '../../lab/runRecord.js';
 import { electionLimitMs } from './tables.js';
-import { type Period, overallResult, type OverallResult, type Summary } from './summary.js';
+import { type Period, overallResult, type Summary } from './summary.js';
+import { injectedFaults, purposeOf } from './injected.js';
 import { markup, type Markup } from './markup.js';
 import { clock } from './words.js';
 import type { TimeAxis } from './chart.js';
 
-const resultSigns: Readonly<Record<OverallResult, string>> = { pass: '✓', fail: '✗', unknown: '?' };
+const resultSigns: Readonly<Record<CheckStatus, string>> = {
+  pass: '✓',
+  fail: '✗',
+  unknown: '?',
+  skipped: '–',
+};
 
 /** The head of the page: the result of the run. */
 export function resultHeader(record: RunRecord): Markup {
@@ -17,16 +29,23 @@ export function resultHeader(record: RunRecord): Markup {
   return markup`<header class="verdict ${verdict}">
 <p class="word"><span class="sign" aria-hidden="true">${resultSigns[verdict]}</span> <strong>${word}</strong>${rest === '' ? undefined : markup` <small>${rest}</small>`}</p>
 <div class="what"><h1>${record.scenario}</h1>
-<p class="shows">${record.shows}</p>
+<p class="shows">${purposeOf(record)} ${injectedFaults(record)}</p>
 <p class="tally">${tally(record)}</p></div>
 </header>`;
 }
 
-/** Which run it was, and how to run it again. */
-export function runDetails(record: RunRecord): Markup {
+/**
+ * Which run it was, and how to run it again.
+ *
+ * @param logs the names of the servers' log files beside the report
+ */
+export function runDetails(record: RunRecord, logs: readonly string[]): Markup {
   const { servers, clients, kvClients, managed, durable } = record;
   const cluster = `${counted(servers.length, 'server')}${managed ? ' started by the run' : ''}, ${durable ? 'state on disk' : 'state in memory'}, ${clientsText(clients, kvClients)}`;
-  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Started</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Duration</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div><div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
+  const links = logs.map((log) => markup`<a href="${log}">${log}</a> `);
+  const logList =
+    logs.length === 0 ? undefined : markup`<div><dt>Server logs</dt><dd class="logs">${links}</dd></div>`;
+  return markup`<dl class="run"><div><dt>Seed</dt><dd><code>${record.seed}</code></dd></div><div><dt>Started</dt><dd>${utcText(record.startedAt)}</dd></div><div><dt>Duration</dt><dd>${scaledDuration(record.durationMs)}</dd></div><div><dt>Cluster</dt><dd>${cluster}</dd></div>${logList}<div class="command"><dt>Run it again</dt><dd><code id="command" tabindex="0">${commandWords(record.command)}</code><button type="button" class="scripted" id="copy">Copy</button></dd></div></dl>`;
 }
 
 function clientsText(clients: number, kvClients: number): string {
@@ -50,17 +69,23 @@ function commandWords(command: string): Markup {
 export function resultWord({ checks }: RunRecord): string {
   const verdict = overallResult(checks);
   if (verdict !== 'unknown') return verdict.toUpperCase();
-  const unknown = checks.filter((check) => check.verdict === 'unknown').length;
-  return checks.length > unknown ? `PASS with ${counted(unknown, 'unknown')}` : 'UNKNOWN';
+  return countOf(checks, 'pass') > 0
+    ? `PASS with ${counted(countOf(checks, 'unknown'), 'unknown')}`
+    : 'UNKNOWN';
+}
+
+function countOf(checks: readonly CheckResult[], status: CheckStatus): number {
+  return checks.filter((check) => statusOf(check) === status).length;
 }
 
 function tally({ checks }: RunRecord): string {
   if (checks.length === 0) return 'Nothing was checked.';
-  const of = (verdict: OverallResult): number => checks.filter((check) => check.verdict === verdict).length;
+  const of = (status: CheckStatus): number => countOf(checks, status);
   const parts = [
     `${of('pass')} of ${counted(checks.length, 'check')} passed`,
     of('fail') > 0 ? `${of('fail')} failed` : '',
     of('unknown') > 0 ? `${of('unknown')} could not be decided` : '',
+    of('skipped') > 0 ? `${of('skipped')} not exercised by this run` : '',
   ];
   return `${parts.filter((part) => part !== '').join(', ')}.`;
 }
@@ -103,7 +128,7 @@ function outageNote(outage: Period | undefined, axis: TimeAxis, noMajority: read
   return markup`${when}${excused > 0 ? `; no majority for ${scaledDuration(excused)} of it` : ''}`;
 }
 
-const resultOrder: Readonly<Record<CheckResult['verdict'], number>> = { fail: 0, unknown: 1, pass: 2 };
+const resultOrder: Readonly<Record<CheckStatus, number>> = { fail: 0, unknown: 1, pass: 2, skipped: 3 };
 
 /** A failure with more details than this has them folded, or it would push all else out of sight. */
 const openDetailsMax = 5;
@@ -111,7 +136,7 @@ const openDetailsMax = 5;
 /** A row for each check, what went wrong first. */
 export function checkList({ checks }: RunRecord): Markup {
   if (checks.length === 0) return markup`<p class="empty">Nothing was checked.</p>`;
-  const rows = [...checks].sort((one, other) => resultOrder[one.verdict] - resultOrder[other.verdict]);
+  const rows = [...checks].sort((one, other) => resultOrder[statusOf(one)] - resultOrder[statusOf(other)]);
   return markup`<ul class="checks">${rows.map(checkRow)}</ul>`;
 }
 
@@ -127,6 +152,7 @@ function checkRow(check: CheckResult): Markup {
     details.length === 0
       ? undefined
       : markup`<details${isOpen ? markup` open` : undefined}><summary>${counted(details.length, 'detail')}</summary><ul>${details.map((line) => markup`<li>${line}</li>`)}</ul></details>`;
-  return markup`<li class="${verdict}"><span class="badge ${verdict}"><span aria-hidden="true">${resultSigns[verdict]}</span> ${verdict.toUpperCase()}</span><div><h3>${name}</h3><p>${summary}${history}</p>${list}</div></li>
+  const status = statusOf(check);
+  return markup`<li class="${status}"><span class="badge ${status}"><span aria-hidden="true">${resultSigns[status]}</span> ${statusWords[status]}</span><div><h3>${name}</h3><p>${summary}${history}</p>${list}</div></li>
 `;
 }

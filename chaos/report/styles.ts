@@ -34,6 +34,7 @@ code { font: 13px/1.5 ui-monospace, 'SF Mono', Menlo, Consolas, 'DejaVu Sans Mon
 .verdict.pass, .badge.pass { --tone: var(--pass); --tone-soft: var(--pass-soft); }
 .verdict.fail, .badge.fail { --tone: var(--fail); --tone-soft: var(--fail-soft); }
 .verdict.unknown, .badge.unknown { --tone: var(--doubt); --tone-soft: var(--doubt-soft); }
+.badge.skipped { --tone: var(--muted); --tone-soft: transparent; }
 .verdict .word { color: var(--tone); font-size: clamp(34px, 5vw, 56px); line-height: 1.05; letter-spacing: -0.01em;
 }
 .verdict small { display: block; font-size: 0.4em; line-height: 1.5; font-weight: 600; text-align: right; letter-spacing: 0; }
@@ -45,6 +46,7 @@ code { font: 13px/1.5 ui-monospace, 'SF Mono', Menlo, Consolas, 'DejaVu Sans Mon
 .tally { font-weight: 600; margin-top: 4px; }
 .run { display: flex; flex-wrap: wrap; gap: 10px 32px; padding: 14px 4px 0; }
 .run dt { color: var(--muted); font-size: 12px; }
+.run .logs { display: flex; flex-wrap: wrap; gap: 2px 12px; }
 .run .command { flex: 1 1 100%; min-width: 0; }
 .run .command dd { display: flex; gap: 10px; align-items: start; }
 #command { flex: 0 1 auto; background: var(--sunken); border: 1px solid var(--line); border-radius: 6px; padding: 5px 10px;
@@ -73,7 +75,7 @@ section:has(> .tiles) { margin-top: 18px; }
 .key.unknown { --tone: var(--unknown); background: none; border-radius: 50%; }
 
 .checks { border: 1px solid var(--line); border-radius: 10px; background: var(--surface); overflow: hidden; }
-.checks > li { display: grid; grid-template-columns: 108px 1fr; gap: 16px; padding: 11px 16px; }
+.checks > li { display: grid; grid-template-columns: 150px 1fr; gap: 16px; padding: 11px 16px; }
 .checks > li + li { border-top: 1px solid var(--line); }
 .checks > li.fail { background: var(--fail-soft); }
 @media (width >= 1000px) { .checks > li > div { display: grid; grid-template-columns: 250px 1fr; column-gap: 16px; }

@@ -1,4 +1,5 @@
 import { majorityOf } from '../../src/raft/config.js';
+import { statusOf } from '../../lab/runRecord.js';
 import type {
   CheckResult,
   Election,
@@ -12,10 +13,11 @@ import { quantiles, type Quantiles } from '../format.js';
 
 export type OverallResult = 'pass' | 'fail' | 'unknown';
 
-/** One failure fails the run; without one, anything undecided leaves it undecided. */
+/** One failed check fails the run; otherwise one undecided check leaves it undecided. */
 export function overallResult(checks: readonly CheckResult[]): OverallResult {
-  if (checks.some(({ verdict }) => verdict === 'fail')) return 'fail';
-  return checks.length > 0 && checks.every(({ verdict }) => verdict === 'pass') ? 'pass' : 'unknown';
+  const statuses = checks.map(statusOf);
+  if (statuses.includes('fail')) return 'fail';
+  return statuses.includes('pass') && !statuses.includes('unknown') ? 'pass' : 'unknown';
 }
 
 /** The figures at the top of the report. */

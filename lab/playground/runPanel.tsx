@@ -1,5 +1,5 @@
 import type { JSX } from 'preact';
-import type { Replay } from '../runRecord.js';
+import { statusOf, statusWords, type Replay } from '../runRecord.js';
 import { bugOf } from '../sim/bugs.js';
 import type { Plan } from '../sim/plan.js';
 import { seconds } from '../../src/dashboard/format.js';
@@ -68,16 +68,18 @@ function countedOrNo(count: number, noun: string): string {
   return count === 0 ? `no ${noun}s` : counted(count, noun);
 }
 
-const signs = { pass: '✓', fail: '✗', unknown: '?' } as const;
-const looks = { pass: 'holds', fail: 'broken', unknown: 'open' } as const;
-const order = ['fail', 'unknown', 'pass'] as const;
+const signs = { pass: '✓', fail: '✗', unknown: '?', skipped: '–' } as const;
+const looks = { pass: 'holds', fail: 'broken', unknown: 'open', skipped: 'quiet' } as const;
+const order = ['fail', 'unknown', 'pass', 'skipped'] as const;
 
 /** The scenario that the chaos monkey ran on real servers, and its check results, which apply to the whole run. */
 export function ReplayPanel({ model }: { model: PageModel }): JSX.Element | null {
   const { replay, world, end } = model;
   if (replay === undefined) return null;
   const { scenario, shows, servers, startedAt } = replay;
-  const checks = replay.checks.toSorted((a, b) => order.indexOf(a.verdict) - order.indexOf(b.verdict));
+  const checks = replay.checks
+    .map((check) => ({ ...check, status: statusOf(check) }))
+    .sort((a, b) => order.indexOf(a.status) - order.indexOf(b.status));
   return (
     <section class="card replay" aria-label="A run of real servers">
       <h2>The chaos monkey: {scenario}</h2>
@@ -92,11 +94,11 @@ export function ReplayPanel({ model }: { model: PageModel }): JSX.Element | null
         <Button label="New servers" press={() => model.open({ ...FREE_PLAY, servers: servers.length })} />
       </div>
       <ul class="lights" aria-label="Check results for the whole run">
-        {checks.map(({ name, verdict, summary, operations = [] }) => (
-          <li key={name} class={`light ${looks[verdict]}`} title={summary}>
-            <span aria-hidden="true">{signs[verdict]}</span> {name}
+        {checks.map(({ name, verdict, status, summary, operations = [] }) => (
+          <li key={name} class={`light ${looks[status]}`} title={summary}>
+            <span aria-hidden="true">{signs[status]}</span> {name}
             <span class="hidden">
-              : {verdict}, {summary}
+              : {statusWords[status].toLowerCase()}, {summary}
             </span>
             {verdict === 'fail' && <p>{summary}</p>}
             {verdict === 'fail' && operations.length > 0 && (

@@ -121,9 +121,9 @@ function Checks({ checks }: { readonly checks: readonly ChaosCheck[] }): JSX.Ele
     checks.filter(({ verdict }) => verdict === wanted);
   return (
     <ul class="checks">
-      {[...of('fail'), ...of('unknown'), ...of('pass')].map(({ name, verdict, summary }) => (
-        <li key={name} class={verdict} title={summary}>
-          <strong>{signs[verdict]}</strong> {name}
+      {[...of('fail'), ...of('unknown'), ...of('pass')].map(({ name, verdict, exercised, summary }) => (
+        <li key={name} class={exercised === false ? 'muted' : verdict} title={summary}>
+          <strong>{exercised === false ? '– NOT EXERCISED' : signs[verdict]}</strong> {name}
           {verdict !== 'pass' && <p class="muted">{summary}</p>}
         </li>
       ))}

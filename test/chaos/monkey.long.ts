@@ -74,6 +74,7 @@ describe('chaos: the monkey', function () {
       ).to.include(kind);
     for (const file of ['junit.xml', 'report.html'])
       expect(existsSync(join(outcome.out, file)), file).to.equal(true);
+    expect(readFileSync(join(outcome.out, 'report.html'), 'utf8')).to.contain('href="server2.log"');
     expect(outcome.stdout).to.contain('again: npm run chaos');
     await Promise.all(
       servers.map(async ({ address }) => {
@@ -81,6 +82,12 @@ describe('chaos: the monkey', function () {
         expect(answer, 'no server is left').to.equal('gone');
       }),
     );
+  });
+
+  it('refuses an https address without a CA certificate, before it sends a token', async () => {
+    const outcome = await monkey(`https://127.0.0.1:${(await freePorts(1)).join()}`);
+    expect(outcome.stderr).to.contain('needs SURFSTORE_CA');
+    expect(outcome.status).to.equal(2);
   });
 
   it('keeps running when its output pipe is closed', async () => {

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { randomFaults, type RandomFault, generateSteps } from '../../chaos/random/plan.js';
 import { resolveTarget } from '../../chaos/faults/targets.js';
 import { bridgeGroups, partitionCuts } from '../../chaos/faults/links.js';
+import { planFrom } from '../../chaos/runPlan.js';
 import { scenarios } from '../../chaos/scenarios/index.js';
 import type { Step } from '../../chaos/scenarios/scenario.js';
 import { Prng } from '../../lab/sim/prng.js';
@@ -43,6 +44,15 @@ describe('chaos: random plans', () => {
   it('are the same for the same seed, and differ for another', () => {
     expect(plan(7)).to.deep.equal(plan(7));
     expect(plan(7)).not.to.deep.equal(plan(8));
+  });
+
+  it('begin with a crash of the leader by default, unless no server may be down', () => {
+    const flags = { duration: 2, clients: 1, files: 1 };
+    const firstFault = (more: object, seed: number): Step | undefined =>
+      planFrom({ ...flags, ...more }, 5, seed, 'own').steps.find((step) => !('wait' in step));
+    for (let seed = 0; seed < 20; seed += 1) expect(firstFault({}, seed)).to.deep.equal({ crash: 'leader' });
+    expect(firstFault({ atMostDown: 0 }, 1)).to.equal(undefined);
+    expect(firstFault({ faults: 'partition' }, 1)).to.have.property('partition');
   });
 
   it('last about as long as requested', () => {

@@ -134,9 +134,10 @@ async function checksIn(folder: string): Promise<ChaosCheck[]> {
     const { checks } = JSON.parse(await readFile(join(folder, 'result.json'), 'utf8')) as {
       checks: ChaosCheck[];
     };
-    return checks.map(({ name, verdict, summary }) => ({
+    return checks.map(({ name, verdict, exercised, summary }) => ({
       name,
       verdict,
+      ...(exercised === false && { exercised }),
       summary: summary.slice(0, LINE_CHARS_MAX),
     }));
   } catch {

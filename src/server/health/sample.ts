@@ -262,6 +262,8 @@ export interface ChaosSample {
 export interface ChaosCheck {
   readonly name: string;
   readonly verdict: 'pass' | 'fail' | 'unknown';
+  /** Present if the run had nothing for this check to examine. */
+  readonly exercised?: false;
   readonly summary: string;
 }
 
