@@ -2,6 +2,7 @@ import { partition } from './actions.js';
 import type { Script } from './script.js';
 import type { WorldSetup } from './setup.js';
 import type { Flight } from './view.js';
+import type { World } from './world.js';
 
 /** A run that exposes a bug. A cluster without the bug survives it. */
 interface BugDemo {
@@ -11,6 +12,8 @@ interface BugDemo {
   readonly harm: string;
   readonly instead: string;
   readonly setup: Omit<WorldSetup, 'bug'>;
+  /** Its actions wait for something that correct servers do later, so they run the script rather than its timing. */
+  readonly isTimedByServers?: boolean;
   play(script: Script): void;
 }
 
@@ -23,7 +26,7 @@ const isFrom =
 
 /** Server 0 leads and gets requests that reach no follower; then server 1 is elected by the others. */
 function isolatedLeader(script: Script, requests: number): Script {
-  script.elect(0).settled().cutOff(0);
+  script.elect(0).settled().beginFilm().cutOff(0);
   for (let count = 0; count < requests; count += 1) script.request(0);
   script.elect(1).leader();
   return script;
@@ -34,6 +37,7 @@ function laggard(script: Script): Script {
   return script
     .elect(0)
     .settled()
+    .beginFilm()
     .cutOff(4)
     .request(0)
     .answered()
@@ -106,7 +110,8 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
   'longer-log-wins': {
     text: 'A leader that is cut off collects requests that nobody else gets, comes back, and times out.',
     harm: 'Server 0 wins with a long but outdated log. It lacks committed entry 2.',
-    instead: 'The newer last term counts first, so server 0 gets no votes.',
+    instead:
+      'The newer last term counts first, so server 0 gets no votes, and the next leader replaces its entries.',
     setup: five,
     play: (script) => {
       isolatedLeader(script, 3)
@@ -132,7 +137,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'Server 0 rejects the entry, and the leader repairs its log.',
     setup: five,
     play: (script) => {
-      isolatedLeader(script, 3).request(1).answered().settledBut(0).stop(1).elect(2).leader();
+      isolatedLeader(script, 3).request(1).answered().settledBut(0).beginFilm().stop(1).elect(2).leader();
       script
         .heal(0)
         .say('Server 0 is back with three stale entries. The leader will send it only entry 4.')
@@ -145,7 +150,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'An entry keeps its term for ever, and the logs are alike.',
     setup: five,
     play: (script) => {
-      script.elect(0).settled().divide(0, 1).request(0);
+      script.elect(0).settled().beginFilm().divide(0, 1).request(0);
       script.until((world) => world.views()[1]?.lastIndex === 2).stop(0);
       script
         .act(...partition('heal', [0, 1], 5))
@@ -162,7 +167,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     play: (script) => {
       isolatedLeader(script, 1)
         .heal(0)
-        .say('Server 0 is back. Its entry 2 is x=1; the others have committed another entry 2.')
+        .say('Server 0 is back. Its entry 2 is x=1; the new leader has committed another entry 2.')
         .wait(1500);
     },
   },
@@ -174,7 +179,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     play: (script) => {
       const isAppend = ({ message }: Flight): boolean =>
         message.type === 'appendEntries' && message.to === 4 && message.entries.length > 0;
-      script.elect(0).settled().request(0);
+      script.elect(0).settled().beginFilm().request(0);
       script.until(({ flights }) => flights.some(isAppend)).each('hold', isAppend);
       script
         .answered()
@@ -208,15 +213,17 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'The leader keeps its log, and sends server 4 what it lacks.',
     setup: five,
     play: (script) => {
-      script.elect(0).settled().stop(4).request(0).answered().stop(0).elect(1).leader();
+      script.elect(0).settled().beginFilm().stop(4).request(0).answered().stop(0).elect(1).leader();
       script.start(4).say('Server 4 is back without x=1. It will reject the leader’s next entry.').wait(1500);
     },
   },
   'commits-old-terms': {
-    text: 'Figure 8: an entry of the first leader gets to a majority under its second term; then server 4, which has never seen it, is elected.',
-    harm: 'Server 4 wins without x=1, which server 0 has called committed. It would erase it.',
-    instead: 'Server 0 never called x=1 committed, so it may be replaced.',
-    setup: five,
+    text: 'Figure 8: an entry of the first leader gets to a majority under its second term, and the leader stops as soon as it has committed it; then server 4, which has never seen the entry, times out.',
+    harm: 'Server 4 has erased x=1 on all running servers, although server 0 had committed it.',
+    instead:
+      'Server 0 commits x=1 only once entry 3, of its own term, is on a majority. Server 4 then cannot win, and x=1 stays.',
+    setup: { ...five, sparesLeader: true },
+    isTimedByServers: true,
     play: (script) => {
       script.elect(0).settled().divide(0, 1).request(0);
       script.until((world) => world.views()[1]?.lastIndex === 2).stop(0);
@@ -225,15 +232,27 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
         .until((world) => world.views()[4]?.durable === 2)
         .each('drop', isFrom(4))
         .stop(4);
-      script.start(0).elect(0);
       script
-        .until(({ committedCount }) => committedCount >= 2, 3000)
+        .start(0)
+        .elect(0)
+        .beginFilm()
+        .say(
+          'Server 0 leads again, in term 3. Its x=1 from term 1 is on two servers. Server 4 led term 2, and has another entry 2.',
+        )
+        .until((world) => (world.views()[0]?.commitIndex ?? 0) >= 2, 3000)
         .each('drop', isFrom(0))
         .stop(0)
         .say(
-          'Server 0 has committed x=1, an entry of an old term, by counting copies. Server 4 holds a newer entry 2.',
-        );
-      script.start(4).elect(4);
+          'Server 0 has committed x=1, an entry of an old term, by counting copies. Now it is down, and server 4 comes back.',
+        )
+        .start(4)
+        .act({ kind: 'timeout', server: 4 })
+        .wait(200)
+        .act({ kind: 'timeout', server: 4 })
+        .wait(200);
+      const isErased = (world: World): boolean =>
+        world.views().every(({ id, log }) => id === 0 || log[1]?.kind !== 'command');
+      if (script.isOver) script.history.until(isErased);
     },
   },
   'alone-is-enough': {
@@ -268,7 +287,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     play: (script) => {
       isolatedLeader(script, 1)
         .heal(0)
-        .say('Server 0 is back. Its entry 2 is x=1; the others have committed another entry 2.')
+        .say('Server 0 is back. Its entry 2 is x=1; the new leader has committed another entry 2.')
         .wait(1500);
     },
   },
@@ -291,7 +310,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'Server 4 applies all entries in order.',
     setup: five,
     play: (script) => {
-      script.elect(0).settled().stop(4);
+      script.elect(0).settled().beginFilm().stop(4);
       for (const client of [0, 1, 2]) script.request(0, client).answered();
       script.start(4).say('Server 4 is back, and will get three writes at once.').wait(1500);
     },
@@ -341,7 +360,7 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'The new leader answers only when it knows what is committed.',
     setup: five,
     play: (script) => {
-      script.elect(0).settled().request(0).answered().each('drop', isFrom(0)).stop(0);
+      script.elect(0).settled().beginFilm().request(0).answered().each('drop', isFrom(0)).stop(0);
       const heir = script.world.views().find(({ id, lastIndex }) => id !== 0 && lastIndex === 2)?.id ?? 1;
       const isAppend = ({ message }: Flight): boolean => message.type === 'appendEntries';
       script
@@ -358,13 +377,13 @@ export const bugDemos: Readonly<Record<string, BugDemo>> = {
     instead: 'The servers recognise the retry, and x stays 2.',
     setup: five,
     play: (script) => {
-      script.elect(0).settled().act({ kind: 'session', server: 0 }).answered();
+      script.elect(0).settled().beginFilm().act({ kind: 'session', server: 0 }).answered();
       script
         .request(0)
         .answered()
         .request(0, 1)
         .answered()
-        .say('x=2 has replaced x=1. Now client A, which has missed its answer, sends x=1 again.');
+        .say('x=2 has replaced x=1. Suppose that client A has missed its answer: it sends x=1 again.');
       script.act({ kind: 'retry', server: 0 }).answered().read(0, 1).answered();
     },
   },

@@ -3,7 +3,7 @@ import { bugOf } from '../sim/bugs.js';
 import { Prose } from '../../src/dashboard/prose.js';
 import { Answers } from './clients.js';
 import { Button, FilmButtons } from './controls.js';
-import { corrected } from './film.js';
+import { corrected, filmOf } from './film.js';
 import { Logs } from './logs.js';
 import type { PageModel } from './model.js';
 import { properties } from './reasons.js';
@@ -48,9 +48,10 @@ export function BugPanel({ model }: { model: PageModel }): JSX.Element | null {
 }
 
 /** Whether this is the moment at which a bug has come to light in a world of this page. */
-export function isCompared({ world, history, story }: PageModel): boolean {
+export function isCompared({ world, history, story, topic, isAtFilmEnd }: PageModel): boolean {
   if (history?.setup.bug === undefined || world.violation === undefined) return false;
   if (story !== undefined) return story.isEnded;
+  if (topic?.isFilm === true) return isAtFilmEnd;
   return world.events.findLast(({ kind }) => kind === 'broken')?.position === world.position;
 }
 
@@ -60,7 +61,11 @@ export function Comparison({ model }: { model: PageModel }): JSX.Element | null 
   const { violation } = world;
   if (history === undefined || violation === undefined) return null;
   const correct =
-    counterparts.get(violation) ?? corrected(history.setup, history.actions, world.position).world;
+    counterparts.get(violation) ??
+    (topic?.isFilm === true
+      ? filmOf(topic.bug, false).history
+      : corrected(history.setup, history.actions, world.position)
+    ).world;
   counterparts.set(violation, correct);
   const columns = Math.max(
     3,

@@ -12,7 +12,7 @@ const LEAST = 5;
 const LETTER = 6.6;
 const LABEL_MIN = 46;
 
-const outcomeWords: Readonly<Record<CallPicture['outcome'], string>> = {
+export const outcomeWords: Readonly<Record<CallPicture['outcome'], string>> = {
   waiting: 'waits',
   done: 'done',
   refused: 'refused',
@@ -24,23 +24,43 @@ export function Clients({ model }: { model: PageModel }): JSX.Element | null {
   const { world, isRecorded } = model;
   const { all, clients } = world.calls;
   if (isRecorded ? clients.length === 0 : all.length === 0 || !model.has('clients')) return null;
+  const proof =
+    model.replay?.checks.flatMap(({ verdict, operations = [] }) => (verdict === 'fail' ? operations : [])) ??
+    [];
+  // The simulator does not say which answers break its rule, so none is shown as correct.
+  const isDoubted = isRecorded && world.violation !== undefined;
   return (
-    <section class={`card clients ${model.replay === undefined ? '' : 'named'}`} aria-label="Clients">
+    <section
+      class={`card clients ${model.replay === undefined ? '' : 'named'} ${isDoubted ? 'doubted' : ''}`}
+      aria-label="Clients"
+    >
       <h2>Clients</h2>
       {isRecorded &&
         clients.map(({ id, name }) => (
           <div key={id} class="lane">
             <b class="chip">{name}</b>
-            <LaneTime model={model} calls={all.filter(({ client }) => client === id)} name={name} />
+            <LaneTime
+              model={model}
+              calls={all.filter(({ client }) => client === id)}
+              name={name}
+              proof={proof}
+            />
           </div>
         ))}
-      <Answers scene={world} />
+      <Answers scene={world} proof={proof} />
     </section>
   );
 }
 
+/** The class that colours a call. @param proof the numbers of the calls that show a failed check */
+export function lookOf(call: CallPicture, scene: Scene, proof: readonly number[] = []): string {
+  const isWrong = call.outcome === 'done' && (proof.includes(call.number) || scene.isWrong?.(call) === true);
+  return isWrong ? 'wrong' : call.outcome;
+}
+
 /** @param other answers that it does not have are marked */
-export function Answers({ scene, other = scene }: { scene: Scene; other?: Scene }): JSX.Element {
+export function Answers(props: { scene: Scene; other?: Scene; proof?: readonly number[] }): JSX.Element {
+  const { scene, other = scene, proof } = props;
   const { all, clients } = scene.calls;
   const differs = ({ number, text }: CallPicture): boolean =>
     other !== scene && other.calls.all[number - 1]?.text !== text;
@@ -49,7 +69,7 @@ export function Answers({ scene, other = scene }: { scene: Scene; other?: Scene 
       {all.slice(-CALLS_TOLD).map((call) => (
         <li
           key={call.number}
-          class={`call ${call.outcome} ${differs(call) ? 'differs' : ''}`}
+          class={`call ${lookOf(call, scene, proof)} ${differs(call) ? 'differs' : ''}`}
           title={call.text}
         >
           <b class="chip">{clients[call.client]?.name ?? clientName(call.client)}</b>
@@ -58,6 +78,11 @@ export function Answers({ scene, other = scene }: { scene: Scene; other?: Scene 
             {call.server !== null && ` → S${call.server}`}
           </span>
           <span class="told">
+            {lookOf(call, scene, proof) === 'wrong' && (
+              <span class="broken" role="img" aria-label="wrong answer">
+                ✗{' '}
+              </span>
+            )}
             <b>{call.outcome === 'done' && call.kind === 'read' ? call.text : outcomeWords[call.outcome]}</b>{' '}
             <small>{remarkOn(call, scene.nowMs)}</small>
           </span>
@@ -73,8 +98,13 @@ function remarkOn({ outcome, kind, text, atMs, endMs }: CallPicture, nowMs: numb
   return `${outcome === 'done' ? 'after' : 'for'} ${seconds((endMs ?? nowMs) - atMs)}`;
 }
 
-function LaneTime(props: { model: PageModel; calls: readonly CallPicture[]; name: string }): JSX.Element {
-  const { model, calls, name } = props;
+function LaneTime(props: {
+  model: PageModel;
+  calls: readonly CallPicture[];
+  name: string;
+  proof: readonly number[];
+}): JSX.Element {
+  const { model, calls, name, proof } = props;
   const end = Math.max(CALLS_SHOWN_MS, model.shownMs);
   const x = (ms: number): number => ((ms - end + CALLS_SHOWN_MS) / CALLS_SHOWN_MS) * WIDTH;
   const shown = calls.filter(({ endMs }) => endMs === null || endMs > end - CALLS_SHOWN_MS);
@@ -96,7 +126,7 @@ function LaneTime(props: { model: PageModel; calls: readonly CallPicture[]; name
         const following = shown[index + 1];
         const hasRoom = following === undefined || x(following.atMs) - labelAt > room;
         return (
-          <g key={call.number} class={`call-bar ${call.outcome}`}>
+          <g key={call.number} class={`call-bar ${lookOf(call, model.world, proof)}`}>
             <rect x={from} y="5" width={to - from} height={HEIGHT - 10} rx="5" />
             {hasRoom && (
               <text

@@ -13,6 +13,10 @@ export const settings = {
   openDialog: signal<'Stories' | 'Break it' | 'More' | null>(null),
 };
 
+const phone = matchMedia('(max-width: 480px)');
+export const isPhone = signal(phone.matches);
+phone.addEventListener('change', () => (isPhone.value = phone.matches));
+
 interface ButtonProps {
   readonly label: string;
   readonly hint?: string;

@@ -1,5 +1,6 @@
 import { majorityOf } from '../../src/raft/config.js';
 import { traceText, type TraceRecord } from '../../src/raft/output.js';
+import type { Roles } from '../../src/raft/roles.js';
 import type { Entry, Message, NodeId } from '../../src/raft/types.js';
 import type { SimProcess, SimServer } from '../sim/simServer.js';
 import { KEY } from './calls.js';
@@ -121,6 +122,7 @@ export class EventLog {
       durable: durableLog.length,
       peers: core?.peers.map((peer) => ({ id: peer.id, match: peer.matchIndex, next: peer.nextIndex })) ?? [],
       waitingCalls: status?.waitingCalls ?? 0,
+      votes: isRunning && process !== undefined ? votesOf(process, id) : undefined,
     };
   }
 
@@ -143,6 +145,15 @@ export class EventLog {
       lastIndex: log.length,
     };
   }
+}
+
+/** The core's status does not report votes. The core counts a candidate's own vote once it is durable. */
+function votesOf({ node }: SimProcess, id: NodeId): NodeId[] | undefined {
+  const { preCandidacy, candidacy } = (node as unknown as { core: { roles: Roles } }).core.roles;
+  const { role } = node.status.core;
+  const votes =
+    role === 'candidate' ? candidacy?.votes : role === 'preCandidate' ? preCandidacy?.preVotes : undefined;
+  return votes && [...new Set([id, ...votes])];
 }
 
 function conditionOf(process: SimProcess | undefined): ServerPicture['condition'] {

@@ -39,15 +39,23 @@ export function readingMs(scene: Scene, hasLogs: boolean): number {
 }
 
 /** Runs the demo of a bug to its end: on servers with the bug, or with the same actions on correct servers. */
-export function filmOf(bug: string, isPlanted: boolean): { history: History; film: Film } {
+export function filmOf(bug: string, isPlanted: boolean): { history: History; film: Film; start: number } {
   const demo = bugDemoFor(bug);
-  const script = new Script(new History({ ...demo.setup, bug }), true);
+  const isScripted = isPlanted || demo.isTimedByServers === true;
+  const script = new Script(
+    new History(isScripted && !isPlanted ? withoutBug(demo.setup) : { ...demo.setup, bug }),
+    true,
+  );
   demo.play(script);
-  const broken = script.history;
-  const history = isPlanted ? broken : corrected(broken.setup, broken.actions, broken.world.position);
+  const played = script.history;
+  const history = isScripted ? played : corrected(played.setup, played.actions, played.world.position);
   const end = history.world.position;
   const last = { position: end, text: isPlanted ? demo.harm : demo.instead };
-  return { history, film: { end, captions: isPlanted ? [...script.captions, last] : [last] } };
+  return {
+    history,
+    film: { end, captions: isPlanted ? [...script.captions, last] : [last] },
+    start: script.filmStart,
+  };
 }
 
 /** The same actions, up to a position, in servers without the bug. */

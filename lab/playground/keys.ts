@@ -2,6 +2,7 @@ import type { Action } from './actions.js';
 import { broughtBack, choicesFor } from './choices.js';
 import { closeMenu } from './menu.js';
 import type { PageModel } from './model.js';
+import { closeWhy } from './panels.js';
 import { leaderIn } from './script.js';
 
 /** Keys that work wherever the focus is, but in a dialog. */
@@ -56,6 +57,7 @@ function perform(model: PageModel, key: string): boolean {
       return true;
     case 'Escape':
       closeMenu(model);
+      closeWhy();
       return true;
   }
   if (/^\d$/.test(key) && Number(key) < model.setup.servers) {

@@ -97,7 +97,15 @@ const prevotePaper: Story = {
   title: 'A follower comes back, as in the paper',
   setup: { seed: 35, servers: 5, mode: 'paper' },
   prediction: { ...prevoteQuestion, right: 1 },
-  steps: [...returning, { text: 'Save the figure.', figure: 'return_paper.png' }],
+  steps: [
+    ...returning,
+    {
+      text: 'Save the figure.',
+      figure: 'return_paper.png',
+      caption:
+        'The follower came back with a higher term. The leader had to step down, and a new election followed.',
+    },
+  ],
   check: {
     question: 'Whose term do all have in the end?',
     answers: ['The leader’s, as before', 'That of the follower, or a later one', 'Each has its own'],

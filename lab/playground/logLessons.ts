@@ -3,6 +3,7 @@ import { leaderIn } from './script.js';
 import {
   all,
   areAlike,
+  areVotesCounted,
   elect,
   healAll,
   entryAt,
@@ -142,7 +143,7 @@ const split: Story = {
   title: 'A split vote',
   setup: { seed: 33, servers: 4, mode: 'paper' },
   about:
-    'Four servers, without a leader yet. Two links are slow to come up: server 0 cannot ask 3, and 1 cannot ask 2.',
+    'Four servers, without a leader yet. Two links are cut in one direction: server 0 cannot ask 3, and 1 cannot ask 2.',
   open: (script) => {
     script.act({ kind: 'cut', from: 0, to: 3 }, { kind: 'cut', from: 1, to: 2 }).wait(100);
   },
@@ -160,8 +161,9 @@ const split: Story = {
         { kind: 'timeout', server: 1 },
       ],
     },
-    play('Play until all four have voted.', (world) =>
-      world.views().every(({ votedFor }) => votedFor !== null),
+    play(
+      'Play until all four have voted, and the votes have arrived.',
+      (world) => world.views().every(({ votedFor }) => votedFor !== null) && areVotesCounted(world),
     ),
     {
       text: 'Save the figure.',

@@ -2,6 +2,7 @@ import type { JSX } from 'preact';
 import type { Entry } from '../../src/raft/types.js';
 import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { termColour } from '../../src/dashboard/roleShape.js';
+import { isPhone } from './controls.js';
 import type { ServerPicture } from './view.js';
 import type { NarrationLine } from './narration.js';
 
@@ -36,13 +37,11 @@ interface LogsProps {
   readonly columns?: number;
 }
 
-const phone = matchMedia('(max-width: 480px)');
-
 /** The logs of all servers side by side: what is committed has a solid border, what is not a dotted one. */
 export function Logs(props: LogsProps): JSX.Element {
   const { views, isRecorded = false, hasPointers = false, line } = props;
   const longest = Math.max(...views.map(({ log }) => log.length));
-  const most = phone.matches ? COLUMNS_ON_PHONE : COLUMNS_MAX;
+  const most = isPhone.value ? COLUMNS_ON_PHONE : COLUMNS_MAX;
   const columns = Math.min(most, props.columns ?? Math.max(COLUMNS_MIN, longest));
   const first = Math.max(1, longest - columns + 1);
   const width = LEFT + columns * CELL + RIGHT;

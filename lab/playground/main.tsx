@@ -9,7 +9,7 @@ import { onKey } from './keys.js';
 import { Legend } from './legend.js';
 import { Menu } from './menu.js';
 import { PageModel } from './model.js';
-import { Events, Lights, LogsPanel, Narration } from './panels.js';
+import { closeWhy, Events, Lights, LogsPanel, Narration } from './panels.js';
 import { Ring } from './ring.js';
 import { ReplayPanel, RunPanel, StartPanel } from './runPanel.js';
 import { Invitation, StoryPanel } from './storyPanel.js';
@@ -38,10 +38,7 @@ function Page(): JSX.Element {
       <main>
         <div class="picture">
           <div class="stage">
-            <div class="square">
-              <Ring model={model} line={line} />
-              <Menu model={model} />
-            </div>
+            <Ring model={model} line={line} />
             <Legend model={model} />
           </div>
           <Narration model={model} line={line} />
@@ -53,6 +50,7 @@ function Page(): JSX.Element {
           <Invitation model={model} />
           <StoryPanel model={model} />
           <BugPanel model={model} />
+          <Menu model={model} />
           {hasLights && <Lights model={model} />}
           <Timeline model={model} />
           {compares ? <Comparison model={model} /> : <LogsPanel model={model} line={line} />}
@@ -90,8 +88,9 @@ const root = document.getElementById('page');
 if (root === null) throw new Error('the page has no element with the id "page"');
 render(<Page />, root);
 document.addEventListener('keydown', (event) => onKey(model, event));
-// A press beside the menu closes it.
+// A press elsewhere closes “Why?” and the menu. The panels below the menu would move away from under the pointer.
 document.addEventListener('pointerdown', ({ target }) => {
-  if (target instanceof Element && target.closest('.menu, .server, .flight, footer') === null)
-    model.selection.value = null;
+  if (!(target instanceof Element)) return;
+  if (target.closest('.narration') === null) closeWhy();
+  if (target.closest('.menu, .menu ~ *, .server, .flight, footer') === null) model.selection.value = null;
 });

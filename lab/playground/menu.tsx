@@ -6,7 +6,6 @@ import { choicesFor, serverOf, type Choice } from './choices.js';
 import { Button } from './controls.js';
 import type { PageModel } from './model.js';
 import type { Selection } from './permalink.js';
-import { shareOfPicture } from './ring.js';
 import { messageWords } from './view.js';
 
 const headings = { ask: 'Ask it', harm: 'Harm it', repair: 'Repair' } as const;
@@ -18,12 +17,16 @@ export function closeMenu(model: PageModel): void {
   model.selection.value = null;
 }
 
-/** The things to do to what is selected, beside it; on a phone, a sheet at the bottom. */
+function reveal(menu: HTMLElement | null): void {
+  // Preact attaches the element before it has its content.
+  queueMicrotask(() => menu?.scrollIntoView({ block: 'nearest' }));
+}
+
+/** The things to do to what is selected, below the instruction; on a phone, a sheet at the bottom. */
 export function Menu({ model }: { model: PageModel }): JSX.Element | null {
   const selection = model.selection.value;
   if (selection === null) return null;
   const choices = choicesFor(model);
-  const { x, y } = shareOfPicture(model, selection);
   const act = (actions: readonly Action[]): void => {
     closeMenu(model);
     model.act(...actions);
@@ -34,7 +37,7 @@ export function Menu({ model }: { model: PageModel }): JSX.Element | null {
       .map((choice) => <ChoiceButton key={choice.label} choice={choice} act={act} />);
   const isFree = !model.isTouring && !model.isRecorded;
   return (
-    <section class="menu card" style={{ '--x': x, '--y': y }} aria-label="What is selected">
+    <section class="menu card" ref={reveal} aria-label="What is selected">
       <div class="title">
         <h2>{titleOf(selection)}</h2>
         <button class="plain" aria-label="Close the menu" onClick={() => closeMenu(model)}>

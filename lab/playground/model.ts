@@ -15,7 +15,7 @@ import { type Speed, speeds, type WorldSetup } from './setup.js';
 import { stories } from './stories.js';
 import type { Story } from './storyParts.js';
 import { NO_GUESS, StoryRun } from './storyRun.js';
-import { challenge, tour } from './tour.js';
+import { challenge, firstTour, tour } from './tour.js';
 import { isElection, type Scene } from './view.js';
 import { lineAt, type NarrationLine } from './narration.js';
 
@@ -99,6 +99,11 @@ export class PageModel {
     return film !== undefined && this.world.position < film.end ? film : undefined;
   }
 
+  /** Whether this is the last moment of the film of a bug. */
+  get isAtFilmEnd(): boolean {
+    return this.now.value.film?.end === this.world.position;
+  }
+
   /** The words of a film or of a story for this very moment. */
   get caption(): string | undefined {
     const { position } = this.world;
@@ -112,7 +117,7 @@ export class PageModel {
 
   /** Whether the tour leads, which allows one action at a time. */
   get isTouring(): boolean {
-    return this.story?.story === tour && !this.story.isEnded;
+    return this.story?.story.id === tour.id && !this.story.isEnded;
   }
 
   /** The first action of the story's step that is due. */
@@ -200,16 +205,23 @@ export class PageModel {
 
   /** @throws Error when the link names a story that this page does not have */
   openMoment({ position, actions, selection, story: linked, topic, ...setup }: LinkedMoment): void {
-    const told = [tour, ...stories, challenge].find(({ id }) => id === linked?.id);
+    const told = [tour, firstTour, ...stories, challenge].find(
+      ({ id, edition = 1 }) => id === linked?.id && edition === (linked.edition ?? 1),
+    );
     if (linked !== undefined && told === undefined)
       throw new Error(`this link is for the story “${linked.id}”, which this version does not have`);
     const history = new History(setup, actions);
     const story = told && linked && StoryRun.resumed(told, linked, history);
-    const film = topic?.isFilm === true ? filmOf(topic.bug, setup.bug !== undefined).film : undefined;
+    const filmed = topic?.isFilm === true ? filmOf(topic.bug, setup.bug !== undefined) : undefined;
+    // The film of an older version may have other actions, which today's captions would not describe.
+    const film =
+      filmed?.history.actions.map(({ at }) => at).join() === actions.map(({ at }) => at).join()
+        ? filmed.film
+        : undefined;
     const planted =
       setup.bug === undefined || told !== undefined ? undefined : { bug: setup.bug, isFilm: false };
     history.seek(position);
-    this.show({ history, story, film, topic: topic ?? planted });
+    this.show({ history, story, film, topic: topic ? { ...topic, isFilm: film !== undefined } : planted });
     this.selection.value = selection ?? null;
   }
 
@@ -260,8 +272,8 @@ export class PageModel {
 
   /** Plays the film of a bug, or the same actions in correct servers. */
   showBug(bug: string, isPlanted: boolean): void {
-    const { history, film } = filmOf(bug, isPlanted);
-    history.seek(0);
+    const { history, film, start } = filmOf(bug, isPlanted);
+    history.seek(start);
     this.show({ history, film, topic: { bug, isFilm: true } });
     this.roll();
   }
@@ -540,7 +552,7 @@ export class PageModel {
       const { world } = history;
       if (history instanceof History) story?.look(history.world);
       if (world.position === stop || world.violation !== violation) return false;
-      if (story?.done !== done && (story?.isWaiting !== true || story.story === tour)) return false;
+      if (story?.done !== done && (story?.isWaiting !== true || story.story.id === tour.id)) return false;
       this.restMs = waitsForReader && isSeen ? readingMs(world, this.has('logs')) : 0;
       if (this.restMs > 0) break;
     }

@@ -127,7 +127,11 @@ function linksSentence(changes: readonly RunEvent[]): Sentence | undefined {
   const near = links.filter(({ to }) => to === first.to).map(({ from }) => from);
   const far = links.filter(({ from }) => from === first.from).map(({ to }) => to);
   const state = { cut: 'cut', heal: 'working again', slow: 'slow', lossy: 'lossy' }[first.kind];
-  if (links.length !== 2 * near.length * far.length) return [`${links.length} links are ${state}`, KEY_EVENT];
+  const isBetween = links.every(({ from, to }) =>
+    near.includes(from) ? far.includes(to) : far.includes(from) && near.includes(to),
+  );
+  if (!isBetween || links.length !== 2 * near.length * far.length)
+    return [`${links.length} links are ${state}`, KEY_EVENT];
   const are = near.length === 1 ? 'is' : 'are';
   if (first.kind === 'cut') return [`${named(near)} ${are} cut off from ${named(far)}`, KEY_EVENT, near];
   return [`the links between ${named(near)} and ${named(far)} are ${state}`, KEY_EVENT, near];

@@ -14,6 +14,10 @@ const EVENTS_SHOWN = 60;
 const whyAt = signal(-1);
 const areEventsOpen = signal(false);
 
+export function closeWhy(): void {
+  whyAt.value = -1;
+}
+
 /** One large sentence about this moment, and the rule behind it. */
 export function Narration({
   model,
@@ -23,7 +27,7 @@ export function Narration({
   line: NarrationLine | undefined;
 }): JSX.Element {
   const { caption, world, setup } = model;
-  const isBroken = line?.event?.kind === 'broken';
+  const isBroken = line?.event?.kind === 'broken' || (caption !== undefined && world.violation !== undefined);
   const isPlaying = model.isPlaying.value;
   const calm =
     model.isRecorded || setup.start !== undefined

@@ -28,6 +28,7 @@ export interface Topic {
 /** How far its reader has come in a story. */
 export interface LinkedStory {
   readonly id: string;
+  readonly edition?: number;
   /** The position at which each step was done. */
   readonly marks: readonly number[];
   /** The index of an answer; null before one is given, and -1 for a guess that was left out. */
@@ -40,6 +41,7 @@ interface Extras {
   /** A server, the two of a link, or the number of a message behind a -1. */
   readonly s?: readonly number[];
   readonly bug?: string;
+  readonly spares?: true;
   readonly snapshots?: number;
   readonly start?: readonly unknown[];
   readonly story?: LinkedStory;
@@ -73,10 +75,19 @@ export async function linkTo(moment: LinkedMoment): Promise<string> {
   return PREFIX + packed;
 }
 
-function extrasOf({ selection, bug, snapshotEvery, start, story, topic }: LinkedMoment): Extras {
+function extrasOf({
+  selection,
+  bug,
+  sparesLeader,
+  snapshotEvery,
+  start,
+  story,
+  topic,
+}: LinkedMoment): Extras {
   return {
     ...(selection === undefined ? {} : { s: numbersOf(selection) }),
     ...(bug === undefined ? {} : { bug }),
+    ...(sparesLeader && { spares: true }),
     ...(snapshotEvery === undefined ? {} : { snapshots: snapshotEvery }),
     ...(start === undefined ? {} : { start: packStart(start) }),
     ...(story === undefined ? {} : { story }),
@@ -119,11 +130,12 @@ function momentIn(parsed: unknown): LinkedMoment | undefined {
 function extrasIn(
   value: unknown,
   servers: number,
-): Pick<LinkedMoment, 'selection' | 'bug' | 'snapshotEvery' | 'start' | 'story' | 'topic'> | undefined {
+): Omit<LinkedMoment, 'seed' | 'servers' | 'mode' | 'position' | 'actions'> | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
   const {
     s: numbers,
     bug,
+    spares,
     snapshots,
     start: packed,
     story,
@@ -142,6 +154,7 @@ function extrasIn(
     ...(topic === undefined ? {} : { topic }),
     ...(selection === undefined ? {} : { selection }),
     ...(planted === undefined ? {} : { bug: planted }),
+    ...(spares === true && { sparesLeader: true }),
     ...(snapshots === undefined ? {} : { snapshotEvery: snapshots }),
     ...(start === undefined ? {} : { start }),
   };

@@ -1,32 +1,19 @@
 import type { ComponentChildren, JSX } from 'preact';
+import { majorityOf } from '../../src/raft/config.js';
+import { counted } from '../../src/util/format.js';
 import { roleNames } from '../../src/raft/output.js';
 import type { Message } from '../../src/raft/types.js';
 import { Crown, RoleShape, termColour } from '../../src/dashboard/roleShape.js';
 import { serverOf } from './choices.js';
 import { onActivation } from './controls.js';
 import type { PageModel } from './model.js';
-import type { Selection } from './permalink.js';
+import { RingClients } from './ringClients.js';
+import { layoutOf, placeOf, type Point } from './ringLayout.js';
 import type { Flight, ServerPicture } from './view.js';
 import type { NarrationLine } from './narration.js';
 
-const SIZE = 600;
-const CENTRE = SIZE / 2;
-const RADIUS = 212;
 const BODY = 43;
 const TIMER = 54;
-
-interface Point {
-  readonly x: number;
-  readonly y: number;
-}
-
-function placeOf(id: number, count: number): Point {
-  if (count === 1) return { x: CENTRE, y: CENTRE };
-  const angle = (2 * Math.PI * id) / count - Math.PI / 2;
-  // An odd number of servers has none at the very bottom, and is moved down to the middle.
-  const down = (RADIUS * (1 - Math.cos(((count % 2) * Math.PI) / count))) / 2 - 10;
-  return { x: CENTRE + RADIUS * Math.cos(angle), y: CENTRE + down + RADIUS * Math.sin(angle) };
-}
 
 function placeOfFlight(
   { message, leftMs, arrivesMs, heldMs }: Flight,
@@ -39,34 +26,9 @@ function placeOfFlight(
   const share = arrivesMs <= leftMs ? 1 : Math.min(1, Math.max(0, (nowMs - leftMs) / (arrivesMs - leftMs)));
   // Both ends stay clear of the circles of the servers.
   const length = Math.hypot(to.x - from.x, to.y - from.y) || 1;
-  const margin = (76 * scaleFor(count)) / length;
+  const margin = (76 * layoutOf(count).scale) / length;
   const way = margin + share * (1 - 2 * margin);
   return { x: from.x + (to.x - from.x) * way, y: from.y + (to.y - from.y) * way };
-}
-
-/** Where a selection is, from 0 to 1 in both directions. */
-export function shareOfPicture(
-  { world, setup: { servers }, shownMs }: PageModel,
-  selection: Selection,
-): Point {
-  const flight = world.flights.find(
-    ({ number }) => selection.kind === 'message' && selection.number === number,
-  );
-  const ids =
-    selection.kind === 'server'
-      ? [selection.id]
-      : selection.kind === 'link'
-        ? [selection.from, selection.to]
-        : [];
-  const points =
-    flight === undefined ? ids.map((id) => placeOf(id, servers)) : [placeOfFlight(flight, servers, shownMs)];
-  const [one = { x: CENTRE, y: CENTRE }, other = one] = points;
-  return { x: (one.x + other.x) / 2 / SIZE, y: (one.y + other.y) / 2 / SIZE };
-}
-
-/** Many servers get less room each. */
-function scaleFor(count: number): number {
-  return count <= 3 ? 1.2 : Math.min(1, 5.8 / count);
 }
 
 /**
@@ -75,16 +37,18 @@ function scaleFor(count: number): number {
 export function Ring({ model, line }: { model: PageModel; line: NarrationLine | undefined }): JSX.Element {
   const { world } = model;
   const views = world.views();
+  const { width, height } = layoutOf(views.length);
   const due = model.isTouring && model.film === undefined ? serverOf(model.dueAction) : undefined;
   return (
     <svg
       id="ring"
       class="ring"
-      viewBox={`0 0 ${SIZE} ${SIZE}`}
+      viewBox={`0 0 ${width} ${height}`}
       role="group"
       aria-label="The servers of the cluster"
     >
       <Links model={model} count={views.length} />
+      <RingClients model={model} />
       <g aria-hidden="true">
         {world.flights.map((flight) => (
           <MessageInFlight
@@ -123,6 +87,9 @@ function Links({ model, count }: { model: PageModel; count: number }): JSX.Eleme
       const slow = oneWay(world.isSlow(a, b), world.isSlow(b, a), a, b);
       const lossy = oneWay(world.isLossy(a, b), world.isLossy(b, a), a, b);
       const ends = { x1: from.x, y1: from.y, x2: to.x, y2: to.y };
+      // The middle of the ring belongs to the clients, so the marks of a diagonal stand nearer to one end.
+      const share = b - a === 1 || b - a === count - 1 ? 0.5 : 0.71;
+      const mark = { x: from.x + (to.x - from.x) * share, y: from.y + (to.y - from.y) * share };
       pairs.push(
         <g
           key={`${a}-${b}`}
@@ -136,14 +103,10 @@ function Links({ model, count }: { model: PageModel; count: number }): JSX.Eleme
             onClick={() => (model.selection.value = { kind: 'link', from: a, to: b })}
           />
           {cuts > 0 && (
-            <CutMark
-              from={from}
-              to={to}
-              arrow={cuts === 2 ? '' : world.isCut(a, b) ? `${a}→${b}` : `${b}→${a}`}
-            />
+            <CutMark at={mark} arrow={cuts === 2 ? '' : world.isCut(a, b) ? `${a}→${b}` : `${b}→${a}`} />
           )}
           {(slow ?? lossy) !== null && (
-            <text class="link-mark" x={(from.x + to.x) / 2} y={(from.y + to.y) / 2 - 9}>
+            <text class="link-mark" x={mark.x} y={mark.y + 24}>
               {[slow === null ? '' : `slow ${slow}`, lossy === null ? '' : `lossy ${lossy}`].join(' ').trim()}
             </text>
           )}
@@ -161,13 +124,11 @@ function oneWay(there: boolean, back: boolean, a: number, b: number): string | n
   return there ? `${a}→${b}` : `${b}→${a}`;
 }
 
-function CutMark({ from, to, arrow }: { from: Point; to: Point; arrow: string }): JSX.Element {
-  const x = (from.x + to.x) / 2;
-  const y = (from.y + to.y) / 2;
+function CutMark({ at: { x, y }, arrow }: { at: Point; arrow: string }): JSX.Element {
   return (
     <g class="cut-mark" transform={`translate(${x} ${y})`}>
       <path d="M-7 -7L7 7M-7 7L7 -7" />
-      {arrow !== '' && <text y="22">{arrow}</text>}
+      {arrow !== '' && <text y="-13">{arrow}</text>}
     </g>
   );
 }
@@ -219,6 +180,23 @@ function Body({ view: { condition, role, hasLed } }: { view: ServerPicture }): J
   );
 }
 
+/** One dot for each server, filled for each vote that the candidate has received. */
+function VoteDots({ votes, count }: { votes: number; count: number }): JSX.Element {
+  const gap = Math.min(14, 66 / count);
+  return (
+    <g class="vote-dots">
+      {Array.from({ length: count }, (_, dot) => (
+        <circle
+          class={dot < votes ? 'given' : ''}
+          cx={(dot - (count - 1) / 2) * gap}
+          cy="-26"
+          r={0.36 * gap}
+        />
+      ))}
+    </g>
+  );
+}
+
 function Timer({ view }: { view: ServerPicture }): ComponentChildren {
   if (view.condition !== 'running' || view.role === 'leader' || view.timeoutMs === 0) return null;
   const left = Math.max(0, 1 - view.elapsedMs / view.timeoutMs);
@@ -244,7 +222,7 @@ function Server(props: {
 }): JSX.Element {
   const { view, model, isLit, isDue } = props;
   const count = model.setup.servers;
-  const scale = scaleFor(count);
+  const { scale } = layoutOf(count);
   const { x, y } = placeOf(view.id, count);
   const selection = model.selection.value;
   const isSelected = selection?.kind === 'server' && selection.id === view.id;
@@ -256,13 +234,17 @@ function Server(props: {
         : view.condition === 'halted'
           ? `✗ ${view.hasLed === true ? 'leader, ' : ''}halted`
           : view.condition;
-  const voted = view.votedFor === null ? '' : `voted for S${view.votedFor}`;
+  const { votes, votedFor } = view;
+  const tally =
+    votes &&
+    `${counted(votes.length, view.role === 'candidate' ? 'vote' : 'pre-vote')}, needs ${majorityOf(count)}`;
+  const voted = tally ?? (votedFor === null ? '' : `voted for S${votedFor}`);
   // Of a real server nobody knows its vote; its log is not drawn, so this is how far it is committed.
   const below = model.replay === undefined ? voted : `committed: ${view.commitIndex}`;
   // All links of the top server pass below it, so its words stand beside it.
   const aside = view.id === 0 && count > 1 && count < 8 ? 'aside' : '';
   const labelAt = (row: number): Point =>
-    aside === '' ? { x: 0, y: 83 + 17 * row } : { x: 70, y: 17 * row - 4 };
+    aside === '' ? { x: 0, y: 80 + 19 * row } : { x: 70, y: 19 * row - 4 };
   const select = (): void => {
     model.selection.value = isSelected ? null : { kind: 'server', id: view.id };
   };
@@ -284,19 +266,21 @@ function Server(props: {
       })}
     >
       <circle r="63" class={isLit ? 'lit' : 'grip'} />
+      {aside !== '' && <rect class="grip" y="-24" width="80" height="48" />}
       {(isSelected || isDue) && <circle r="63" class={`halo ${isSelected ? '' : 'due'}`} />}
       <Timer view={view} />
       <Body view={view} />
-      <text class="id" y="0">
+      {votes && <VoteDots votes={votes.length} count={count} />}
+      <text class="id" y={votes ? 6 : 0}>
         S{view.id}
       </text>{' '}
-      <text class="term" y="20">
+      <text class="term" y={votes ? 26 : 20}>
         term {view.term}
       </text>{' '}
       <text class={`name ${aside}`} {...labelAt(0)}>
         {word}
       </text>{' '}
-      <text class={`vote ${aside}`} {...labelAt(1)}>
+      <text class={`vote ${aside} ${votes ? 'tally' : ''}`} {...labelAt(1)}>
         {below}
       </text>
       {view.condition === 'paused' && <path class="pause-mark" d="M36 -54V-38M44 -54V-38" />}

@@ -27,6 +27,8 @@ export interface Caption {
 /** Plays the script of a bug demo. The script ends as soon as a safety property is violated. */
 export class Script {
   readonly captions: Caption[] = [];
+  /** The position at which the film begins. */
+  filmStart = 0;
 
   /** @param isFilmed actions get moments of their own, so that each is told by itself */
   constructor(
@@ -57,6 +59,12 @@ export class Script {
     if (this.isOver) return this;
     this.captions.push({ position: this.world.position, text });
     this.history.next();
+    return this;
+  }
+
+  /** The film begins here: what came before only sets the scene. */
+  beginFilm(): this {
+    this.filmStart = this.world.position;
     return this;
   }
 

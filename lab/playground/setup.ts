@@ -22,6 +22,8 @@ export interface WorldSetup {
   readonly mode: Mode;
   /** A bug that is planted in every server, by its id. @default none */
   readonly bug?: string;
+  /** Whether a leader that should not have been elected keeps running, to show the harm. @default it is halted */
+  readonly sparesLeader?: true;
   /** Entries after which a server takes a snapshot. @default none is taken */
   readonly snapshotEvery?: number;
   /** @default new servers with empty disks */

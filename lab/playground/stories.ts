@@ -2,6 +2,7 @@ import { linksOf } from './actions.js';
 import {
   allFollow,
   areAllUp,
+  areVotesCounted,
   askLeader,
   hasLeader,
   hasNewRequest,
@@ -105,7 +106,7 @@ export const stories: readonly Story[] = [
       },
       { text: 'Save the figure.', figure: 'task1_q2_2.PNG' },
     ],
-    task: 'How did the logs evolve? Explain what became of each entry, and what each client was told.',
+    task: 'How did the logs evolve? Explain what became of each entry, and what the client was told about each write.',
   },
   {
     id: 'q3',
@@ -119,9 +120,10 @@ export const stories: readonly Story[] = [
     steps: [
       ...minority,
       {
-        text: 'Play until the terms of both have risen by three or more.',
+        text: 'Play until the terms of both have risen by three or more. Watch the candidate’s count of votes.',
         isDone: (world, { term }) =>
-          world.views().every((view) => view.condition !== 'running' || view.term >= term + 3),
+          world.views().every((view) => view.condition !== 'running' || view.term >= term + 3) &&
+          areVotesCounted(world),
       },
       { text: 'Save the figure.', figure: 'task1_q3_1.PNG' },
       {
@@ -160,7 +162,11 @@ export const stories: readonly Story[] = [
         demo: (_world, { leader }) => [{ kind: 'request', server: leader }],
       },
       { text: 'Play until the other four have a leader of their own.', isDone: isSuccessorElected },
-      { text: 'Send the new leader a request, too.', isDone: hasNewRequest, demo: askLeader },
+      {
+        text: 'Send the new leader a request, too, as client B.',
+        isDone: hasNewRequest,
+        demo: (world) => askLeader(world).map((action) => ({ ...action, client: 1 })),
+      },
       { text: 'Play until it is committed on four servers.', isDone: (world) => isLastCommittedOn(world, 4) },
       {
         text: 'Heal the links of the old leader.',

@@ -141,7 +141,9 @@ function Ending({ model, run, answer }: StoryProps & { answer: number | null }):
   // The task may give the answer to the check away.
   const isChecked = check === undefined || answer === check.right;
   const all = [tour, ...stories, challenge];
-  const next = all.slice(all.indexOf(story) + 1).find(({ id }) => !storiesDone.value.includes(id));
+  const next = all
+    .slice(all.findIndex(({ id }) => id === story.id) + 1)
+    .find(({ id }) => !storiesDone.value.includes(id));
   return (
     <>
       <div role="status" class="words">
@@ -151,7 +153,7 @@ function Ending({ model, run, answer }: StoryProps & { answer: number | null }):
             <Prose text={story.task} />
           </p>
         )}
-        {story === tour && (
+        {story.id === tour.id && (
           <ol>
             {lessons.map((lesson) => (
               <li key={lesson}>
@@ -168,7 +170,7 @@ function Ending({ model, run, answer }: StoryProps & { answer: number | null }):
         <div class="buttons">
           {next !== undefined && (
             <Button
-              label={story === tour ? 'Next: exercises with five servers' : `Next: ${next.title}`}
+              label={story.id === tour.id ? 'Next: exercises with five servers' : `Next: ${next.title}`}
               primary
               press={() => model.tell(next)}
             />

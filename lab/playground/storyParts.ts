@@ -37,6 +37,8 @@ export interface Quiz {
 
 export interface Story {
   readonly id: string;
+  /** A link counts steps, so a story whose steps change gets a new edition, and the old one stays for old links. */
+  readonly edition?: number;
   readonly title: string;
   readonly setup: WorldSetup;
   /** The situation in which it begins, in words, and how it comes about. @default a new cluster */
@@ -87,6 +89,16 @@ export function hasNewRequest(world: World, { calls }: StoryMemory): boolean {
 export function isSuccessorElected(world: World, memory: StoryMemory): boolean {
   const leader = leaderIn(world);
   return leader !== undefined && leader.id !== memory.leader && leader.term > memory.term;
+}
+
+/** Whether every vote for a running candidate has reached it. */
+export function areVotesCounted(world: World): boolean {
+  const views = world.views();
+  return views.every(({ id, term, votedFor, condition }) => {
+    const candidate = views[votedFor ?? -1];
+    const isOpen = condition === 'running' && candidate?.role === 'candidate' && candidate.term === term;
+    return !isOpen || candidate.votes?.includes(id) === true;
+  });
 }
 
 export const waitForLeader: StoryStep = { text: 'Play until there is a leader.', isDone: hasLeader };

@@ -40,7 +40,8 @@ export class StoryRun {
 
   get linked(): LinkedStory {
     const marks = this.marks.slice(0, this.done).map(({ position }) => position);
-    return { id: this.story.id, marks, guess: this.guess, answer: this.answer };
+    const { id, edition } = this.story;
+    return { id, ...(edition !== undefined && { edition }), marks, guess: this.guess, answer: this.answer };
   }
 
   get step(): StoryStep | undefined {

@@ -1,7 +1,8 @@
 import { linksOf, type Action } from './actions.js';
+import { lineAt } from './narration.js';
 import { leaderIn } from './script.js';
-import { areAllUp, hasNoCuts, startAll, type Story } from './storyParts.js';
-import { isElection } from './view.js';
+import { areAllUp, hasNoCuts, isStopped, start, startAll, type Story } from './storyParts.js';
+import { isElection, type RunEvent } from './view.js';
 import type { World } from './world.js';
 
 const three = [0, 1, 2];
@@ -23,11 +24,19 @@ function isLedAfter(world: World, term: number): boolean {
   return world.views().filter(({ lastApplied }) => lastApplied === leader.lastIndex).length >= 2;
 }
 
+function isRefusedVote({ record }: RunEvent): boolean {
+  return record?.kind === 'ballot' && record.refusal === 'olderLog';
+}
+
+const ONE_COPY =
+  'The entry x=1 is in the leader’s log alone, and would be gone with the leader. Its border is dotted: it is not committed. The client has to wait.';
+
 /** The first five minutes: one idea a screen, and only the action that the screen asks for. */
 export const tour: Story = {
   id: 'tour',
+  edition: 2,
   title: 'The first five minutes',
-  setup: { seed: 86, servers: 3, mode: 'paper' },
+  setup: { seed: 452, servers: 3, mode: 'paper' },
   reveals: { logs: 4, clients: 5 },
   steps: [
     {
@@ -38,7 +47,7 @@ export const tour: Story = {
     },
     {
       heading: 'The first to time out asks for votes',
-      idea: 'That server is a candidate now. It begins a new term, a numbered round with at most one leader, and votes for itself. The triangles are its requests. Yellow marks what the sentence below the picture speaks of.',
+      idea: 'That server is a candidate now. It begins a new term, a numbered round with at most one leader, and votes for itself. Its dots count its votes, and the triangles are its requests. Yellow marks what the sentence below the picture speaks of.',
       text: 'Deliver the requests',
       isDone: (world) => world.views().every(({ votedFor }) => votedFor !== null),
     },
@@ -63,26 +72,35 @@ export const tour: Story = {
     },
     {
       heading: 'One copy is not safe',
-      idea: 'The entry x=1 is in the leader’s log alone, and would be gone with the leader. Its border is dotted: it is not committed. The client has to wait.',
-      text: 'Copy it to the followers',
-      isDone: (world) => world.views().every(({ value }) => value === 1),
+      idea: `${ONE_COPY} Let one follower miss the entry: are two servers enough?`,
+      text: 'Click server 1, then Stop.',
+      isDone: (world) => isStopped(world, 1) && world.views().filter(({ value }) => value === 1).length >= 2,
+      demo: (world) => (isStopped(world, 1) ? [] : [{ kind: 'stop', server: 1 }]),
     },
     {
       heading: 'Stored on a majority: committed',
-      idea: 'When the leader knew of two copies, a majority, x=1 was committed: solid, and never to be undone. It told the client “done” without waiting for the third, and the followers learned it later. Does x=1 survive a crash?',
+      idea: 'Two copies are a majority of three, so x=1 is committed: solid, and never to be undone. The leader told the client “done” without waiting for server 1. Does x=1 survive a crash of the leader?',
       text: 'Click the leader, then Stop.',
-      isDone: (world) => !areAllUp(world),
+      isDone: (world, { leader }) => isStopped(world, leader),
       demo: (_world, { leader }) => [{ kind: 'stop', server: leader }],
     },
     {
       heading: 'No heartbeats, so a new election',
-      idea: 'Two of three can still elect. But a voter has a condition: the candidate’s log must not end in an older term than its own, or in the same term and be shorter. A majority holds each committed entry, and would refuse a candidate that lacks it.',
+      idea: 'An election takes two of three, so server 1 must come back. But it lacks x=1, and as the leader it would erase that entry. Can it win?',
+      text: 'Click server 1, then Resume.',
+      isDone: (world, { term }) => world.events.some(isRefusedVote) || isLedAfter(world, term),
+      demo: (world) => (isStopped(world, 1) ? [start(1)] : []),
+    },
+    {
+      heading: 'No vote for a log that is behind',
+      idea: 'Server 2 refuses, so server 1 has only its own vote. A voter refuses if the candidate’s log ends in an older term than its own, or in the same term and is shorter. Every majority includes a server that holds x=1.',
       text: 'Let the timers run',
-      isDone: (world, { term }) => isLedAfter(world, term),
+      // The step ends once the narration has no more events to tell.
+      isDone: (world, { term }) => isLedAfter(world, term) && lineAt(world, false)?.event === undefined,
     },
     {
       heading: 'The write has survived',
-      idea: 'The new leader has x=1, and has added a no-op in the colour of its term. The stopped server lacks that entry, but its log is on its disk, and the leader will send it the rest.',
+      idea: 'The new leader has x=1, and has added a no-op in the colour of its term. The stopped server lacks the no-op, but its log is on its disk, and the leader will send it the rest.',
       text: 'Click the stopped server, then Resume.',
       isDone: (world) =>
         areAllUp(world) &&
@@ -128,6 +146,36 @@ export const tour: Story = {
     },
   ],
   task: 'Now the page is yours: click any server, move through time below, or take a rule out with “Break it”. Remember:',
+};
+
+/** The tour of released versions, which their links continue: all three servers get x=1, so no vote is refused. */
+export const firstTour: Story = {
+  ...tour,
+  edition: 1,
+  setup: { ...tour.setup, seed: 86 },
+  steps: tour.steps.toSpliced(
+    5,
+    4,
+    {
+      heading: 'One copy is not safe',
+      idea: ONE_COPY,
+      text: 'Copy it to the followers',
+      isDone: (world) => world.views().every(({ value }) => value === 1),
+    },
+    {
+      heading: 'Stored on a majority: committed',
+      idea: 'x=1 was committed as soon as a majority had stored it, and the client was told “done”. By now all three servers know that: solid, and never to be undone. Does x=1 survive a crash?',
+      text: 'Click the leader, then Stop.',
+      isDone: (world) => !areAllUp(world),
+      demo: (_world, { leader }) => [{ kind: 'stop', server: leader }],
+    },
+    {
+      heading: 'No heartbeats, so a new election',
+      idea: 'Two of three can still elect. Both hold x=1, so either can win: a voter would refuse a candidate whose log is behind its own.',
+      text: 'Let the timers run',
+      isDone: (world, { term }) => isLedAfter(world, term),
+    },
+  ),
 };
 
 /** Whether two servers have committed different entries at one index. */

@@ -79,6 +79,8 @@ export interface ServerPicture extends ServerState {
   /** A leader's progress of the others. */
   readonly peers: readonly { readonly id: NodeId; readonly match: number; readonly next: number }[];
   readonly waitingCalls: number;
+  /** The votes, or pre-votes, that have reached a candidate, including its own. */
+  readonly votes?: readonly NodeId[] | undefined;
 }
 
 /** A property that is broken, or a rule of the simulator that is none of the properties. */
@@ -131,6 +133,8 @@ export interface Scene {
   readonly applied?: { readonly server: NodeId; readonly index: number; readonly atMs: number } | undefined;
   /** A hash of everything that has happened. */
   readonly hash: string;
+  /** Whether a call got an answer that correct servers never give. A recorded run does not know. */
+  isWrong?(call: CallPicture): boolean;
   views(): readonly ServerPicture[];
   isCut(from: NodeId, to: NodeId): boolean;
   isSlow(from: NodeId, to: NodeId): boolean;

@@ -1,4 +1,5 @@
 import type { Message, NodeId } from '../../src/raft/types.js';
+import { entryLabel } from '../../src/server/stateMachine/commandText.js';
 import { hashOf, Trace } from '../sim/trace.js';
 import { Prng } from '../sim/prng.js';
 import { bugOf } from '../sim/bugs.js';
@@ -22,6 +23,7 @@ import { CLOCK_SKEW, diskOf, settingsOf, TICK_MS, type WorldSetup, beginWith } f
 import type { Start } from '../../src/protocol/pageLinks.js';
 import {
   messageWords,
+  type CallPicture,
   type Flight,
   type RunEvent,
   type Scene,
@@ -52,6 +54,8 @@ export class World implements Scene {
   private readonly outcomes: string[] = [];
   /** By server, the last term that it has led. */
   private readonly ledTerms: number[] = [];
+  /** The read that has violated linearizability. */
+  private wrongRead: CallPicture | undefined;
 
   constructor(readonly setup: WorldSetup) {
     const random = new Prng(setup.seed);
@@ -144,6 +148,12 @@ export class World implements Scene {
     return this.network.isLossy(from, to);
   }
 
+  isWrong(call: CallPicture): boolean {
+    if (this.setup.bug === undefined || call.outcome !== 'done') return false;
+    if (call.kind !== 'write') return call === this.wrongRead;
+    return !this.safety.committedEntries.some((entry) => entryLabel(entry) === call.label);
+  }
+
   views(): ServerPicture[] {
     return this.eventLog
       .pictures()
@@ -195,7 +205,8 @@ export class World implements Scene {
     const state = JSON.stringify([
       this.position,
       this.nowMs,
-      this.eventLog.pictures(),
+      // Released versions print this hash, and their pictures have no votes.
+      this.eventLog.pictures().map((picture) => ({ ...picture, votes: undefined })),
       this.calls.all,
       this.flights,
     ]);
@@ -262,7 +273,12 @@ export class World implements Scene {
 
   private becameLeader(id: NodeId, term: number): void {
     this.ledTerms[id] = term;
-    this.safety.becameLeader(id, term);
+    try {
+      this.safety.becameLeader(id, term);
+    } catch (error) {
+      if (this.setup.sparesLeader !== true || !(error instanceof SafetyViolation)) throw error;
+      this.broken(error);
+    }
   }
 
   private sent(message: Message): void {
@@ -281,7 +297,9 @@ export class World implements Scene {
     this.eventLog.note('answer', call.server, answerWords(call));
     if (call.kind !== 'read' || this.violation !== undefined) return;
     const contradiction = contradictionIn(this.calls.all);
-    if (contradiction !== undefined) this.breaks('linearizability', contradiction);
+    if (contradiction === undefined) return;
+    this.wrongRead = call;
+    this.breaks('linearizability', contradiction);
   }
 
   private serverEvents(): SimServerEvents {

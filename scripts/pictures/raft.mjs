@@ -20,7 +20,7 @@ export function takeRaftPage(folder) {
   return withBrowser(async (browser) => {
     const take = (page, name) => page.screenshot({ path: join(folder, `raft-${name}.png`) });
     const page = await openPage(browser, raftPage, screen);
-    await goOn(page, 11);
+    await goOn(page, 12);
     await take(page, 'tour');
     for (const name of ['Stories', 'A partition', 'Those of the larger side']) await press(page, name);
     await goOn(page, 4);

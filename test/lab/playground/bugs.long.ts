@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { bugs } from '../../../lab/sim/bugs.js';
 import { History } from '../../../lab/playground/history.js';
-import { filmOf } from '../../../lab/playground/film.js';
+import { filmOf, readingMs } from '../../../lab/playground/film.js';
 import { bugDemoFor, bugDemos } from '../../../lab/playground/bugDemos.js';
 import { Script } from '../../../lab/playground/script.js';
 
@@ -15,8 +15,10 @@ describe('bugs that are planted in the servers', () => {
   for (const { id, property } of bugs) {
     it(`${id}: its demo violates "${property}", and is harmless to servers without the bug`, function () {
       this.timeout(20_000);
-      const { history: broken, film } = filmOf(id, true);
-      expect(film.captions, 'its film stops at the turn, and at the end').to.have.length(2);
+      const { history: broken, film, start } = filmOf(id, true);
+      // The film of figure 8 also has a caption that sets the scene.
+      const stops = id === 'commits-old-terms' ? 3 : 2;
+      expect(film.captions, 'its film stops at the turn, and at the end').to.have.length(stops);
       expect(broken.world.violation?.property, broken.world.violation?.text).to.equal(property);
       const again = new History(broken.setup, broken.actions);
       again.seek(broken.world.position);
@@ -25,6 +27,10 @@ describe('bugs that are planted in the servers', () => {
       const correct = new History(bugDemoFor(id).setup);
       bugDemoFor(id).play(new Script(correct));
       expect(correct.world.violation, 'the whole demo').to.equal(undefined);
+      let sentences = 0;
+      for (again.seek(start); again.world.position < (film.captions.at(-2)?.position ?? 0); again.next())
+        if (readingMs(again.world, true) > 0) sentences += 1;
+      expect(sentences, 'sentences before the turn').to.be.at.most(12);
     });
   }
 });

@@ -55,7 +55,7 @@ describe('the narration of the page', () => {
     expect(said(led().stop(4, 2))).to.equal('Servers 2 and 4 are stopped: only the disk stays.');
   });
 
-  it('narrates the tour as its screens describe it: three elections, and writes that their leaders commit', () => {
+  it('narrates the tour as its screens describe it: three elections won and one lost, and writes that their leaders commit', () => {
     const history = new History(tour.setup);
     const run = new StoryRun(tour);
     while (!run.isEnded) {
@@ -65,9 +65,9 @@ describe('the narration of the page', () => {
     const turns = linesOf(history.world.events, 3).filter(({ weight }) => weight >= KEY_EVENT);
     const of = (kind: string): (number | undefined)[] =>
       turns.filter(({ event }) => event?.kind === kind).map(({ servers }) => servers[0]);
-    expect(of('campaign')).to.deep.equal([0, 1, 2]);
-    expect(of('elected')).to.deep.equal([0, 1, 2]);
-    expect(of('commit')).to.deep.equal([0, 2]);
+    expect(of('campaign')).to.deep.equal([0, 1, 2, 1]);
+    expect(of('elected')).to.deep.equal([0, 2, 1]);
+    expect(of('commit')).to.deep.equal([0, 1]);
   });
 
   it('names a lost write by what the two clients were told', () => {

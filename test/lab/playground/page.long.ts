@@ -105,6 +105,8 @@ describe('the Raft page', function () {
         'x is not there',
         'waits',
       ]);
+      expect(await page.locator('.call.wrong .told b').allInnerTexts()).to.deep.equal(['x is not there']);
+      expect(await page.locator('[data-client=B] .wrong').textContent()).to.equal('✗ no x');
       expect(await axeProblems(page)).to.deep.equal([]);
       await button(page, 'The same without the bug').click();
       await page.locator('.narration.turn', { hasText: 'client B waits' }).waitFor();
@@ -214,6 +216,42 @@ describe('the Raft page', function () {
       expect(await page.locator(':focus').getAttribute('data-server')).to.equal('3');
       await page.close();
     });
+
+    for (const viewport of [
+      { width: 1280, height: 720 },
+      { width: 390, height: 844 },
+    ]) {
+      it(`shows votes, clients, five logs and a menu that covers no server, at a width of ${viewport.width}`, async () => {
+        const page = await raft.open({ viewport });
+        const boxOf = (
+          selector: string,
+        ): Promise<{ top: number; bottom: number; left: number; right: number }> =>
+          page.evaluate(`document.querySelector('${selector}').getBoundingClientRect().toJSON()`);
+        await behind(page, 'Stories', '3 · Two of five');
+        await button(page, 'They do nothing').click();
+        for (let step = 1; step <= 3; step += 1) {
+          await button(page, 'Show me this step').click();
+          await page.locator('.progress', { hasText: `Step ${step + 1} of` }).waitFor();
+        }
+        expect(await page.locator('.tally').textContent()).to.equal('2 votes, needs 3');
+        expect(await page.locator('.vote-dots .given').count()).to.equal(2);
+        expect((await boxOf('.logs')).bottom).to.be.at.most((await boxOf('footer')).top);
+
+        await button(page, 'Why?').click();
+        await page.locator('.why').waitFor();
+        await page.keyboard.press('Escape');
+        await page.locator('.why').waitFor({ state: 'detached' });
+
+        await page.locator('[data-server="1"]').click();
+        await page.locator('.menu summary').click();
+        const menu = await boxOf('.menu');
+        for (const other of [await boxOf('.ring'), await boxOf('.guide')])
+          expect(menu.top >= other.bottom || menu.left >= other.right).to.equal(true);
+        await page.locator('[data-choice=Write]').click();
+        expect(await page.locator('[data-client=A] .travels').textContent()).to.equal('refused');
+        await page.close();
+      });
+    }
 
     it('goes back to another branch by the keyboard', async () => {
       const page = await raft.freePlay();

@@ -4,7 +4,7 @@ import { leaderIn, Script } from '../../../lab/playground/script.js';
 import { stories } from '../../../lab/playground/stories.js';
 import type { Story } from '../../../lab/playground/storyParts.js';
 import { StoryRun } from '../../../lab/playground/storyRun.js';
-import { challenge, tour } from '../../../lab/playground/tour.js';
+import { challenge, firstTour, tour } from '../../../lab/playground/tour.js';
 import type { Action } from '../../../lab/playground/actions.js';
 
 /** Plays a story as its texts say. */
@@ -148,7 +148,7 @@ describe('the stories', () => {
     });
   }
 
-  for (const told of [tour, ...stories]) {
+  for (const told of [tour, firstTour, ...stories]) {
     it(`“${told.title}” can be shown step by step to its end, as the page does it`, function () {
       this.timeout(20_000);
       const history = new History(told.setup);
