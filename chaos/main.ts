@@ -28,6 +28,7 @@ import { planFrom, type RunPlan } from './runPlan.js';
 const EXIT = { pass: 0, fail: 1, usage: 2, noRun: 3 } as const;
 
 const SERVERS = 5;
+const DISCOVERY_MS = 5_000;
 const SAME_SIGNAL_MS = 1_000;
 const SEED_MAX = 1_000_000;
 
@@ -62,7 +63,7 @@ async function serversIn(config: string): Promise<CalledServer[]> {
   // The monkey's clients use TLS only if they have a CA certificate.
   if (addresses.some(({ isTls }) => isTls) && credentials.ca?.() === undefined)
     throw new UsageError("an https address needs SURFSTORE_CA, set to the cluster's CA certificate");
-  const servers = await discoverServers(addresses);
+  const servers = await discoverServers(addresses, { deadlineMs: DISCOVERY_MS });
   if (servers.some(({ id }, place) => id !== place))
     throw new UsageError(`not all servers can be found from ${config}: give a cluster file`);
   return servers.map(({ id, host, port }) => ({ id, label: `metadata${id}`, host, port, credentials }));

@@ -206,6 +206,7 @@ svg .fault-label, svg .band-label { font-size: 11px; font-weight: 600; paint-ord
 .stretched, .stretched path { overflow: visible; }
 .stretched path { vector-effect: non-scaling-stroke; }
 .point, .rim, .core, .bar, .stroke, .updates-line, .reads-line { fill: none; }
+#bad-history.fail .ok { --tone: var(--fail); }
 .ok { --tone: var(--ok); } .refused { --tone: var(--refused); } .fault { --tone: var(--fault); } .unknown { --tone: var(--unknown); }
 .point { stroke: var(--tone); stroke-width: 3.5; stroke-linecap: round; }
 .point.one { opacity: 0.45; } .point.few { opacity: 0.7; }

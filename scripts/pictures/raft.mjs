@@ -18,7 +18,8 @@ async function goOn(page, times) {
 
 export function takeRaftPage(folder) {
   return withBrowser(async (browser) => {
-    const take = (page, name) => page.screenshot({ path: join(folder, `raft-${name}.png`) });
+    const take = (page, name) =>
+      page.screenshot({ path: join(folder, `raft-${name}.png`), animations: 'disabled' });
     const page = await openPage(browser, raftPage, screen);
     await goOn(page, 12);
     await take(page, 'tour');
