@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
-import { atEnd, Cluster, stopEverything } from '../../lab/cluster/cluster.js';
+import { atEnd, Cluster, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
 import { ask } from '../../lab/cluster/describedApi.js';
 import { apartFromDelays } from '../../lab/cluster/logLines.js';
 import { python } from '../../lab/cluster/python.js';
@@ -24,7 +24,7 @@ describe('one port for all', function () {
   after(stopEverything);
 
   it('lines, HTTP and Python over XML-RPC work at the same time, whatever garbage comes in between', async () => {
-    const { cluster, leader } = await Cluster.startWithLeader(3);
+    const { cluster, leader } = await Cluster.startWithLeader(3, { flags: slowElections });
     const port = cluster.port(leader);
     let isOver = false;
     const whileWorking = async (work: (round: number) => Promise<void>): Promise<number> => {
@@ -70,6 +70,8 @@ describe('one port for all', function () {
 
     try {
       await python('writer.py', [`localhost:${port}`]);
+    } catch (error) {
+      throw new Error(`${String(error)}The servers logged:\n${cluster.stderr}`, { cause: error });
     } finally {
       isOver = true;
     }

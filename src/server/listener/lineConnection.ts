@@ -1,8 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
-import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
+import { openReplies, receivingBytes, sliceQueue, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
 import type { LineApi } from '../api/apis.js';
 
@@ -23,8 +22,6 @@ const READ_AHEAD_BYTES = 1_024 * 1_024;
 /** The bytes that a connection may buffer without drawing on the budget shared by all connections. */
 const FREE_BYTES = 16 * 1_024;
 const DISCARD_BYTES_MAX = 16 * 1_024 * 1_024;
-/** How long one client's pipelined messages are processed before yielding to the event loop. */
-const TURN_MS_MAX = 5;
 /** A longer message must end with a line feed, because scanning it at every pause would cost too much. */
 const UNENDED_BYTES_MAX = 64 * 1_024;
 /** A reply up to this size is copied into one write. */
@@ -122,15 +119,12 @@ export class LineConnection {
   /** Never rejects. */
   private async work(): Promise<void> {
     this.busy = true;
-    let turnEndsAt = performance.now() + TURN_MS_MAX;
+    let isPipelined = false;
     for (let line = this.lines.next(); line !== undefined; line = this.lines.next()) {
-      if (performance.now() >= turnEndsAt) {
-        await nextTurn();
-        turnEndsAt = performance.now() + TURN_MS_MAX;
-      }
       this.account();
-      await this.serve(line);
+      await (isPipelined ? this.serveInTurn(line) : this.serve(line));
       if (this.socket.destroyed) return;
+      isPipelined = true;
     }
     this.busy = false;
     this.account();
@@ -148,6 +142,19 @@ export class LineConnection {
       return;
     this.lines.push(LF);
     void this.work();
+  }
+
+  /**
+   * Serves a pipelined message within the time budget that all connections share. With a budget for each connection, a
+   * few hundred of them would delay the heartbeats beyond the election timeout.
+   */
+  private serveInTurn(line: Line): Promise<void> {
+    return new Promise((resolve) =>
+      sliceQueue.begin(() => {
+        resolve(this.socket.destroyed ? undefined : this.serve(line));
+        return false;
+      }),
+    );
   }
 
   private async serve(line: Line): Promise<void> {

@@ -162,3 +162,7 @@ def main(run):
         run(sys.argv[1:])
     except Failure as failure:
         sys.exit("FAILED: %s" % failure)
+    except Exception as error:
+        # A traceback names the error last, and reports keep only the first lines.
+        print("FAILED: %r" % error, file=sys.stderr)
+        raise

@@ -125,6 +125,23 @@ describe('api: a connection of JSON lines', () => {
       expect(many.received().split('\n')).to.have.length(count + 1);
     });
 
+    it('the pipelined messages of all clients within one time budget for each iteration of the event loop', async () => {
+      const answeredIn = [0];
+      // An answer takes at least 1 ms, so a slow machine can only lower the counts.
+      const slowEcho = (line) => {
+        for (const endsAt = performance.now() + 1; performance.now() < endsAt;);
+        if (line === '{pipelined}') answeredIn[answeredIn.length - 1] += 1;
+        return echo(line);
+      };
+      const port = await portOf(linesOf(slowEcho));
+      const clients = Array.from({ length: 40 }, () => rawTo(port, `{}\n${'{pipelined}\n'.repeat(9)}`));
+      while (clients.some((client) => client.received().split('\n').length <= 10)) {
+        await new Promise(setImmediate);
+        answeredIn.push(0);
+      }
+      expect(Math.max(...answeredIn)).to.be.within(1, 20);
+    });
+
     it('a line that is not UTF-8 with a fail reply, and goes on', async () => {
       const bytes = Buffer.concat([Buffer.from('{"'), Buffer.of(0xff), Buffer.from('"}\n{2}\n')]);
       const client = rawTo(await portOf(linesOf(echo)), bytes);
