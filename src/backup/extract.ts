@@ -23,10 +23,9 @@ import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import type { Content, RemoteFile } from '../sync/plan.js';
 import { remoteMapOf } from '../sync/store.js';
 import { Temporaries } from '../sync/temporaries.js';
-import { forEachOf } from '../util/concurrency.js';
 import { codeOf } from '../util/errors.js';
 import type { Backup } from './backupFile.js';
-import { BLOCKS_AT_ONCE, type SavedBlocks } from './savedBlocks.js';
+import type { SavedBlocks } from './savedBlocks.js';
 
 /** What became of the selected files. */
 interface ExtractResult {
@@ -71,7 +70,7 @@ export async function extractBackup(
   });
   const extractor = new Extractor(new NodeFileSystem(directory), saved, files);
   const counts = { written: 0, unchanged: 0 };
-  await forEachOf(trees.remote, BLOCKS_AT_ONCE, async ([name, file]) => {
+  await saved.forEach([...trees.remote], async ([name, file]) => {
     try {
       const outcome = await extractor.extract(name, file);
       counts[outcome] += 1;

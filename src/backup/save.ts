@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { HASHES_MAX } from '../server/api/blocksHttp.js';
 import { referencedBlocks } from '../server/api/collections.js';
-import { forEachOf } from '../util/concurrency.js';
+import { forEachOf, type Progress } from '../util/concurrency.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { makeDirectory } from '../server/storage/directory.js';
 import { PRIVATE_FILE, syncDirectory } from '../server/storage/fileSystem.js';
@@ -36,9 +36,13 @@ interface SavedBackup extends Backup {
  *
  * @throws BackupError, or an error of the file system or of the block store
  */
-export async function saveBackup(source: SaveSource, directory: string): Promise<SavedBackup> {
+export async function saveBackup(
+  source: SaveSource,
+  directory: string,
+  progress?: Progress,
+): Promise<SavedBackup> {
   refuseDataDirectory(directory);
-  const saved = new SavedBlocks(directory);
+  const saved = new SavedBlocks(directory, progress);
   await makeDirectory(resolve(directory)).catch((error: unknown) => {
     // The message of a StorageError speaks of a data directory, which would be misleading here.
     if (!(error instanceof StorageError)) throw error;
@@ -119,7 +123,7 @@ class BlockCopier {
       const stored = await source.stored(part);
       for (const hash of part) if (known.has(hash) && !stored.has(hash)) absent.add(hash);
     }
-    await forEachOf(open, BLOCKS_AT_ONCE, async (hash) => {
+    await saved.forEach(open, async (hash) => {
       if (absent.has(hash)) return;
       if ((await saved.read(hash)) !== undefined || (await this.fetch(hash))) verified.add(hash);
       else absent.add(hash);

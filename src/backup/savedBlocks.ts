@@ -1,7 +1,7 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { referencedBlocks } from '../server/api/collections.js';
-import { forEachOf } from '../util/concurrency.js';
+import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { codeOf } from '../util/errors.js';
@@ -26,13 +26,17 @@ export interface BlockCount {
 export class SavedBlocks {
   readonly folder: string;
 
-  constructor(directory: string) {
+  /** @param progress receives the progress of {@link forEach} */
+  constructor(
+    directory: string,
+    private readonly progress?: Progress,
+  ) {
     this.folder = join(directory, 'blocks');
   }
 
   /** The blocks next to a backup file, whose path may be a symbolic link. */
-  static async beside(file: string): Promise<SavedBlocks> {
-    return new SavedBlocks(dirname(await realpath(file).catch(() => file)));
+  static async beside(file: string, progress?: Progress): Promise<SavedBlocks> {
+    return new SavedBlocks(dirname(await realpath(file).catch(() => file)), progress);
   }
 
   pathOf(hash: string): string {
@@ -64,13 +68,18 @@ export class SavedBlocks {
     return sizes;
   }
 
+  /** Runs an action that reads or writes blocks for each item, several at a time. */
+  forEach<T>(items: readonly T[], action: (item: T) => Promise<void>): Promise<void> {
+    return forEachOf(items, BLOCKS_AT_ONCE, tracked(action, items.length, this.progress));
+  }
+
   /** Reads every block that the files of a backup need. */
   async readAll(
     { state, absent }: Backup,
     use: (block: Buffer, hash: string) => Promise<unknown> = () => Promise.resolve(),
   ): Promise<BlockCount> {
     const count = { blocks: 0, bytes: 0, lost: new Set<string>() };
-    await forEachOf(await referencedBlocks(state.files.list()), BLOCKS_AT_ONCE, async (hash) => {
+    await this.forEach([...(await referencedBlocks(state.files.list()))], async (hash) => {
       const block = await this.read(hash);
       if (block === undefined) {
         if (!absent.has(hash)) count.lost.add(hash);

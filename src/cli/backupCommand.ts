@@ -19,7 +19,9 @@ import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
-import { CommandError, EXIT, parseAge, parseDuration, print, readCluster, terminalText } from './command.js';
+import { CLUSTER_HELP, findCluster, readCluster } from './clusterArgument.js';
+import { CommandError, EXIT, parseAge, parseDuration, print, terminalText, warn } from './command.js';
+import { withProgress } from './progress.js';
 
 interface SaveFlags {
   readonly timeout: number;
@@ -56,7 +58,7 @@ export function backupCommand(program: Command): void {
   backup
     .command('save')
     .description('add a backup to a directory, with the blocks that are not there yet')
-    .argument('<config>', 'cluster file')
+    .argument('<config>', CLUSTER_HELP)
     .argument('<folder>', 'directory of the backups')
     .addOption(
       new Option('--timeout <duration>', 'give up when no server can answer for this long')
@@ -125,9 +127,10 @@ export function firstRevisionOption(): Option {
 
 async function save(config: string, folder: string, flags: SaveFlags): Promise<void> {
   const { timeout: timeoutMs, allowMissingBlocks = false } = flags;
-  const source = new BackupSource(readCluster(config).servers, { timeoutMs, allowMissingBlocks });
+  const { servers } = await findCluster(config, timeoutMs);
+  const source = new BackupSource(servers, { timeoutMs, allowMissingBlocks });
   try {
-    const saved = await saveBackup(source, folder);
+    const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
     await warnOfAbsent(saved);
     print(`${saved.file}: ${contentText(saved, saved.blocks)} (${saved.fetched} new)`);
   } finally {
@@ -135,14 +138,30 @@ async function save(config: string, folder: string, flags: SaveFlags): Promise<v
   }
 }
 
+function read(file: string): Promise<Backup> {
+  return withProgress('reading the backup', '', () => readBackup(file));
+}
+
+/** Runs an action on the blocks of a backup, with a progress bar. */
+function withBlocks<Result>(
+  file: string,
+  label: string,
+  unit: string,
+  action: (saved: SavedBlocks) => Promise<Result>,
+): Promise<Result> {
+  return withProgress(label, unit, async (progress) => action(await SavedBlocks.beside(file, progress)));
+}
+
 async function check(file: string): Promise<void> {
-  const backup = await readBackup(file);
-  const saved = await SavedBlocks.beside(file);
-  const { blocks, bytes, lost } = await saved.readAll(backup);
+  const backup = await read(file);
+  const { folder } = await SavedBlocks.beside(file);
+  const { blocks, bytes, lost } = await withBlocks(file, 'checking', 'blocks', (saved) =>
+    saved.readAll(backup),
+  );
   if (lost.size > 0)
     throw new BackupError(
       'damaged',
-      `${file} lacks ${await blocksText(backup.state, lost)}: missing or damaged in ${saved.folder}; use another backup`,
+      `${file} lacks ${await blocksText(backup.state, lost)}: missing or damaged in ${folder}; use another backup`,
     );
   await warnOfAbsent(backup);
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
@@ -150,12 +169,9 @@ async function check(file: string): Promise<void> {
 
 async function extract(file: string, prefix: string, to: string): Promise<void> {
   if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
-  const backup = await readBackup(file);
-  const { written, unchanged, skipped } = await extractBackup(
-    backup,
-    await SavedBlocks.beside(file),
-    prefix,
-    to,
+  const backup = await read(file);
+  const { written, unchanged, skipped } = await withBlocks(file, 'extracting', 'files', (saved) =>
+    extractBackup(backup, saved, prefix, to),
   );
   for (const { name, reason } of skipped) warn(`skipped ${JSON.stringify(name)}: ${reason}`);
   print(
@@ -189,11 +205,13 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
   const directories = directoriesOf(cluster, id, flags.dataDir);
   const bucket = blocks === undefined ? undefined : new S3BlockStore(blockLocationOf(blocks, process.env));
   try {
-    const backup = await readBackup(file);
+    const backup = await read(file);
     // With "all", this directory is only the parent of the data directories, and would otherwise get the default mode.
     await makeDirectory(resolve(flags.dataDir));
     const target = { cluster, directories, bucket, reusePrefix, allowMissingBlocks, firstRevision };
-    const result = await restoreBackup(backup, await SavedBlocks.beside(file), target);
+    const result = await withBlocks(file, 'restoring', 'blocks', (saved) =>
+      restoreBackup(backup, saved, target),
+    );
     await warnOfAbsent(backup);
     if (result.lost.size > 0) warn(`restored without ${await blocksText(backup.state, result.lost)}`);
     if (backup.header.bucket && blocks === undefined)
@@ -235,10 +253,6 @@ function contentText({ header, state }: Backup, blocks: number): string {
 async function warnOfAbsent({ state, absent }: Backup): Promise<void> {
   if (absent.size > 0)
     warn(`the cluster could not provide ${await blocksText(state, absent)} when this backup was saved`);
-}
-
-function warn(line: string): void {
-  process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
 }
 
 /** Ends the command with one line for every error that is not a bug. */

@@ -5,6 +5,7 @@ import type { ServerAddress } from '../config/clusterFile.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
+import { endpointOf } from '../wire/net/connections.js';
 
 /** Blocks are up to 8 MiB; other answers are shorter. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
@@ -146,7 +147,6 @@ export class BlockCalls {
     silenceMs: number,
   ): Promise<HttpResponse> {
     const { client } = this;
-    const { id, host, port } = server;
     const headers: Record<string, string> = method === 'POST' ? { 'Content-Type': 'application/json' } : {};
     // The probe names no block, so a server whose object store hangs still answers. That server reports the problem
     // itself.
@@ -155,14 +155,15 @@ export class BlockCalls {
     const outcome = await requestWithIdleTimeout(
       client,
       {
-        ...{ method, host, port, path, headers },
+        ...endpointOf(server),
+        ...{ method, path, headers },
         body: body === undefined ? [] : [body],
         bodyBytesMax: () => BODY_BYTES_MAX,
       },
       { silenceMs, busy: { forMs: Infinity, ping } },
     );
     if (outcome instanceof HttpError)
-      throw new BlockCallError(`server ${id} does not answer: ${outcome.message}`, true);
+      throw new BlockCallError(`server ${server.id} does not answer: ${outcome.message}`, true);
     return outcome;
   }
 }

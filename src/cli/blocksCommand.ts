@@ -13,17 +13,20 @@ import {
   type Verification,
   type VerifyOptions,
 } from './verifyBlocks.js';
+import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
 import {
+  addOutputFlags,
   clientCommand,
   CommandError,
   EXIT,
   parseDuration,
   print,
-  readCluster,
+  type Session,
   withClientOf,
   terminalText,
 } from './command.js';
 import { SYNC_BLOCK_BYTES, VERIFY_BLOCK_BYTES } from './folderBlocks.js';
+import { withProgress } from './progress.js';
 import { table } from './table.js';
 
 type Format = 'table' | 'json';
@@ -50,16 +53,13 @@ export function blocksCommand(program: Command): void {
   const blocks = program
     .command('blocks')
     .description('count, collect and verify the blocks that the servers keep');
-  blocks
-    .command('stat')
+  addOutputFlags(blocks.command('stat'))
     .description('show what the store of each server holds')
-    .argument('<config>', 'cluster file')
-    .addOption(format())
+    .argument('<config>', CLUSTER_HELP)
     .action((config: string, { output }: { output: Format }) => stat(config, output));
-  blocks
-    .command('gc')
+  addOutputFlags(blocks.command('gc'))
     .description('remove the blocks that no file needs, on all servers that answer')
-    .argument('<config>', 'cluster file')
+    .argument('<config>', CLUSTER_HELP)
     .option('--dry-run', 'only count them, and change nothing')
     .addOption(
       new Option(
@@ -69,12 +69,13 @@ export function blocksCommand(program: Command): void {
         .argParser(parseDuration)
         .default(GRACE_MS, '24h'),
     )
-    .addOption(format())
     .action((config: string, flags: CollectFlags) => collect(config, flags));
-  clientCommand(
-    blocks,
-    'verify',
-    'read every copy of every block that a file needs; exit code 1 when one is lost',
+  addOutputFlags(
+    clientCommand(
+      blocks,
+      'verify',
+      'read every copy of every block that a file needs; exit code 1 when one is lost',
+    ),
   )
     .option('--repair', 'restore the copies that a server has lost')
     .option('--from <dir>', 'with --repair: take lost blocks from the files in this folder')
@@ -84,7 +85,6 @@ export function blocksCommand(program: Command): void {
       blockSize,
       VERIFY_BLOCK_BYTES,
     )
-    .addOption(format())
     .action((config: string, flags: VerifyFlags, command: Command) => {
       const isGiven = command.getOptionValueSource('blockSize') !== 'default';
       return verify(config, { ...flags, blockSize: isGiven ? flags.blockSize : undefined });
@@ -92,7 +92,7 @@ export function blocksCommand(program: Command): void {
 }
 
 async function stat(config: string, output: Format): Promise<void> {
-  const { servers } = readCluster(config);
+  const { servers } = await findCluster(config, FIND_MS, { requiresAll: true });
   await withCalls(async (calls) => {
     const usages = await Promise.all(servers.map((server) => calls.usage(server).catch(messageOf)));
     if (output === 'json')
@@ -126,7 +126,7 @@ function usageCells(usage: ServerUsage | string): string[] {
 }
 
 async function collect(config: string, { grace, dryRun = false, output }: CollectFlags): Promise<void> {
-  const { servers } = readCluster(config);
+  const { servers } = await findCluster(config, FIND_MS, { requiresAll: true });
   await withCalls(async (calls) => {
     const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
@@ -165,16 +165,19 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
   const { repair = false, from, blockSize: size, output, timeout } = flags;
   if (from !== undefined && !repair)
     throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
-  await withClientOf(SurfStoreClient, config, timeout, async ({ cluster, client }) => {
+  const run = async ({ cluster, client }: Session<SurfStoreClient>): Promise<void> => {
     const files = await client.getFileInfoMap();
     await withCalls(async (calls) => {
       const options = { repair, from, blockSize: size };
-      const verified = await verifyBlocks(calls, cluster.servers, files, options);
+      const verified = await withProgress('verifying', 'blocks', (progress) =>
+        verifyBlocks(calls, cluster.servers, files, { ...options, progress }),
+      );
       print(output === 'json' ? JSON.stringify(verified) : verifiedText(verified, options));
       const isIntact = verified.broken.length + verified.silent.length + verified.failed === 0;
       if (!isIntact || verified.thin > (repair ? verified.repaired : 0)) process.exitCode = EXIT.failure;
     });
-  });
+  };
+  await withClientOf(SurfStoreClient, config, timeout, run, { requiresAll: true });
 }
 
 /** The result, and what to do about it. */
@@ -230,10 +233,4 @@ function blockSize(text: string): number {
   if (bytes < 1 || bytes > BLOCK_BYTES_MAX)
     throw new InvalidArgumentError(`Write a whole number from 1 to ${BLOCK_BYTES_MAX}.`);
   return bytes;
-}
-
-function format(): Option {
-  return new Option('-o, --output <format>', 'format of the output')
-    .choices(['table', 'json'])
-    .default('table');
 }

@@ -3,7 +3,8 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../certs/certificateFolder.js';
 import { withFolderLock } from '../certs/folderLock.js';
 import { codeOf } from '../util/errors.js';
-import { CommandError, EXIT, print, readCluster } from './command.js';
+import { readCluster } from './clusterArgument.js';
+import { CommandError, EXIT, print } from './command.js';
 
 interface CertsFlags {
   readonly caKey?: string;

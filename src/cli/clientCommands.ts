@@ -1,10 +1,11 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 import { type FileInfo, SurfStoreClient } from '../client/index.js';
 import { requireCarried } from '../client/values.js';
 import { serverOf } from '../config/clusterFile.js';
 import { XmlRpcDouble } from '../wire/xmlrpc/index.js';
 import { messageOf } from '../util/errors.js';
 import {
+  addOutputFlags,
   CommandError,
   EXIT,
   type Session,
@@ -15,13 +16,13 @@ import {
 } from './command.js';
 import { getFile, listFiles } from './fileListing.js';
 import { givenHashes, type ValueFlags } from './givenValues.js';
+import { noSuchFile, storedVersion } from './hints.js';
 import { table } from './table.js';
 
 type Format = 'table' | 'json';
 
 export function fileCommands(program: Command): void {
-  clientCommand(program, 'files', 'list all files: name, version, hashes')
-    .addOption(format())
+  addOutputFlags(clientCommand(program, 'files', 'list all files: name, version, hashes'))
     .option('--prefix <prefix>', 'only files whose names begin with this')
     .action((config: string, flags: { timeout: number; output: Format; prefix?: string }) =>
       withClient(config, flags.timeout, async (session) => {
@@ -33,14 +34,19 @@ export function fileCommands(program: Command): void {
         else if (files.length > 0) print(table(['NAME', 'VERSION', 'HASHES'], files.map(fileRow)));
       }),
     );
-  clientCommand(program, 'get', 'show one file: its version, then its hashes, one per line')
+  addOutputFlags(
+    clientCommand(program, 'get', 'show the version of a file, then its hashes, one per line'),
+    'text',
+  )
     .argument('<name>', 'file name')
-    .action((config: string, name: string, { timeout }: { timeout: number }) =>
-      withClient(config, timeout, async (session) => {
-        const file = await getFile(session, timeout, name);
-        if (file === undefined) throw new CommandError(`there is no file ${JSON.stringify(name)}`);
-        print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
-      }),
+    .action(
+      (config: string, name: string, { timeout, output }: { timeout: number; output: 'text' | 'json' }) =>
+        withClient(config, timeout, async (session) => {
+          const file = await getFile(session, timeout, name);
+          if (file === undefined) throw await noSuchFile(session.cluster, name, 'get');
+          if (output === 'json') print(terminalText(JSON.stringify(jsonFile([name, file])[1])));
+          else print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
+        }),
     );
   clientCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
     .argument('<name>', 'file name', carried)
@@ -52,12 +58,15 @@ export function fileCommands(program: Command): void {
     )
     .option('--file <file>', 'read the hashes from this file, one on each line; - is stdin')
     .action((config: string, name: string, version: string, texts: string[], flags: Flags) =>
-      withClient(config, flags.timeout, async ({ client }) => {
+      withClient(config, flags.timeout, async ({ cluster, client }) => {
         if (!/^-?\d{1,15}$/.test(version))
           throw new CommandError(`VERSION must be a whole number, got ${version}`, EXIT.usage);
         const applied = await client.updateFile(name, Number(version), await givenHashes(texts, flags));
         print(String(applied));
-        if (!applied) throw new CommandError(`version ${version} is not one above the stored version`);
+        if (applied) return;
+        const stored = await storedVersion(cluster, name);
+        const advice = stored === undefined ? '' : `, which is ${stored}: write version ${stored + 1}`;
+        throw new CommandError(`version ${version} is not one above the stored version${advice}`);
       }),
     );
   clientCommand(program, 'version', 'show the committed version of a file, 0 for one never written')
@@ -98,12 +107,6 @@ export function faultCommands(program: Command): void {
     );
 }
 
-function format(): Option {
-  return new Option('-o, --output <format>', 'format of the output')
-    .choices(['table', 'json'])
-    .default('table');
-}
-
 function withClient(
   config: string,
   deadlineMs: number,
@@ -117,7 +120,7 @@ async function serverFor(which: string, { cluster, client }: Session<SurfStoreCl
 }
 
 /** @throws InvalidArgumentError if XML-RPC cannot carry the text unchanged */
-function carried(text: string): string {
+export function carried(text: string): string {
   try {
     requireCarried(text, 'it');
     return text;

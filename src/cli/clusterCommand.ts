@@ -109,7 +109,8 @@ async function introduce(
     const [first] = cluster.servers;
     const scheme = credentials.ca === '' ? 'http' : 'https';
     const dashboard = first === undefined ? '' : `Dashboard: ${scheme}://${addressOf(first)}/ui/\n`;
-    process.stdout.write(`${clusterTable(views)}\n${dashboard}Ctrl-C stops all servers.\n`);
+    const stop = `Ctrl-C stops all servers. For a job in the background, use kill ${process.pid}.`;
+    process.stdout.write(`${clusterTable(views)}\n${dashboard}${stop}\n`);
   } catch (error) {
     if (!signal.aborted) process.stderr.write(`surfstore: ${messageOf(error)}\n`);
   } finally {

@@ -1,13 +1,16 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { ClientError, type SurfStoreClientOptions } from '../client/index.js';
-import { type ClusterConfig, readClusterFile } from '../config/clusterFile.js';
+import type { SurfStoreClientOptions } from '../client/index.js';
+import type { ClusterConfig } from '../config/clusterFile.js';
 import { escaped } from '../config/savedText.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../protocol/records.js';
+import { CLUSTER_HELP, findCluster } from './clusterArgument.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT];
+
+export const START_ADVICE = 'start the servers with run-server.sh CONFIG all, or surfstore cluster CONFIG';
 
 /** Ends a command with one line on stderr. */
 export class CommandError extends Error {
@@ -27,12 +30,12 @@ export interface Session<Client> {
   readonly client: Client;
 }
 
-/** Declares a command that talks to a running cluster, with arguments for its cluster file and its deadline. */
+/** Declares a command that talks to a running cluster, with arguments for its cluster and its deadline. */
 export function clientCommand(program: Command, name: string, description: string): Command {
   return program
     .command(name)
     .description(description)
-    .argument('<config>', 'cluster file')
+    .argument('<config>', CLUSTER_HELP)
     .addOption(
       new Option('--timeout <duration>', 'give up after this time, such as 500ms, 5s or 2m')
         .argParser(parseDuration)
@@ -40,32 +43,35 @@ export function clientCommand(program: Command, name: string, description: strin
     );
 }
 
-/** Reads a cluster file for a command, with a line on stderr for each of its warnings. @throws ConfigError */
-export function readCluster(config: string): ClusterConfig {
-  const cluster = readClusterFile(config);
-  for (const warning of cluster.warnings ?? []) process.stderr.write(`surfstore: ${warning}\n`);
-  return cluster;
+/** Adds `--output`, and `--json` as its short form. @param plain the name of the format for people */
+export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'table'): Command {
+  return command
+    .addOption(
+      new Option('-o, --output <format>', 'format of the output').choices([plain, 'json']).default(plain),
+    )
+    .addOption(new Option('--json', 'the same as --output json').implies({ output: 'json' }));
 }
 
-/** Runs the action with a client of its own. @throws CommandError for a failure of the client */
+/** Runs the action with a client of its own. @throws ClientError, ConfigError */
 export async function withClientOf<Client extends { close(): void }>(
   kind: new (options: SurfStoreClientOptions) => Client,
   config: string,
   deadlineMs: number,
   action: (session: Session<Client>) => Promise<void>,
+  needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
-  const cluster = readCluster(config);
+  const cluster = await findCluster(config, deadlineMs, needs);
   const client = new kind({ servers: cluster.servers, deadlineMs });
   try {
     await action({ cluster, client });
-  } catch (error) {
-    if (!(error instanceof ClientError)) throw error;
-    // A leader without a majority keeps its callers waiting.
-    const isUnanswered = error.code === 'noLeader' || error.code === 'deadline';
-    throw new CommandError(error.message, isUnanswered ? EXIT.noLeader : EXIT.failure);
   } finally {
     client.close();
   }
+}
+
+/** Prints a line on stderr that does not end the command. */
+export function warn(line: string): void {
+  process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
 }
 
 export function print(text: string): void {

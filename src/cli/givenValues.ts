@@ -4,7 +4,7 @@ import { notJson } from '../server/api/commands.js';
 import type { JsonValue } from '../client/index.js';
 import { decodeText, shown } from '../config/savedText.js';
 import { messageOf } from '../util/errors.js';
-import { CommandError, EXIT } from './command.js';
+import { CommandError, EXIT, warn } from './command.js';
 
 /** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
@@ -20,7 +20,11 @@ export async function givenValue(texts: readonly string[], flags: ValueFlags): P
     const saved = await textOf(file, texts);
     return json ? parsed(saved, nameOf(file)) : linesOf(saved);
   }
-  if (!json) return warnedOf(texts);
+  if (!json) {
+    if (texts.length === 0) warn('no value was given, so an empty list is stored; --file - reads stdin');
+    if (texts.length === 1) hintAtJson(texts[0] ?? '');
+    return warnedOf(texts);
+  }
   const [text, ...more] = texts;
   if (text === undefined || more.length > 0)
     throw new CommandError(`with --json there must be one value, got ${texts.length}`, EXIT.usage);
@@ -31,6 +35,7 @@ export async function givenValue(texts: readonly string[], flags: ValueFlags): P
 export function givenItem(text: string, { json = false }: ValueFlags): JsonValue {
   // `"$(cat value.json)"` includes the file's byte order mark.
   if (json) return parsed(text.replace(/^\ufeff/, ''), shown(text));
+  hintAtJson(text);
   warnedOf([text]);
   return text;
 }
@@ -94,9 +99,19 @@ function parsed(text: string, name: string): JsonValue {
 function warnedOf(texts: readonly string[]): readonly string[] {
   const odd = texts.find((text) => /^\ufeff|\r$|\ufffd/.test(text));
   if (odd !== undefined)
-    process.stderr.write(
-      `surfstore: ${shown(odd)} is stored as it is, with a byte order mark, a carriage return or bytes that were no ` +
-        'UTF-8; --file reads a file however it was saved\n',
+    warn(
+      `${shown(odd)} is stored as it is, with a byte order mark, a carriage return or bytes that were no ` +
+        'UTF-8; --file reads a file however it was saved',
     );
   return texts;
+}
+
+/** A JSON object or list that is given without `--json` is stored as a string, which is rarely meant. */
+function hintAtJson(text: string): void {
+  try {
+    if (typeof JSON.parse(text) === 'object')
+      warn('the value is stored as a string in a list; add --json to store it as JSON');
+  } catch {
+    // Ordinary text needs no hint.
+  }
 }

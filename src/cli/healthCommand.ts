@@ -1,8 +1,9 @@
-import { Option, type Command } from 'commander';
+import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Connections } from '../client/connections.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
+import { ClientError } from '../client/errors.js';
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import { ANSWER_MS, readSample, reasonOf } from '../server/peers/dashboardCalls.js';
 import { HealthCheck, type SampleAnswer } from '../server/health/healthCheck.js';
@@ -11,12 +12,13 @@ import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault } from '../wire/xmlrpc/index.js';
+import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
 import {
+  addOutputFlags,
   CommandError,
   EXIT,
   parseDuration,
   print,
-  readCluster,
   terminalText,
   type ExitCode,
 } from './command.js';
@@ -42,26 +44,29 @@ interface HealthFlags {
 }
 
 export function healthCommand(program: Command): void {
-  program
-    .command('health')
+  addOutputFlags(program.command('health'), 'text')
     .description(
       'check the health of a cluster; exit code 0: healthy, so a server may be restarted, 1: degraded, 3: down',
     )
-    .argument('<config>', 'cluster file')
+    .argument('<config>', CLUSTER_HELP)
     .option('--server <id>', 'check only this server: whether it is a voter and has caught up')
     .option('--wait <duration>', 'wait until it is healthy, at most this time, such as 60s', parseDuration)
-    .addOption(
-      new Option('-o, --output <format>', 'format of the output').choices(['text', 'json']).default('text'),
-    )
     .action((config: string, flags: HealthFlags) => run(config, flags));
 }
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
-  const cluster = readCluster(config);
+  const endsAt = performance.now() + wait;
+  const cluster = await findCluster(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
+    (error: unknown) => {
+      // Exit code 1 would mean degraded.
+      throw error instanceof ClientError && error.code === 'denied'
+        ? new CommandError(error.message, EXIT.usage)
+        : error;
+    },
+  );
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
   const healthCheck = new HealthCheck(only);
   const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
-  const endsAt = performance.now() + wait;
   const isFinal = (status: HealthStatus | undefined): status is HealthStatus =>
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { type KeyPage, type KeyStep, KeyValueClient } from '../client/index.js';
+import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import {
   clientCommand,
@@ -11,6 +11,7 @@ import {
   withClientOf,
 } from './command.js';
 import { givenItem, givenValue, type ValueFlags } from './givenValues.js';
+import { noSuchKey } from './hints.js';
 import { withMetadataClient } from './revisionCommands.js';
 
 interface Flags extends ValueFlags {
@@ -30,12 +31,13 @@ export function kvCommands(program: Command): void {
   clientCommand(kv, 'get', 'show the value of a key, as JSON')
     .argument('<key>', 'name of the key')
     .option('--revision', 'print the revision of the key on a line before the value')
+    .option('--json', 'has no effect: the value is always printed as JSON')
     .action((config: string, key: string, { timeout, revision }: Flags) =>
       revision === true
         ? printRecord(config, timeout, key)
-        : withKeyValueClient(config, timeout, async (client) => {
+        : withClientOf(KeyValueClient, config, timeout, async ({ cluster, client }) => {
             const value = await client.get(key);
-            if (value === undefined) throw noSuchKey(key);
+            if (value === undefined) throw await noSuchKey(cluster, key, 'cat');
             print(terminalText(JSON.stringify(value)));
           }),
     );
@@ -50,7 +52,7 @@ export function kvCommands(program: Command): void {
       const value = await givenValue(texts, flags);
       const { timeout, ifRevision, ttl } = flags;
       if (ifRevision === undefined && ttl === undefined)
-        await withKeyValueClient(config, timeout, (client) => client.put(key, value));
+        await withClientOf(KeyValueClient, config, timeout, ({ client }) => client.put(key, value));
       else await transactOn(config, flags, { key, value, ...(ttl === undefined ? {} : { ttl_ms: ttl }) });
     });
   clientCommand(kv, 'append', 'add a string, or with --json any value, to the end of the list under a key')
@@ -59,7 +61,7 @@ export function kvCommands(program: Command): void {
     .option('--json', 'the item is JSON')
     .action(async (config: string, key: string, text: string, flags: Flags) => {
       const item = givenItem(text, flags);
-      await withKeyValueClient(config, flags.timeout, (client) => client.append(key, item));
+      await withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => client.append(key, item));
     });
   clientCommand(kv, 'list', 'list the keys in order, one on each line')
     .argument('[prefix]', 'only keys that begin with this', '')
@@ -67,15 +69,15 @@ export function kvCommands(program: Command): void {
     .option('--limit <count>', 'at most this many keys (default: all)', count)
     .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
     .action((config: string, prefix: string, flags: ListFlags) =>
-      withKeyValueClient(config, flags.timeout, (client) => printKeys(client, prefix, flags)),
+      withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => printKeys(client, prefix, flags)),
     );
   clientCommand(kv, 'delete', 'remove a key and its value')
     .argument('<key>', 'name of the key')
     .addOption(condition())
     .action((config: string, key: string, flags: Flags) =>
       flags.ifRevision === undefined
-        ? withKeyValueClient(config, flags.timeout, async (client) => {
-            if (!(await client.delete(key))) throw noSuchKey(key);
+        ? withClientOf(KeyValueClient, config, flags.timeout, async ({ cluster, client }) => {
+            if (!(await client.delete(key))) throw await noSuchKey(cluster, key, 'rm');
           })
         : transactOn(config, flags, { key, delete: true }),
     );
@@ -91,14 +93,10 @@ function condition(): Option {
   });
 }
 
-function noSuchKey(key: string): CommandError {
-  return new CommandError(`there is no key ${JSON.stringify(key)}`);
-}
-
 function printRecord(config: string, deadlineMs: number, key: string): Promise<void> {
-  return withMetadataClient(config, deadlineMs, async (client) => {
+  return withClientOf(MetadataClient, config, deadlineMs, async ({ cluster, client }) => {
     const [record] = (await client.getRecords({ keys: [key] })).keys;
-    if (record === undefined || 'removed' in record) throw noSuchKey(key);
+    if (record === undefined || 'removed' in record) throw await noSuchKey(cluster, key, 'cat');
     print(`${record.revision}\n${terminalText(JSON.stringify(record.value))}`);
   });
 }
@@ -134,12 +132,4 @@ async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlag
 function count(text: string): number {
   if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
   return Number(text);
-}
-
-function withKeyValueClient(
-  config: string,
-  deadlineMs: number,
-  action: (client: KeyValueClient) => Promise<void>,
-): Promise<void> {
-  return withClientOf(KeyValueClient, config, deadlineMs, ({ client }) => action(client));
 }

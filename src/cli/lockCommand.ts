@@ -2,15 +2,18 @@ import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
 import { ClientError, type Lock, type MetadataClient } from '../client/index.js';
+import { shown } from '../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { messageOf } from '../util/errors.js';
-import { clientCommand, CommandError, EXIT, parseDuration, parseTimeToLive } from './command.js';
-import { requireReachable, withMetadataClient } from './revisionCommands.js';
+import { clientCommand, CommandError, EXIT, parseDuration, parseTimeToLive, warn } from './command.js';
+import { withMetadataClient } from './revisionCommands.js';
 
 /** After the lock is lost, the command has this long to end on SIGTERM before it is killed. */
 const GRACE_MS = 2_000;
 /** The longest delay of a timer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
+
+const HOLDER_CHARS_MAX = 100;
 
 interface LockFlags {
   readonly timeout: number;
@@ -34,7 +37,7 @@ export function lockCommand(program: Command): void {
     )
     .action((config: string, key: string, words: string[], flags: LockFlags) =>
       withMetadataClient(config, flags.timeout, async (client) => {
-        await requireReachable(client);
+        await explainWait(client, key);
         const lock = await acquire(client, key, flags);
         try {
           process.exitCode = await runHolding(lock, words);
@@ -43,6 +46,17 @@ export function lockCommand(program: Command): void {
         }
       }),
     );
+}
+
+/** Says why the command is about to wait. Also reports a cluster that is down, which a lock would wait for. */
+async function explainWait(client: MetadataClient, key: string): Promise<void> {
+  const [holder] = (await client.getRecords({ keys: [key] })).keys;
+  if (holder === undefined || 'removed' in holder) return;
+  warn(
+    holder.ttl_ms === undefined
+      ? `waiting until the key ${shown(key)} is deleted: it is an ordinary key that never expires; choose another name`
+      : `waiting for the lock ${shown(key)}, which is held by ${JSON.stringify(holder.value).slice(0, HOLDER_CHARS_MAX)}`,
+  );
 }
 
 async function acquire(client: MetadataClient, key: string, { ttl, wait }: LockFlags): Promise<Lock> {

@@ -1,4 +1,5 @@
-import { Command, CommanderError } from 'commander';
+import { type Command, CommanderError } from 'commander';
+import { ClientError, isNothingListening } from '../client/errors.js';
 import { ListenError } from '../server/listener/listener.js';
 import { ConfigError } from '../config/clusterFile.js';
 import { expandHomePaths } from '../config/homePaths.js';
@@ -13,22 +14,25 @@ import { blocksCommand } from './blocksCommand.js';
 import { certsCommand } from './certsCommand.js';
 import { faultCommands, fileCommands } from './clientCommands.js';
 import { clusterCommand } from './clusterCommand.js';
-import { CommandError, EXIT, watchOutput } from './command.js';
+import { CommandError, EXIT, START_ADVICE, watchOutput } from './command.js';
+import { contentCommands } from './contentCommands.js';
 import { demoCommand } from './demoCommand.js';
 import { forgetCommand } from './forgetCommand.js';
 import { healthCommand } from './healthCommand.js';
+import { arrangeHelp } from './help.js';
 import { kvCommands } from './kvCommands.js';
 import { lockCommand } from './lockCommand.js';
 import { recoverCommand } from './recoverCommand.js';
 import { revisionCommands } from './revisionCommands.js';
 import { serverCommand } from './serverCommand.js';
 import { statusCommand } from './statusCommand.js';
+import { SurfStoreCommand } from './surfstoreCommand.js';
 import { syncCommand } from './syncCommand.js';
 import { chaosCommand, gradeCommand, learnCommand, simCommand } from './toolCommands.js';
 import { transferCommand } from './transferCommand.js';
 
-function createProgram(): Command {
-  const program = new Command('surfstore')
+export function createProgram(): Command {
+  const program = new SurfStoreCommand('surfstore')
     .description('A fault-tolerant SurfStore metadata service')
     .version(programVersion)
     .configureOutput({
@@ -48,6 +52,7 @@ function createProgram(): Command {
   healthCommand(program);
   transferCommand(program);
   fileCommands(program);
+  contentCommands(program);
   forgetCommand(program);
   kvCommands(program);
   revisionCommands(program);
@@ -62,6 +67,7 @@ function createProgram(): Command {
   backupCommand(program);
   recoverCommand(program);
   certsCommand(program);
+  arrangeHelp(program);
   return expandHomePaths(program);
 }
 
@@ -77,7 +83,10 @@ function report(error: unknown): number {
   // Commander has already printed its message; help and version are not errors.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage;
   const message = redactUrls(messageOf(error));
-  printError(`surfstore: ${message}`);
+  printError(`surfstore: ${message}${isNothingListening(error) ? `: ${START_ADVICE}` : ''}`);
+  // A leader without a majority keeps its callers waiting.
+  if (error instanceof ClientError)
+    return error.code === 'noLeader' || error.code === 'deadline' ? EXIT.noLeader : EXIT.failure;
   if (error instanceof CommandError) return error.exitCode;
   if (error instanceof ConfigError) return EXIT.usage;
   if (error instanceof ListenError || error instanceof NewerVersionError) return EXIT.failure;

@@ -8,7 +8,8 @@ import { close, load, persist } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
 import { openDirectory } from '../server/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
-import { CommandError, EXIT, print, readCluster } from './command.js';
+import { readCluster } from './clusterArgument.js';
+import { CommandError, EXIT, print } from './command.js';
 
 interface RecoverFlags {
   readonly dataDir: string;

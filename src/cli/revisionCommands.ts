@@ -18,7 +18,8 @@ export function revisionCommands(program: Command): void {
     .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
     .action((config: string, prefix: string, { timeout, keys, cursor }: WatchFlags) =>
       withMetadataClient(config, timeout, async (client) => {
-        await requireReachable(client);
+        // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
+        await client.getRecords({});
         for await (const batch of client.watch({ of: keys === true ? 'keys' : 'files', prefix, cursor }))
           await printBatch(batch);
       }),
@@ -48,11 +49,6 @@ export function withMetadataClient(
   action: (client: MetadataClient) => Promise<void>,
 ): Promise<void> {
   return withClientOf(MetadataClient, config, deadlineMs, ({ client }) => action(client));
-}
-
-/** Watches and locks wait through outages, so a cluster that is down from the start is reported beforehand. */
-export async function requireReachable(client: MetadataClient): Promise<void> {
-  await client.getRecords({});
 }
 
 async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {

@@ -1,11 +1,20 @@
-import { Option, type Command } from 'commander';
+import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClientError, SurfStoreClient, type ServerStatus, type TracedStep } from '../client/index.js';
 import { serverOf, type ClusterConfig, type ServerAddress } from '../config/clusterFile.js';
 import { addressOf } from '../wire/net/connections.js';
 import { cutOffText } from '../protocol/errors.js';
 import { messageOf } from '../util/errors.js';
-import { parseDuration, CommandError, EXIT, readCluster, terminalText } from './command.js';
+import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
+import {
+  addOutputFlags,
+  parseDuration,
+  START_ADVICE,
+  warn,
+  CommandError,
+  EXIT,
+  terminalText,
+} from './command.js';
 import { levelNotes } from './levelNotes.js';
 import { coloured, table } from './table.js';
 
@@ -15,6 +24,7 @@ const TRACE_MS = 2_000;
 /** How long a server may take to send its status. */
 const STATUS_MS = 1_000;
 
+const NOT_RUNNING = 'connection refused: it does not run, or not on this port';
 const MISDIRECTED =
   "its answer does not match this cluster file: list the servers' own addresses, not that of a load balancer";
 
@@ -26,14 +36,10 @@ interface StatusFlags {
 }
 
 export function statusCommand(program: Command): void {
-  program
-    .command('status')
+  addOutputFlags(program.command('status'))
     .description('show all servers of a cluster; exit code 3 when none leads a majority')
-    .argument('<config>', 'cluster file')
+    .argument('<config>', CLUSTER_HELP)
     .option('-w, --watch', 'refresh every second, until Ctrl-C')
-    .addOption(
-      new Option('-o, --output <format>', 'format of the output').choices(['table', 'json']).default('table'),
-    )
     .option(
       '--wait-leader <duration>',
       'first wait for a leader, at most this time, such as 5s or 500ms',
@@ -47,7 +53,10 @@ export function statusCommand(program: Command): void {
 }
 
 async function run(config: string, flags: StatusFlags): Promise<void> {
-  const cluster = readCluster(config);
+  const cluster = await findCluster(
+    config,
+    flags.watch === true ? Infinity : Math.max(FIND_MS, flags.waitLeader ?? 0),
+  );
   const client = new SurfStoreClient({ servers: cluster.servers });
   try {
     if (flags.trace !== undefined) {
@@ -59,6 +68,7 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
     const views = await viewCluster(cluster, client);
     show(views, flags);
     requireAccess(views);
+    if (views.every(({ reason }) => reason === NOT_RUNNING)) warn(`no server is running: ${START_ADVICE}`);
     if (!canServe(views)) process.exitCode = EXIT.noLeader;
   } finally {
     client.close();
@@ -158,7 +168,7 @@ function reasonOf({ host }: ServerAddress, error: unknown): string {
   const [lookUp] = /\b(?:ENOTFOUND|EAI_[A-Z]+)\b/.exec(text) ?? [];
   if (lookUp !== undefined)
     return `the name ${host} cannot be found (${lookUp}): correct the cluster file, or the name service`;
-  return text.includes('ECONNREFUSED') ? 'connection refused: it does not run, or not on this port' : text;
+  return text.includes('ECONNREFUSED') ? NOT_RUNNING : text;
 }
 
 function isOverloaded(reason: string | undefined): boolean {
@@ -215,7 +225,7 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
 function notesOn({ server, status, reason }: ServerAnswer, views: readonly ServerAnswer[]): string[] {
   if (status !== undefined) {
     const { unreachableFrom, estranged, isJoining } = status;
-    const isMisdirected = status.id !== server.id || status.leader >= views.length;
+    const isMisdirected = status.id !== server.id || status.leader > (views.at(-1)?.server.id ?? 0);
     return [
       ...(isMisdirected ? [MISDIRECTED] : []),
       ...(isJoining === true ? ['it waits for its cluster (--join): surfstore health says what to do'] : []),

@@ -20,8 +20,8 @@ import { TRANSFERS_AT_ONCE } from '../sync/round.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
 import { SyncSchedule, WATCH_TIMES, watchFolder, watchStore } from '../sync/watch.js';
-import { redactUrls } from '../wire/net/credentials.js';
-import { EXIT, CommandError, parseDuration, readCluster } from './command.js';
+import { CLUSTER_HELP, notACluster, readCluster } from './clusterArgument.js';
+import { EXIT, CommandError, parseDuration } from './command.js';
 import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
@@ -65,7 +65,7 @@ export function syncCommand(program: Command): void {
   program
     .command('sync')
     .description('synchronize a folder with the store in both directions; see docs/sync.md')
-    .argument('<server>', 'host:port of any server, or a cluster file')
+    .argument('<server>', CLUSTER_HELP)
     .argument('<folder>', 'the folder; its subfolders are skipped without --tree')
     .argument('[blocksize]', 'block size in bytes', parseBlockSize, SYNC_BLOCK_BYTES)
     .option('-n, --dry-run', 'print what would be done, and change nothing')
@@ -264,11 +264,7 @@ async function serversFor(
   onWaiting: (reason: string | undefined) => void,
 ): Promise<readonly ServerInfo[]> {
   if (existsSync(text)) return readClusterFile(text).servers;
-  if (parseServerAddresses(text) === undefined)
-    throw new CommandError(
-      `${redactUrls(text)} is neither the host:port of a server nor a cluster file`,
-      EXIT.usage,
-    );
+  if (parseServerAddresses(text) === undefined) throw notACluster(text);
   const fresh = { id: '', profile: 'classic', cluster: undefined, servers: [] } as const;
   const { state } = await SyncState.load(files, fresh);
   return findServers(text, state.header.servers, signal, onWaiting);

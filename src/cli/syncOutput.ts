@@ -1,8 +1,8 @@
-import { Presets, SingleBar } from 'cli-progress';
 import type { SafetyCheck } from '../sync/safetyChecks.js';
 import type { AnyOperation, SyncEvent } from '../sync/plan.js';
 import type { SyncResult } from '../sync/syncFolder.js';
 import { terminalText } from './command.js';
+import { progressBar } from './progress.js';
 import { coloured } from './table.js';
 
 /** How a sync is reported: to people, or as JSON lines to programs. */
@@ -65,7 +65,9 @@ export function jsonReport(): SyncReport {
 /** Lines on stdout, and on a terminal a progress bar on stderr. @param isVerbose print a line for every file */
 export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
   const counts: Counts = { up: 0, down: 0, spared: 0 };
-  const bar = process.stderr.isTTY ? progressBar() : undefined;
+  const bar = process.stderr.isTTY
+    ? progressBar({ format: '{bar} {value}/{total} files, {bytes}', hideCursor: true })
+    : undefined;
   let isBarShown = false;
   let isWaitingShown = false;
   let planned = 0;
@@ -131,17 +133,6 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
     },
     end: hideBar,
   };
-}
-
-function progressBar(): SingleBar {
-  const options = {
-    stream: process.stderr,
-    format: '{bar} {value}/{total} files, {bytes}',
-    hideCursor: true,
-    clearOnComplete: true,
-    fps: 8,
-  };
-  return new SingleBar(options, Presets.shades_classic);
 }
 
 function count(counts: Counts, event: SyncEvent): void {

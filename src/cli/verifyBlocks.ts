@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { forEachOf } from '../util/concurrency.js';
+import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { keyOf, keysIn } from '../protocol/blocks.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
 import { Failures } from '../server/blocks/failures.js';
@@ -23,6 +23,7 @@ export interface VerifyOptions {
    */
   readonly from: string | undefined;
   readonly blockSize: number | undefined;
+  readonly progress?: Progress;
 }
 
 /** The result of a verification. */
@@ -62,7 +63,7 @@ export async function verifyBlocks(
   await copies.locate(hashes);
   const missing = new Set<string>();
   const counts = { bytes: 0, whole: 0, thin: 0, repaired: 0 };
-  await forEachOf(hashes, READING_MAX, async (hash) => {
+  const verify = async (hash: string): Promise<void> => {
     const { block, isFullyReplicated } = await copies.read(hash);
     if (block === undefined) {
       missing.add(hash);
@@ -71,7 +72,8 @@ export async function verifyBlocks(
     counts.bytes += block.length;
     counts[isFullyReplicated ? 'whole' : 'thin'] += 1;
     if (!isFullyReplicated && options.repair && (await copies.repair(hash, block))) counts.repaired += 1;
-  });
+  };
+  await forEachOf(hashes, READING_MAX, tracked(verify, hashes.length, options.progress));
   if (options.repair && options.from !== undefined && missing.size > 0)
     for await (const block of blocksIn(options.from, options.blockSize, copies.fail)) {
       const hash = keyOf(block);

@@ -36,6 +36,8 @@ const PROBE_SILENCE_MS = 2_000;
 interface DiscoveryOptions extends CredentialOptions, OperationOptions {
   /** Addresses that are tried when none of the others answers. */
   readonly fallbacks?: readonly Endpoint[];
+  /** Whether to throw a ConfigError instead of leaving out the servers that have no usable address. */
+  readonly requiresAll?: boolean;
   /** Called with the reason after each round in which no server has answered. */
   readonly onFailure?: (reason: string) => void;
 }
@@ -81,7 +83,7 @@ export class Discovery {
   constructor(
     private readonly addresses: readonly Endpoint[],
     credentials: Credentials | undefined,
-    private readonly options: Pick<DiscoveryOptions, 'fallbacks' | 'onFailure'> = {},
+    private readonly options: Pick<DiscoveryOptions, 'fallbacks' | 'onFailure' | 'requiresAll'> = {},
   ) {
     this.http = new HttpClient({ keepAlive: false, credentials });
     this.isTls = addresses.some(({ isTls }) => isTls === true);
@@ -162,6 +164,11 @@ export class Discovery {
   }
 
   private numbered(addresses: readonly (Endpoint | undefined)[]): DiscoveredServer[] {
+    if (this.options.requiresAll === true && addresses.includes(undefined))
+      throw new ConfigError(
+        `server ${addresses.indexOf(undefined)} cannot be reached at the address that its peers use, and all servers ` +
+          'are needed: give the addresses of all servers, separated by commas, or a cluster file',
+      );
     return addresses.flatMap((at, id) => (at === undefined ? [] : [{ id, ...this.secured(at) }]));
   }
 

@@ -168,10 +168,14 @@ export function readClusterFile(path: string): ClusterConfig {
  * @throws {ConfigError} when it is not the id of a server of this cluster
  */
 export function serverOf(config: ClusterConfig, idText: string): ServerAddress {
-  const server = /^\d{1,9}$/.test(idText) ? config.servers[Number(idText)] : undefined;
+  const server = /^\d{1,9}$/.test(idText)
+    ? config.servers.find(({ id }) => id === Number(idText))
+    : undefined;
   if (server === undefined) {
-    const last = config.servers.length - 1;
-    throw new ConfigError(`the server id must be ${last === 0 ? '0' : `0 to ${last}`}, got ${shown(idText)}`);
+    const ids = config.servers.map(({ id }) => id);
+    const range =
+      ids.length > 1 && ids.at(-1) === ids.length - 1 ? `0 to ${ids.length - 1}` : ids.join(' or ');
+    throw new ConfigError(`the server id must be ${range}, got ${shown(idText)}`);
   }
   return server;
 }

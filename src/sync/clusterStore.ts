@@ -35,7 +35,7 @@ interface ClusterStoreOptions {
   readonly signal: AbortSignal;
   readonly limiter: Limiter;
   /** Used while the cluster has a change feed. The map may then lack the files outside the cache's prefix. */
-  readonly cache: MapCache;
+  readonly cache?: MapCache;
   /** Called with the reason when a call takes a long time, and with undefined when the wait is over. */
   readonly onWaiting: (reason: string | undefined) => void;
   readonly newId: () => string;
@@ -118,7 +118,7 @@ export class ClusterStore implements Store {
    */
   private async list(): Promise<RemoteMap> {
     const isOurs = await this.supportsRequestIds();
-    const prefersFeed = isOurs && (this.hasFeed || this.options.cache.prefix !== '');
+    const prefersFeed = isOurs && (this.hasFeed || (this.options.cache?.prefix ?? '') !== '');
     let map = prefersFeed ? await this.readFeed() : undefined;
     if (map !== undefined) return map;
     try {
@@ -140,6 +140,7 @@ export class ClusterStore implements Store {
   /** Undefined if the cluster has no change feed, or a proxy refuses its path. */
   private async readFeed(): Promise<RemoteMap | undefined> {
     const { cache, signal } = this.options;
+    if (cache === undefined) return undefined;
     const query = { of: 'files', prefix: cache.prefix } as const;
     const map = await cache
       .read({

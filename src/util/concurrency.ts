@@ -151,3 +151,20 @@ export async function forEachOf<T>(
   await Promise.all(Array.from({ length: atOnce }, work));
   if (failures.length > 0) throw failures[0];
 }
+
+/** Receives the progress of a long operation. */
+export type Progress = (done: number, total: number) => void;
+
+/** Wraps the action of {@link forEachOf}, so that each finished item is reported. */
+export function tracked<T>(
+  action: (item: T) => Promise<void>,
+  total: number,
+  progress: Progress | undefined,
+): (item: T) => Promise<void> {
+  let done = 0;
+  return async (item) => {
+    await action(item);
+    done += 1;
+    progress?.(done, total);
+  };
+}

@@ -1,0 +1,120 @@
+// The first argument of a client command: a cluster file, addresses of servers, or the default from the environment.
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { isIP } from 'node:net';
+import type { Command } from 'commander';
+import { parseServerAddresses } from '../client/addresses.js';
+import { discoverServers } from '../client/discovery.js';
+import { ConfigError, readClusterFile, type ClusterConfig } from '../config/clusterFile.js';
+import { shellWord } from '../config/ownCommand.js';
+import { decodeText, shown } from '../config/savedText.js';
+
+export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
+export const CLUSTER_HELP = `cluster file, or HOST:PORT or URL of any server (default: $${CLUSTER_VARIABLE})`;
+
+/** How long a command without `--timeout` waits for an answer from the address that it was given. */
+export const FIND_MS = 3_000;
+
+/** Arguments that take any text, so that `user:42` may be meant for them. */
+const FREE_TEXT: readonly string[] = ['key', 'name', 'prefix'];
+/** A larger file is not read to find out whether it is a cluster file. */
+const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
+
+/** Reads a cluster file for a command, with a line on stderr for each of its warnings. @throws ConfigError */
+export function readCluster(config: string): ClusterConfig {
+  const cluster = readClusterFile(config);
+  for (const warning of cluster.warnings ?? []) process.stderr.write(`surfstore: ${warning}\n`);
+  return cluster;
+}
+
+/**
+ * The servers in a cluster file, or those that the server at an address reports.
+ *
+ * @param requiresAll whether to refuse an address, such as that of a proxy, through which some servers cannot be reached
+ * @throws ConfigError, ClientError
+ */
+export async function findCluster(
+  config: string,
+  deadlineMs: number,
+  { requiresAll = false } = {},
+): Promise<ClusterConfig> {
+  if (existsSync(config)) return readCluster(config);
+  const addresses = parseServerAddresses(config);
+  if (addresses === undefined) throw notACluster(config);
+  const servers = await discoverServers(addresses, { deadlineMs, requiresAll });
+  return { servers: servers.map((server) => ({ ...server, label: `metadata${server.id}` })) };
+}
+
+export function notACluster(text: string): ConfigError {
+  if (text.includes('://'))
+    return new ConfigError(
+      `${text} is not the URL of a server: write http://HOST:PORT or https://HOST:PORT, and put a token in SURFSTORE_TOKEN`,
+    );
+  if (/^:?\d{1,5}$/.test(text) || text === 'localhost' || isIP(text) !== 0)
+    return new ConfigError(`${text} is not a complete address: write HOST:PORT, such as localhost:9001`);
+  const source = text === defaultCluster() ? ` (from ${CLUSTER_VARIABLE})` : '';
+  const instead = defaultCluster() === '' ? ` first, or set ${CLUSTER_VARIABLE}` : '';
+  return new ConfigError(
+    `${text}${source}: there is no such file: give the path of a cluster file, or the HOST:PORT or URL of a server${instead}`,
+  );
+}
+
+/**
+ * The operands of a command, preceded by the default cluster if they leave the cluster out. The number of operands
+ * decides that where it can, and otherwise the form of the first operand.
+ *
+ * @param isEscaped whether `--` precedes the first operand, which is then not taken as the cluster
+ * @throws ConfigError if the cluster is missing, or the first operand is ambiguous
+ */
+export function withDefaultCluster(
+  { registeredArguments: declared }: Command,
+  operands: string[],
+  isEscaped: boolean,
+): string[] {
+  if (declared[0]?.description !== CLUSTER_HELP) return operands;
+  const [first = ''] = operands;
+  const cluster = defaultCluster();
+  const isShort = operands.length < declared.filter(({ required }) => required).length;
+  if (cluster === '') {
+    if (!isShort || isClusterFile(first) || parseServerAddresses(first) !== undefined) return operands;
+    throw new ConfigError(
+      'the cluster is missing: give a cluster file, or the HOST:PORT or URL of a server' +
+        `${operands.length === 0 ? '' : `, before ${shown(first)}`}, or set ${CLUSTER_VARIABLE}`,
+    );
+  }
+  const isFull = operands.length >= declared.length && declared.at(-1)?.variadic !== true;
+  const mayBeText = FREE_TEXT.includes(declared[1]?.name() ?? '');
+  const isGiven = !isShort && (isFull || (!isEscaped && namesCluster(first, mayBeText)));
+  return isGiven ? operands : [cluster, ...operands];
+}
+
+function defaultCluster(): string {
+  return process.env[CLUSTER_VARIABLE]?.trim() ?? '';
+}
+
+/** @throws ConfigError instead of a guess, which could write to the wrong cluster or send the token to a wrong host */
+function namesCluster(text: string, mayBeText: boolean): boolean {
+  if (text === defaultCluster() || isClusterFile(text)) return true;
+  // A pipe from `<(...)` can be read only once.
+  if (mayBeText && text.startsWith('/dev/')) return true;
+  const [address] = parseServerAddresses(text) ?? [];
+  if (address === undefined) return false;
+  if (!mayBeText || address.host === 'localhost' || isIP(address.host) !== 0) return true;
+  throw new ConfigError(
+    `${shown(text)} may be a server or a name, because ${CLUSTER_VARIABLE} is set: for a name, put -- before it; ` +
+      `for a server, begin the command with ${CLUSTER_VARIABLE}=${shellWord(text)} instead`,
+  );
+}
+
+/** Also true for a cluster file with mistakes, which must be reported and not be taken for a name. */
+function isClusterFile(path: string): boolean {
+  try {
+    const status = statSync(path);
+    return (
+      status.isFile() &&
+      status.size <= CLUSTER_FILE_BYTES_MAX &&
+      /^\s*metadata\s*\d+\s*:/im.test(decodeText(readFileSync(path)))
+    );
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,149 @@
+// Commands for the content of one file: put, cat and rm.
+import { once } from 'node:events';
+import { open } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { InvalidArgumentError, type Command } from 'commander';
+import { SurfStoreClient } from '../client/index.js';
+import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
+import { codeOf, messageOf } from '../util/errors.js';
+import { counted } from '../util/format.js';
+import { carried } from './clientCommands.js';
+import { clientCommand, CommandError, EXIT, print, terminalText, withClientOf } from './command.js';
+import { FileContents } from './fileContents.js';
+import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
+import { noSuchFile } from './hints.js';
+import { withProgress } from './progress.js';
+
+/** A hash list of this length fits into one request. Larger files get larger blocks. */
+const BLOCKS_MAX = 50_000;
+
+interface Flags {
+  readonly timeout: number;
+}
+
+/** What `put` reads. */
+interface Source {
+  readonly chunks: AsyncIterable<Buffer>;
+  /** 0 if unknown, as for a pipe. */
+  readonly size: number;
+}
+
+export function contentCommands(program: Command): void {
+  clientCommand(program, 'put', 'store the content of a file, replacing any stored file of that name')
+    .argument('<file>', 'the file to read; - is stdin')
+    .argument('[name]', 'its name in the store (default: the last part of its path)', fileName)
+    .action(async (config: string, path: string, given: string | undefined, { timeout }: Flags) => {
+      if (path === '-' && given === undefined)
+        throw new CommandError('stdin has no name: give the name to store it under after the -', EXIT.usage);
+      const source = await sourceAt(path);
+      await withContents(config, timeout, (contents) => put(contents, given ?? basename(path), source));
+    });
+  clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
+    .argument('<name>', 'file name', fileName)
+    .action((config: string, name: string, { timeout }: Flags) =>
+      withContents(config, timeout, (contents) => cat(contents, name)),
+    );
+  clientCommand(program, 'rm', 'delete a file')
+    .argument('<name>', 'file name', fileName)
+    .action((config: string, name: string, { timeout }: Flags) =>
+      withContents(config, timeout, async (contents) => {
+        if (!(await contents.delete(name))) throw await noSuchFile(contents.cluster, name, 'delete');
+      }),
+    );
+}
+
+function fileName(text: string): string {
+  if (text === '') throw new InvalidArgumentError('A file name cannot be empty.');
+  return carried(text);
+}
+
+function withContents(
+  config: string,
+  timeoutMs: number,
+  action: (contents: FileContents) => Promise<void>,
+): Promise<void> {
+  return withClientOf(SurfStoreClient, config, timeoutMs, async (session) => {
+    const contents = new FileContents(session, timeoutMs);
+    try {
+      await action(contents);
+    } finally {
+      contents.close();
+    }
+  });
+}
+
+async function sourceAt(path: string): Promise<Source> {
+  if (path === '-') return { chunks: process.stdin, size: 0 };
+  const file = await open(path).catch((error: unknown) => {
+    const reason =
+      codeOf(error) === 'ENOENT'
+        ? 'there is no such file: give the path of a local file, or use kv put to store a value under a key'
+        : `cannot be read (${messageOf(error)})`;
+    throw new CommandError(`${path}: ${reason}`, EXIT.usage);
+  });
+  const status = await file.stat();
+  if (!status.isDirectory()) return { chunks: file.createReadStream(), size: status.size };
+  await file.close();
+  throw new CommandError(`${path} is a directory: use sync --tree to store a whole folder`, EXIT.usage);
+}
+
+async function put(contents: FileContents, name: string, { chunks, size }: Source): Promise<void> {
+  if (size > BLOCKS_MAX * BLOCK_BYTES_MAX)
+    throw new CommandError(
+      `a file can have at most ${BLOCKS_MAX * BLOCK_BYTES_MAX} bytes: split it`,
+      EXIT.usage,
+    );
+  let blockBytes = SYNC_BLOCK_BYTES;
+  while (size > BLOCKS_MAX * blockBytes) blockBytes *= 2;
+  let bytes = 0;
+  const version = await withProgress('storing', 'bytes', (progress) => {
+    async function* blocks(): AsyncIterable<Buffer> {
+      for await (const block of blocksOf(chunks, blockBytes)) {
+        bytes += block.length;
+        if (bytes > BLOCKS_MAX * blockBytes)
+          throw new CommandError(
+            `at most ${BLOCKS_MAX * blockBytes} bytes can be read from a pipe: store a file`,
+          );
+        progress(bytes, size);
+        yield block;
+      }
+    }
+    return contents.write(name, blocks());
+  });
+  print(`stored ${terminalText(name)}: version ${version}, ${counted(bytes, 'byte')}`);
+}
+
+/** Cuts a stream into blocks of one size, and a shorter last block. An empty stream has one empty block. */
+async function* blocksOf(chunks: AsyncIterable<Buffer>, blockBytes: number): AsyncIterable<Buffer> {
+  let held: Buffer[] = [];
+  let heldBytes = 0;
+  let isEmpty = true;
+  try {
+    for await (const chunk of chunks) {
+      held.push(chunk);
+      for (heldBytes += chunk.length; heldBytes >= blockBytes; heldBytes -= blockBytes) {
+        const bytes = Buffer.concat(held);
+        held = [bytes.subarray(blockBytes)];
+        isEmpty = false;
+        yield bytes.subarray(0, blockBytes);
+      }
+    }
+  } catch (error) {
+    throw new CommandError(`the input cannot be read (${messageOf(error)}); nothing was stored`);
+  }
+  if (heldBytes > 0 || isEmpty) yield Buffer.concat(held);
+}
+
+async function cat(contents: FileContents, name: string): Promise<void> {
+  const blocks = await contents.read(name);
+  if (blocks === undefined) throw await noSuchFile(contents.cluster, name, 'get');
+  const { stdout } = process;
+  const decoder = new TextDecoder();
+  for await (const block of blocks) {
+    // Anybody may have written the file, so on a terminal only its tabs and line breaks act as control characters.
+    const output = stdout.isTTY
+      ? decoder.decode(block, { stream: true }).replaceAll(/[^\t\r\n]+/g, (text) => terminalText(text))
+      : block;
+    if (!stdout.write(output)) await once(stdout, 'drain');
+  }
+}

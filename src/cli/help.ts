@@ -1,0 +1,148 @@
+// The layout of --help: groups, summaries and examples.
+import type { Command } from 'commander';
+import { CLUSTER_VARIABLE } from './clusterArgument.js';
+import { pathOf } from './surfstoreCommand.js';
+
+const COLUMNS_MAX = 100;
+
+/** The top-level commands by group, each with a summary that fits on one line. */
+const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  'Run servers:': {
+    demo: 'run five servers on free ports, and keep nothing',
+    cluster: 'run all servers of a cluster file on this machine',
+    server: 'run one server of a cluster file',
+  },
+  'Files:': {
+    put: 'store the content of a file',
+    cat: 'print the content of a file',
+    rm: 'delete a file',
+    mv: 'rename a file atomically',
+    files: 'list files with their versions and block hashes',
+    sync: 'synchronize a folder with the store in both directions',
+    get: 'show the version and the block hashes of a file',
+    update: 'set the version and the block hashes of a file',
+    version: 'show the version of a file on one server',
+  },
+  'Keys and coordination:': {
+    kv: 'list, read and change keys: get, put, append, list, delete',
+    watch: 'print each change of files or keys',
+    transact: 'change several files and keys atomically',
+    lock: 'run a command while holding a lock',
+  },
+  'Operate a cluster:': {
+    status: 'show all servers, and which of them is the leader',
+    health: 'check whether a server may be restarted',
+    transfer: 'transfer leadership to another server',
+    certs: 'create and renew TLS certificates',
+    backup: 'manage backups: save, check, extract, prune, restore',
+    blocks: 'manage the stored blocks: stat, gc, verify',
+    forget: 'purge the names of files that were deleted long ago',
+    recover: 'bootstrap a new cluster after a majority of the disks is lost',
+  },
+  'Test and learn:': {
+    crash: 'crash a server on purpose',
+    restore: 'restore a crashed server',
+    chaos: 'inject faults under client load, and check the results',
+    'check-history': 'check a recorded history for linearizability',
+    grade: 'grade any server of the course assignment',
+    sim: 'run simulated clusters under faults',
+    learn: 'print the location of the page that runs Raft in a browser',
+  },
+};
+
+/** Example command lines. The help of a command shows those that begin with its name. */
+const EXAMPLES: readonly string[] = [
+  'demo',
+  'cluster myconfig.txt --log-format pretty',
+  'cluster myconfig.txt --data-dir data',
+  'server myconfig.txt 0 --data-dir data/server0',
+  'put myconfig.txt report.pdf',
+  'put localhost:9001 report.pdf archive/2026.pdf',
+  'cat myconfig.txt report.pdf > copy.pdf',
+  'rm myconfig.txt report.pdf',
+  'mv myconfig.txt draft.txt final.txt',
+  'files myconfig.txt --prefix photos/ --json',
+  'sync localhost:9001 ~/Documents --tree --watch',
+  'get myconfig.txt report.pdf',
+  'update myconfig.txt notes.txt 1 9f86d081',
+  'version myconfig.txt notes.txt --server 2',
+  'kv put myconfig.txt pets cat dog',
+  `kv put myconfig.txt settings --json '{"theme": "dark"}'`,
+  'kv get myconfig.txt pets',
+  'kv append myconfig.txt pets mouse',
+  'kv list myconfig.txt services/',
+  'kv delete myconfig.txt pets',
+  'watch myconfig.txt services/ --keys',
+  'transact myconfig.txt --file steps.json',
+  'lock myconfig.txt locks/deploy -- ./deploy.sh',
+  'status localhost:9001',
+  'status myconfig.txt --wait-leader 10s --json',
+  'health myconfig.txt --wait 60s',
+  'transfer myconfig.txt 2',
+  'certs myconfig.txt tls',
+  'backup save myconfig.txt backups',
+  'backup check backups/FILE.jsonl',
+  'backup extract backups/FILE.jsonl photos/ --to recovered',
+  'backup prune backups --keep-last 7',
+  'backup restore backups/FILE.jsonl myconfig.txt all --data-dir data',
+  'blocks stat myconfig.txt',
+  'blocks gc myconfig.txt --dry-run',
+  'blocks verify myconfig.txt --repair',
+  'forget myconfig.txt --older-than 90d',
+  'recover myconfig.txt 0 --data-dir data/server0',
+  'crash myconfig.txt leader',
+  'restore myconfig.txt all',
+  'learn',
+];
+
+const OVERVIEW = `
+Examples:
+  surfstore cluster myconfig.txt --log-format pretty &
+  export ${CLUSTER_VARIABLE}=localhost:9001
+  surfstore put README.md
+  surfstore crash leader
+  surfstore cat README.md
+
+Environment:
+  ${CLUSTER_VARIABLE}  the default cluster: a cluster file, or the HOST:PORT or URL of any server
+  SURFSTORE_TOKEN    the token for a cluster that runs with --tokens
+  SURFSTORE_CA       the file ca.crt of a cluster that runs with --tls
+
+Run surfstore COMMAND --help for the arguments, flags and examples of a command.`;
+
+/** Lays out the help of the program and of all its commands. Call this function after all commands have been added. */
+export function arrangeHelp(program: Command): void {
+  const order = Object.values(GROUPS).flatMap((summaries) => Object.keys(summaries));
+  for (const [heading, summaries] of Object.entries(GROUPS))
+    for (const command of program.commands) {
+      const summary = summaries[command.name()];
+      if (summary !== undefined) command.helpGroup(heading).summary(summary);
+    }
+  addLayout(program);
+  program.addHelpText('after', OVERVIEW).configureHelp({
+    ...program.configureHelp(),
+    visibleCommands: ({ commands }) =>
+      commands.toSorted((a, b) => order.indexOf(a.name()) - order.indexOf(b.name())),
+    // Commander would order the groups by the first command that was added to each.
+    groupItems: (_unsorted, items, groupOf) =>
+      new Map(items.map(groupOf).map((group) => [group, items.filter((item) => groupOf(item) === group)])),
+  });
+}
+
+function addLayout(command: Command): void {
+  command.configureHelp({
+    helpWidth: Math.min(
+      process.stdout.isTTY ? process.stdout.columns || COLUMNS_MAX : COLUMNS_MAX,
+      COLUMNS_MAX,
+    ),
+    minWidthToWrap: 20,
+    subcommandTerm: (subcommand) => subcommand.name(),
+  });
+  const examples = EXAMPLES.filter((example) => `${example} `.startsWith(`${pathOf(command)} `));
+  if (examples.length > 0)
+    command.addHelpText(
+      'after',
+      ['', 'Examples:', ...examples.map((line) => `  surfstore ${line}`)].join('\n'),
+    );
+  command.commands.forEach(addLayout);
+}

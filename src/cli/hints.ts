@@ -1,0 +1,43 @@
+// Errors for a name that does not exist. Files and keys are separate name spaces, which new users tend to confuse.
+import { KeyValueClient, SurfStoreClient } from '../client/index.js';
+import type { ClusterConfig } from '../config/clusterFile.js';
+import { CommandError } from './command.js';
+
+/** A hint must not delay the error much. Other implementations may not support the call at all. */
+const HINT_MS = 2_000;
+
+/** @param kvCommand the command for a key that corresponds to the failed one */
+export async function noSuchFile(
+  { servers }: ClusterConfig,
+  name: string,
+  kvCommand: 'get' | 'delete',
+): Promise<CommandError> {
+  const client = new KeyValueClient({ servers, deadlineMs: HINT_MS });
+  const value = await client.get(name).catch(() => undefined);
+  client.close();
+  const hint = value === undefined ? '' : `, but there is a key of that name: use kv ${kvCommand}`;
+  return new CommandError(`there is no file ${JSON.stringify(name)}${hint}`);
+}
+
+/** @param fileCommand the command for a file that corresponds to the failed one */
+export async function noSuchKey(
+  cluster: ClusterConfig,
+  key: string,
+  fileCommand: 'cat' | 'rm',
+): Promise<CommandError> {
+  const isFile = ((await storedVersion(cluster, key)) ?? 0) > 0;
+  const hint = isFile ? `, but that name has been used for a file: for files, use ${fileCommand}` : '';
+  return new CommandError(`there is no key ${JSON.stringify(key)}${hint}`);
+}
+
+/** The version of a file on the leader, for a message; undefined if it cannot be read quickly. */
+export async function storedVersion({ servers }: ClusterConfig, name: string): Promise<number | undefined> {
+  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS });
+  try {
+    return await client.versionAt((await client.findLeader()).id, name);
+  } catch {
+    return undefined;
+  } finally {
+    client.close();
+  }
+}

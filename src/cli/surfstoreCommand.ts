@@ -1,0 +1,63 @@
+import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
+import { withDefaultCluster } from './clusterArgument.js';
+
+/** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
+const MEANT: Readonly<Record<string, readonly string[]>> = {
+  files: ['ls', 'list', 'dir'],
+  put: ['upload', 'cp', 'add', 'store', 'write'],
+  cat: ['download', 'read', 'show'],
+  rm: ['del', 'delete', 'remove'],
+  mv: ['move', 'rename'],
+  cluster: ['start', 'run', 'up'],
+  crash: ['kill', 'stop'],
+  status: ['leader', 'info'],
+  transact: ['txn'],
+  'backup save': ['snapshot', 'backup create'],
+  'backup check': ['backup verify'],
+  'blocks verify': ['blocks check'],
+  'kv put': ['set', 'kv set', 'kv add', 'kv write', 'kv create', 'kv update'],
+  'kv get': ['kv cat', 'kv read', 'kv show'],
+  'kv list': ['keys', 'kv ls', 'kv keys'],
+  'kv delete': ['kv rm', 'kv del', 'kv remove'],
+  'watch --keys': ['kv watch'],
+};
+
+/** A command that takes its cluster from the environment if none is given, and suggests commands by their meaning. */
+export class SurfStoreCommand extends Command {
+  override createCommand(name?: string): Command {
+    return new SurfStoreCommand(name);
+  }
+
+  override parseOptions(args: string[]): ParseOptionsResult {
+    const { operands, unknown } = super.parseOptions(args);
+    // These are --help or a wrong flag, and commander responds to them first.
+    if (unknown.length > 0) return { operands, unknown };
+    if (this.name() === 'version' && operands.length === 0)
+      this.error('version needs the name of a file; for the version of the program, use --version');
+    const isEscaped = args.includes('--') && args.length - args.indexOf('--') > operands.length;
+    return { operands: withDefaultCluster(this, operands, isEscaped), unknown };
+  }
+
+  override error(message: string, options?: ErrorOptions): never {
+    return super.error(this.clarified(message, options?.code), options);
+  }
+
+  private clarified(message: string, code: string | undefined): string {
+    const [problem = ''] = message.split('\n');
+    const [word = '', next] = this.args;
+    if (code === 'commander.missingArgument')
+      return `${problem}: ${this.registeredArguments[this.args.length]?.description ?? ''}`;
+    if (code === 'commander.unknownOption' && this.commands.length > 0 && next !== undefined)
+      return `${problem}: put flags after the name of the command`;
+    const typed = `${pathOf(this)} ${word}`.trim();
+    const meant = Object.keys(MEANT).find((command) => MEANT[command]?.includes(typed));
+    return code === 'commander.unknownCommand' && meant !== undefined
+      ? `${problem}\n(Did you mean ${meant}?)`
+      : message;
+  }
+}
+
+/** The words that name a command after `surfstore`, such as `kv put`. */
+export function pathOf(command: Command): string {
+  return command.parent === null ? '' : `${pathOf(command.parent)} ${command.name()}`.trim();
+}

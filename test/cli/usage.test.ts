@@ -1,0 +1,130 @@
+import { expect } from 'chai';
+import { join } from 'node:path';
+import { createProgram } from '../../src/cli/program.js';
+import { pathOf } from '../../src/cli/surfstoreCommand.js';
+
+const FILE = join(import.meta.dirname, '..', '..', 'myconfig.txt');
+const DEFAULT = 'default:1';
+
+const commandsOf = (command) => [command, ...command.commands.flatMap(commandsOf)];
+const wordsOf = (line) => [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
+
+/** The arguments that the command of this line would run with, or its error message. */
+function parsed(line, cluster = '') {
+  const before = process.env.SURFSTORE_CLUSTER;
+  process.env.SURFSTORE_CLUSTER = cluster;
+  const program = createProgram();
+  let result;
+  for (const command of commandsOf(program)) {
+    command.configureOutput({ outputError: () => undefined });
+    if (command.commands.length === 0)
+      command.action(() => void (result = { args: command.args, flags: command.opts() }));
+  }
+  try {
+    program.parse(wordsOf(line), { from: 'user' });
+    return result;
+  } catch (error) {
+    return { error: error.message };
+  } finally {
+    if (before === undefined) delete process.env.SURFSTORE_CLUSTER;
+    else process.env.SURFSTORE_CLUSTER = before;
+  }
+}
+
+function helpOf(command) {
+  let text = '';
+  command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
+  return text;
+}
+
+describe('command line: help', () => {
+  const program = createProgram();
+  const commands = commandsOf(program);
+
+  it('fits into 100 columns', () => {
+    const lines = commands.flatMap((command) => helpOf(command).split('\n'));
+    expect(lines.filter(({ length }) => length > 100)).to.deep.equal([]);
+  });
+
+  it('lists every command in a group, on one line', () => {
+    const help = helpOf(program);
+    expect(help).not.to.include('Commands:');
+    for (const command of program.commands)
+      expect(help).to.match(new RegExp(`^  ${command.name()} +${command.summary()}$`, 'm'));
+  });
+
+  it('has an example for every command, which that command accepts', () => {
+    // The other commands pass --help on to a program of their own.
+    const documented = commands.filter(({ registeredArguments: [first] }) => first?.name() !== 'args');
+    for (const command of documented) {
+      const examples = helpOf(command).match(/(?<=^ {2}surfstore )[^>&\n]*/gm) ?? [];
+      expect(examples, pathOf(command)).not.to.be.empty;
+      for (const example of examples)
+        expect(parsed(example, command === program ? DEFAULT : ''), example).to.have.property('args');
+    }
+  });
+
+  it('takes --json wherever it takes -o json', () => {
+    const formatted = commands.filter(({ options }) => options.some(({ long }) => long === '--output'));
+    expect(formatted).to.have.length.above(5);
+    for (const command of formatted) {
+      const args = command.registeredArguments.map(() => FILE).join(' ');
+      expect(parsed(`${pathOf(command)} ${args} --json`).flags.output, pathOf(command)).to.equal('json');
+    }
+  });
+});
+
+describe('command line: the default cluster', () => {
+  for (const [line, args] of [
+    ['status', [DEFAULT]],
+    ['status other:2', ['other:2']],
+    ['kv get user:42', [DEFAULT, 'user:42']],
+    ['kv get other:2 user:42', ['other:2', 'user:42']],
+    ['kv put pets cat dog', [DEFAULT, 'pets', 'cat', 'dog']],
+    ['kv put --ttl 5s -- user:42 alice', [DEFAULT, 'user:42', 'alice']],
+    ['kv put localhost:2 pets cat', ['localhost:2', 'pets', 'cat']],
+    ['kv put http://127.0.0.1:2/ pets cat', ['http://127.0.0.1:2/', 'pets', 'cat']],
+    [`kv put ${DEFAULT} pets cat`, [DEFAULT, 'pets', 'cat']],
+    [`kv put ${FILE} pets`, [FILE, 'pets']],
+    ['kv list services/', [DEFAULT, 'services/']],
+    [`put ${FILE}`, [DEFAULT, FILE]],
+    [`put ${import.meta.filename} copy`, [DEFAULT, import.meta.filename, 'copy']],
+    ['put other:2 a.txt', ['other:2', 'a.txt']],
+    ['lock deploy -- echo one two', [DEFAULT, 'deploy', 'echo', 'one', 'two']],
+    [`lock ${FILE} deploy -- echo`, [FILE, 'deploy', 'echo']],
+    ['sync folder 4096', [DEFAULT, 'folder', '4096']],
+    ['transfer 2', [DEFAULT, '2']],
+  ])
+    it(line.replace(FILE, 'FILE').replace(import.meta.filename, 'OTHER_FILE'), () => {
+      expect(parsed(line, DEFAULT).args).to.deep.equal(args);
+    });
+
+  it('is not guessed when the first argument may be a server or a key', () => {
+    for (const line of ['kv put user:42 alice', 'kv list https://example.org', 'watch db:9001'])
+      expect(parsed(line, DEFAULT).error, line).to.include('may be a server or a name');
+  });
+
+  it('is not used by commands that need a cluster file', () => {
+    expect(parsed('server 0', DEFAULT).error).to.include("missing required argument 'id'");
+  });
+
+  it('changes nothing while the variable is not set', () => {
+    expect(parsed('kv put user:42 alice').args).to.deep.equal(['user:42', 'alice']);
+  });
+});
+
+describe('command line: mistakes', () => {
+  for (const [line, message] of [
+    ['kv set', 'Did you mean kv put?'],
+    ['ls', 'Did you mean files?'],
+    ['statsu', 'Did you mean status?'],
+    [
+      'kv get pets',
+      'the cluster is missing: give a cluster file, or the HOST:PORT or URL of a server, before "pets"',
+    ],
+    ['kv get localhost:1', "missing required argument 'key': name of the key"],
+    ['--json status', 'put flags after the name of the command'],
+    ['version', 'use --version'],
+  ])
+    it(line, () => expect(parsed(line).error).to.include(message));
+});

@@ -1,0 +1,113 @@
+import { expect } from 'chai';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
+import { FileContents } from '../../src/cli/fileContents.js';
+import { SurfStoreClient } from '../../src/client/index.js';
+import { readClusterFile } from '../../src/config/clusterFile.js';
+import { keyOf } from '../../src/protocol/blocks.js';
+
+describe('put, cat and rm, with the address of one server as the default cluster', function () {
+  this.timeout(60_000);
+
+  let cluster;
+  let folder;
+  let session;
+
+  before(async () => {
+    ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections }));
+    folder = temporaryFolder();
+    const config = readClusterFile(cluster.configFile);
+    session = { cluster: config, client: new SurfStoreClient({ servers: config.servers }) };
+  });
+  after(async () => {
+    session.client.close();
+    await stopEverything();
+  });
+
+  /** Runs a shell script in which `surfstore` is the product; `onTerminal` gives it a terminal. */
+  async function run(script, { onTerminal = false } = {}) {
+    const terminal = ['python3', '-B', join(import.meta.dirname, 'python', 'terminal.py')];
+    const shell = ['bash', '-c', `main=("$@"); surfstore() { "\${main[@]}" "$@"; }; ${script}`, 'bash'];
+    const program = new Program([...(onTerminal ? terminal : []), ...shell, ...surfstoreCommand], {
+      cwd: folder,
+      env: { SURFSTORE_CLUSTER: cluster.addresses[1] },
+    });
+    return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
+  }
+
+  async function withContents(action) {
+    const contents = new FileContents(session, 30_000);
+    try {
+      return await action(contents);
+    } finally {
+      contents.close();
+    }
+  }
+
+  it('store what sync reads, and read what sync stores', async () => {
+    const repeated = randomBytes(65_536);
+    const content = Buffer.concat([repeated, randomBytes(20 * 65_536), repeated, randomBytes(7)]);
+    writeFileSync(join(folder, 'a.bin'), content);
+    mkdirSync(join(folder, 'synced'));
+    writeFileSync(join(folder, 'synced', 'b.bin'), content.subarray(1));
+    const { stdout, stderr } = await run(
+      'surfstore put ./a.bin && surfstore put - empty </dev/null && surfstore sync synced 4096 && surfstore cat b.bin >b.bin',
+    );
+    expect(stderr).to.equal('');
+    expect(stdout).to.include(
+      `stored a.bin: version 1, ${content.length} bytes\nstored empty: version 1, 0 bytes\n`,
+    );
+    expect(readFileSync(join(folder, 'synced', 'a.bin')).equals(content)).to.equal(true);
+    expect(readFileSync(join(folder, 'synced', 'empty'))).to.have.length(0);
+    expect(readFileSync(join(folder, 'b.bin')).equals(content.subarray(1))).to.equal(true);
+  });
+
+  it('continue the versions of a deleted file, and point to the commands for keys', async () => {
+    const { stdout, stderr } = await run(
+      'echo 1 | surfstore put - c; surfstore rm c; surfstore kv put c x; surfstore cat c; echo 3 | surfstore put - c; surfstore update c 9 h',
+    );
+    expect(stdout).to.equal('stored c: version 1, 2 bytes\nstored c: version 3, 2 bytes\nfalse\n');
+    expect(stderr).to.equal(
+      'surfstore: there is no file "c", but there is a key of that name: use kv get\n' +
+        'surfstore: version 9 is not one above the stored version, which is 3: write version 4\n',
+    );
+  });
+
+  it('on a terminal, escape control characters and show the progress of long operations', async () => {
+    const { stdout } = await run(
+      String.raw`printf 'a\033[2J\tb\n' | surfstore put - d && surfstore cat d && surfstore blocks verify && surfstore backup save saved`,
+      { onTerminal: true },
+    );
+    expect(stdout).to.include('a\\u001b[2J\tb\r\n');
+    for (const label of ['storing ...', 'verifying ...', 'saving ...']) expect(stdout).to.include(label);
+  });
+
+  it('write the next version if another client writes during the upload', async () => {
+    async function* blocks() {
+      await session.client.updateFile('raced', 1, ['other']);
+      yield Buffer.from('mine');
+    }
+    expect(await withContents((contents) => contents.write('raced', blocks()))).to.equal(2);
+  });
+
+  it('report a missing block', async () => {
+    await session.client.updateFile('lost', 1, [keyOf(Buffer.from('never stored'))]);
+    const { status, stderr } = await run('surfstore cat lost; code=$?; surfstore rm lost; exit $code');
+    expect(status).to.equal(1);
+    expect(stderr).to.match(/block \w{64} of "lost" is missing, so the output is incomplete/);
+  });
+
+  it('never store a file whose blocks were collected during the upload', async () => {
+    async function* blocks() {
+      for (let count = 0; count < 16; count += 1) yield randomBytes(10);
+      expect((await run('surfstore blocks gc --grace 0')).stdout).not.to.include('\n0 copies');
+      yield randomBytes(10);
+    }
+    const error = await withContents((contents) => contents.write('collected', blocks())).catch((e) => e);
+    expect(error.message).to.include('blocks gc removed blocks during the upload');
+    expect((await session.client.getFileInfoMap()).has('collected')).to.equal(false);
+  });
+});
