@@ -103,7 +103,12 @@ describe('documents: their commands', function () {
       if (page === 'README.md') {
         const own = await Workplace.make();
         try {
-          await own.run(blocks, PAGE_MS);
+          // The reader gives the servers a terminal of their own, and waits until they have started.
+          const [start, ...session] = blocks;
+          const servers = new Program(['bash', '-c', start.text], { cwd: own.folder });
+          await until('the table of servers', () => servers.stdout.includes('Dashboard'), PAGE_MS);
+          await own.run(session, PAGE_MS);
+          await servers.kill();
         } finally {
           own.remove();
         }

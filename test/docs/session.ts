@@ -20,6 +20,7 @@ const LINKED = [
   'node_modules',
   'test',
   'package.json',
+  'LICENSE',
   '.mocharc.json',
   'run-server.sh',
   'run-client.sh',
