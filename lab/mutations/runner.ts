@@ -1,3 +1,4 @@
+import { forEachOf } from '../../src/util/concurrency.js';
 import type { Mutation } from './mutation.js';
 import { inOrderFor, type Suite, type SuiteResult } from './suites.js';
 import { Workspace } from './workspace.js';
@@ -33,7 +34,7 @@ export async function runMutations(options: RunOptions): Promise<Result[]> {
   const { mutations, suites, onResult } = options;
   const original = Workspace.ofTree();
   try {
-    if (options.checksOriginal) await requireGreen(original, suites);
+    if (options.checksOriginal) await requireGreen(original, suites, options.jobs);
     const results = new Array<Result>(mutations.length);
     let next = 0;
     const work = async (): Promise<void> => {
@@ -74,17 +75,18 @@ async function tryMutation(copy: Workspace, mutation: Mutation, suites: readonly
   return { mutation, suite, verdict, seconds: (performance.now() - startedAt) / 1000 };
 }
 
-async function requireGreen(original: Workspace, suites: readonly Suite[]): Promise<void> {
-  const { suite, verdict } = await firstFailure(original, suites);
-  if (verdict.kind !== 'passed') {
-    throw new Error(`the unmutated sources fail already, so nothing can be shown: ${suite}: ${verdict.by}`);
-  }
+function requireGreen({ directory }: Workspace, suites: readonly Suite[], jobs: number): Promise<void> {
+  return forEachOf(suites, jobs, async ({ name, run }) => {
+    const verdict = await run(directory);
+    if (verdict.kind !== 'passed')
+      throw new Error(`the unmutated sources fail already, so nothing can be shown: ${name}: ${verdict.by}`);
+  });
 }
 
 async function firstFailure(
   { directory }: Workspace,
   suites: readonly Suite[],
-  mutationId?: string,
+  mutationId: string,
 ): Promise<{ suite: string; verdict: SuiteResult }> {
   for (const { name, run } of suites) {
     const verdict = await run(directory, mutationId);
