@@ -88,3 +88,10 @@ export type Step = FileStep | KeyStep;
 export type TransactionOutcome =
   | { readonly applied: true; readonly revision: number }
   | { readonly applied: false; readonly failed: number };
+
+/** Decodes the result of a `transact` command; undefined for any other result. */
+export function transactionOutcomeOf(result: string): TransactionOutcome | undefined {
+  const [word, number] = result.split(':');
+  if (word === 'applied' && number !== undefined) return { applied: true, revision: Number(number) };
+  return word === 'conflict' ? { applied: false, failed: Number(number) } : undefined;
+}

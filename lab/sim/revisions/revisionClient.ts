@@ -1,7 +1,13 @@
 import { canonicalJson } from '../../linearizability/index.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import type { NamedRecord, NameSpace, Step, TransactionOutcome } from '../../../src/protocol/records.js';
+import {
+  transactionOutcomeOf,
+  type NamedRecord,
+  type NameSpace,
+  type Step,
+  type TransactionOutcome,
+} from '../../../src/protocol/records.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
@@ -86,13 +92,11 @@ export class RevisionClient {
       ? { clientId: `${this.name}.${(this.singles += 1)}`, sequence: SINGLE }
       : { clientId: this.name, sequence: (this.sequence += 1) };
     const result = await this.propose(commandOf({ type: 'transact', steps }, request));
-    const [word, number] = result.split(':');
-    if (number === undefined)
+    const outcome = transactionOutcomeOf(result);
+    if (outcome === undefined)
       throw new SafetyViolation('a transaction is applied or has a conflict', `${this.name} got "${result}"`);
-    this.world.count(word === 'applied' ? 'applied' : 'conflicts');
-    return word === 'applied'
-      ? { applied: true, revision: Number(number) }
-      : { applied: false, failed: Number(number) };
+    this.world.count(outcome.applied ? 'applied' : 'conflicts');
+    return outcome;
   }
 
   /** Sends a command of level 2 until it has a result. */

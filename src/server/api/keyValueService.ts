@@ -10,7 +10,7 @@ import {
 } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
-import type { Step, TransactionOutcome } from '../../protocol/records.js';
+import { transactionOutcomeOf, type Step, type TransactionOutcome } from '../../protocol/records.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
@@ -91,11 +91,9 @@ export class KeyValueService {
     for (const step of steps)
       if ('value' in step && isDotKey(step.key)) left = await this.refuseNewDotKey(step.key, left);
     const result = await this.write({ type: 'transact', steps, epoch }, left);
-    const [word, number] = result.split(':');
-    if (number === undefined) throw new Error(`a transaction gave ${result}`);
-    return word === 'applied'
-      ? { applied: true, revision: Number(number) }
-      : { applied: false, failed: Number(number) };
+    const outcome = transactionOutcomeOf(result);
+    if (outcome === undefined) throw new Error(`a transaction gave ${result}`);
+    return outcome;
   }
 
   /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
