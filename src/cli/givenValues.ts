@@ -1,3 +1,4 @@
+import { fstatSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import { notJson } from '../server/api/commands.js';
@@ -21,7 +22,8 @@ export async function givenValue(texts: readonly string[], flags: ValueFlags): P
     return json ? parsed(saved, nameOf(file)) : linesOf(saved);
   }
   if (!json) {
-    if (texts.length === 0) warn('no value was given, so an empty list is stored; --file - reads stdin');
+    if (texts.length === 0 && isInputRedirected())
+      warn('no value was given, so an empty list is stored; --file - reads stdin');
     if (texts.length === 1) hintAtJson(texts[0] ?? '');
     return warnedOf(texts);
   }
@@ -114,4 +116,9 @@ function hintAtJson(text: string): void {
   } catch {
     // Ordinary text needs no hint.
   }
+}
+
+function isInputRedirected(): boolean {
+  const input = fstatSync(0);
+  return input.isFIFO() || input.isFile();
 }
