@@ -28,6 +28,7 @@ sources=(
   "$build_root/scripts/build.sh"
   "$build_root/scripts/bundle.mjs"
   "$build_root/scripts/bundleProgram.mjs"
+  "$build_root/scripts/commonJs.mjs"
   "$build_root/scripts/programLoader.mjs"
 )
 
@@ -156,6 +157,7 @@ compile() {
   quietly node "$tsc" -p "$build_root/tsconfig.build.json" --outDir "$fresh" || die 'the build failed, see above'
   quietly node "$build_root/scripts/bundle.mjs" "$fresh" || die 'the pages could not be bundled, see above'
   quietly node "$build_root/scripts/bundleProgram.mjs" "$fresh" || die 'the program could not be bundled, see above'
+  quietly node "$build_root/scripts/commonJs.mjs" "$fresh" || die 'the CommonJS build failed, see above'
   forward sim/main sim/main
   forward sim/scenariosMain sim/scenariosMain
   forward explore/main explore/main

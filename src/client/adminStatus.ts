@@ -1,4 +1,5 @@
 // What a server says about itself and its cluster at `GET /admin/status`.
+import { performance } from '../util/realTime.js';
 import { areSameServers } from '../config/clusterFile.js';
 import { membersOf } from '../wire/http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../wire/http/message.js';

@@ -1,7 +1,12 @@
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../wire/xmlrpc/index.js';
 import { ClusterCaller } from './clusterCaller.js';
-import type { ClusterClientOptions } from './options.js';
+import {
+  resolveOptions,
+  type ClientSettings,
+  type ClusterLocation,
+  type SurfStoreClientOptions,
+} from './options.js';
 import {
   Connections,
   MessageConnections,
@@ -36,59 +41,70 @@ import {
   type TracedStep,
 } from './values.js';
 
-/** The options of a `SurfStoreClient`. */
-export type SurfStoreClientOptions = ClusterClientOptions;
-
-/** An update with a request id chosen by the caller; see {@link SurfStoreClient.updateFileNamed}. */
+/**
+ * The arguments of {@link SurfStoreClient.updateFileNamed}, as one item of {@link SurfStoreClient.updateFilesNamed}.
+ */
 export interface NamedUpdate {
+  /** The request id. */
   readonly request: string;
   readonly name: string;
   readonly version: number;
   readonly hashList: HashListInput;
+  /** The epoch of block garbage collection, or undefined for no such condition. */
   readonly epoch: number | undefined;
 }
 
 /**
- * A client of a SurfStore metadata cluster. It finds the leader, follows leader changes, and retries until the
- * operation's deadline. An update carries a request id, so it takes effect only once however often it is sent. (If the
- * servers do not support sessions, an update is retried only when it certainly had no effect.) Errors are {@link
- * ClientError}s that say whether the outcome is known; a `TypeError` means that a response did not come from this
- * service.
+ * A client of the file map, in which each file name has a version and a list of block hashes. The methods that take a
+ * `server` id call only that server, once, and reject with `unreachable` if it does not answer.
+ *
+ * If the servers are of another implementation that has no request ids, an update is retried only when it certainly had
+ * no effect.
  *
  * @example
- *   ```ts
- *   import { SurfStoreClient } from 'surfstore';
- *   import { readClusterFile } from 'surfstore/cluster-file';
+ * ```ts
+ * import { hashesOf, SurfStoreClient } from 'surfstore';
  *
- *   const client = new SurfStoreClient({ servers: readClusterFile('myconfig.txt').servers });
- *   await client.updateFile('notes.txt', 1, ['9f86d081...']); // true
- *   (await client.getFileInfoMap()).get('notes.txt'); // { version: 1, hashList: ['9f86d081...'] }
- *   client.close();
- *   ```
+ * const client = new SurfStoreClient('localhost:9001');
+ * console.log(await client.updateFile('report.txt', 1, ['9f86d081'])); // -> true
+ * console.log(await client.updateFile('report.txt', 1, ['60303ae2'])); // -> false
+ * const file = (await client.getFileInfoMap()).get('report.txt');
+ * if (file) console.log(file.version, hashesOf(file.hashList)); // -> 1 [ '9f86d081' ]
+ * client.close();
+ * ```
  */
 export class SurfStoreClient {
   private readonly caller: ClusterCaller<RpcCall, ParsedValue>;
 
-  constructor(options: SurfStoreClientOptions) {
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  constructor(options: SurfStoreClientOptions);
+  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
+    const options = resolveOptions(cluster, settings);
     const opening = { call: call('openSession'), idIn: asText };
     const credentials = credentialsOf(options);
     this.caller = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
   }
 
   /**
-   * The whole file map: name -> version and hash list. Linearizable.
-   *
-   * @throws ClientError
+   * Returns all files by name, including deleted ones. The read is linearizable. For a large map, use
+   * {@link MetadataClient.getChanges}, which reads in pages.
    */
   async getFileInfoMap(options: OperationOptions = {}): Promise<Map<string, FileInfo>> {
     return asFileMap(await this.caller.read(call('getfileinfomap'), options));
   }
 
   /**
-   * Sets the hash list of a file. True when applied, false when `version` is not exactly one above the stored version,
-   * which is 0 for a file never written.
+   * Sets the hash list of a file. To delete the file, set the hash list `['0']`.
    *
-   * @throws ClientError; with outcome `unknown` the file's version later shows whether it was applied
+   * @param version the stored version plus 1, or 1 for a new file
+   * @returns true if the update was applied, and false if `version` is wrong
    */
   async updateFile(
     name: string,
@@ -109,12 +125,13 @@ export class SurfStoreClient {
   }
 
   /**
-   * Like {@link updateFile}, with a request id chosen by the caller: the update takes effect once, however often it is
-   * sent with this id, even by another client or after a restart. Only for servers that offer sessions.
+   * Like {@link updateFile}, with a request id chosen by the caller. The update takes effect once, however often it is
+   * sent with this id, even by another client or after a restart.
    *
-   * @param epoch the epoch of block garbage collection that the servers reported before the file's blocks were sent;
-   *   the update is refused with `epochMoved` if the epoch has changed
-   * @throws ClientError
+   * The option `epoch` is the epoch of [block garbage collection](../../docs/blocks.md) that the servers reported before the file's
+   * blocks were sent. If the epoch has changed, the update is `refused` with a message that begins with `epochMoved`.
+   *
+   * @param request a unique string, such as a UUID
    */
   async updateFileNamed(
     request: string,
@@ -128,10 +145,10 @@ export class SurfStoreClient {
   }
 
   /**
-   * Several updates like those of {@link updateFileNamed}, in one call and in no particular order. Returns a result for
-   * each; undefined means that the update has none yet, and must be sent individually with the same request id.
+   * Sends several updates like those of {@link updateFileNamed} in one call. They are applied independently, in no
+   * particular order.
    *
-   * @throws ClientError when none of them has a result
+   * @returns a result for each update; undefined means that the update must be sent again with the same request id
    */
   async updateFilesNamed(
     updates: readonly NamedUpdate[],
@@ -145,10 +162,10 @@ export class SurfStoreClient {
   }
 
   /**
-   * Purges the tombstones of files that were deleted at least this long ago, and returns how many were purged during
-   * the call. A purged name starts again at version 1. A dry run only counts them.
+   * Purges the tombstones of files that were deleted at least `olderThanMs` ago. A purged name starts again at version 1.
+   * The option `isDryRun` only counts the tombstones. The call is safe to repeat.
    *
-   * @throws ClientError; the call may be repeated whatever its outcome
+   * @returns the number of tombstones that were purged during the call
    */
   async forgetDeleted(
     olderThanMs: number,
@@ -162,36 +179,34 @@ export class SurfStoreClient {
     return (await this.getForgotten(options)).names - before.names;
   }
 
-  /** A summary of the tombstones that {@link forgetDeleted} has purged. Linearizable. @throws ClientError */
+  /** Returns a summary of the tombstones that {@link forgetDeleted} has purged. The read is linearizable. */
   async getForgotten(options: OperationOptions = {}): Promise<ForgottenNames> {
     return asForgotten(await this.caller.read(call('getforgotten'), options));
   }
 
-  /** The committed version that one server has, 0 for a file never written. @throws ClientError */
+  /**
+   * Returns the version of a file on one server, which may lag behind the leader; 0 for a file that was never written.
+   */
   async versionAt(server: number, name: string, options: OperationOptions = {}): Promise<number> {
     requireCarried(name, 'the file name');
     return asInt(await this.caller.askServer(server, call('tester_getversion', name), options));
   }
 
-  /**
-   * Stores a block through one server, under the SHA-256 of its bytes in lower case hex.
-   *
-   * @throws ClientError
-   */
+  /** Stores a block through one server. The block's hash is the SHA-256 of its bytes, in lowercase hex. */
   async putBlock(server: number, block: Uint8Array, options: OperationOptions = {}): Promise<void> {
     await this.caller.askServer(server, call('putblock', block), options);
   }
 
   /**
-   * The block with this SHA-256, in hex, through one server.
+   * Reads the block with this hash through one server.
    *
-   * @throws ClientError `refused` when the cluster has none
+   * @throws {@link ClientError} `refused` if the cluster has no such block
    */
   async getBlock(server: number, hash: string, options: OperationOptions = {}): Promise<Uint8Array> {
     return asBytes(await this.caller.askServer(server, call('getblock', hash), options));
   }
 
-  /** The hashes whose blocks one server has, in the order given. @throws ClientError */
+  /** Returns those of the hashes whose blocks one server has, in the order given. */
   async hasBlocks(
     server: number,
     hashes: readonly string[],
@@ -200,44 +215,41 @@ export class SurfStoreClient {
     return asTexts(await this.caller.askServer(server, call('hasblocks', hashes), options));
   }
 
-  /** @throws ClientError */
+  /** Returns the status of one server. */
   async status(server: number, options: OperationOptions = {}): Promise<ServerStatus> {
     return asStatus(await this.caller.askServer(server, call('status'), options));
   }
 
-  /**
-   * One server's latest actions and their reasons, the oldest first; a crashed server answers, too.
-   *
-   * @throws ClientError
-   */
+  /** Returns one server's latest Raft actions and their reasons, oldest first. A crashed server answers too. */
   async trace(server: number, options: OperationOptions = {}): Promise<TracedStep[]> {
     return asTrace(await this.caller.askServer(server, call('trace'), options));
   }
 
-  /** @throws ClientError */
+  /** Returns whether one server considers itself the leader. */
   async isLeader(server: number, options: OperationOptions = {}): Promise<boolean> {
     return asBoolean(await this.caller.askServer(server, call('isLeader'), options));
   }
 
-  /** @throws ClientError */
+  /** Returns whether one server was crashed by {@link crash}. */
   async isCrashed(server: number, options: OperationOptions = {}): Promise<boolean> {
     return asBoolean(await this.caller.askServer(server, call('isCrashed'), options));
   }
 
-  /** Crashes one server until it is restored. @throws ClientError */
+  /** Simulates a crash: the server's process keeps running, but takes no part in the cluster until {@link restore}. */
   async crash(server: number, options: OperationOptions = {}): Promise<void> {
     await this.caller.askServer(server, call('crash'), options);
   }
 
-  /** @throws ClientError */
+  /** Ends the simulated crash of one server. */
   async restore(server: number, options: OperationOptions = {}): Promise<void> {
     await this.caller.askServer(server, call('restore'), options);
   }
 
   /**
-   * Transfers leadership to this server, or to the first voter that has caught up. Returns the id of the new leader.
+   * Transfers leadership to `server`, or by default to the first voter that has caught up.
    *
-   * @throws ClientError `refused` when no such server can take over
+   * @returns the id of the new leader
+   * @throws {@link ClientError} `refused` if no such server can take over
    */
   async transfer(server?: number, options: OperationOptions = {}): Promise<number> {
     return asInt(
@@ -245,11 +257,7 @@ export class SurfStoreClient {
     );
   }
 
-  /**
-   * The current leader, according to the servers themselves.
-   *
-   * @throws ClientError `noLeader` when none was found within the deadline
-   */
+  /** Returns the current leader, and waits for an election if there is none. */
   findLeader(options: OperationOptions = {}): Promise<ServerInfo> {
     return this.caller.findLeader(call('isLeader'), (answer) => answer === true, options);
   }
@@ -270,34 +278,45 @@ function call(name: string, ...params: readonly XmlRpcValue[]): RpcCall {
   return { methodName: `surfstore.${name}`, params };
 }
 
-/** The options of a `KeyValueClient`. */
-export type KeyValueClientOptions = ClusterClientOptions;
+/** The options of a {@link KeyValueClient} with the complete list of servers. */
+export type KeyValueClientOptions = SurfStoreClientOptions;
 
-/** `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}. */
+/**
+ * `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}.
+ *
+ * @inline
+ */
 type Storable = JsonValue | object;
 
 /**
- * A client of a cluster's key/value service. Values can be any JSON value. It finds the leader, follows leader changes,
- * and retries until the operation's deadline; a write takes effect only once, however often it is sent. Errors are
- * {@link ClientError}s that say whether the outcome is known; a `TypeError` means that a response did not come from
- * this service, or that a value cannot be serialized as JSON.
+ * A client of the key/value service. A value can be anything that JSON can represent.
  *
  * @example
- *   ```ts
- *   import { KeyValueClient } from 'surfstore';
- *   import { readClusterFile } from 'surfstore/cluster-file';
+ * ```ts
+ * import { KeyValueClient } from 'surfstore';
  *
- *   const client = new KeyValueClient({ servers: readClusterFile('myconfig.txt').servers });
- *   await client.put('pets', ['cat']);
- *   await client.append('pets', 'dog');
- *   await client.get('pets'); // ['cat', 'dog']
- *   client.close();
- *   ```
+ * const client = new KeyValueClient('localhost:9001', { deadlineMs: 20_000 });
+ * await client.put('birds', ['owl']);
+ * await client.append('birds', 'swan');
+ * console.log(await client.get<string[]>('birds')); // -> [ 'owl', 'swan' ]
+ * console.log(await client.delete('birds')); // -> true
+ * client.close();
+ * ```
  */
 export class KeyValueClient {
   private readonly caller: ClusterCaller<KeyValueMessage, MessageAnswer>;
 
-  constructor(options: KeyValueClientOptions) {
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  constructor(options: KeyValueClientOptions);
+  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
+    const options = resolveOptions(cluster, settings);
     const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
     const credentials = credentialsOf(options);
     this.caller = new ClusterCaller<KeyValueMessage, MessageAnswer>(
@@ -309,20 +328,14 @@ export class KeyValueClient {
   }
 
   /**
-   * The value under a key, undefined when there is none. Linearizable. `T` is the caller's assertion and is not
-   * checked.
-   *
-   * @throws ClientError
+   * Returns the value of a key, or undefined if the key does not exist. The read is linearizable. The type `T` is not
+   * checked at run time.
    */
   async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
     return (await this.caller.read({ type: 'get', key }, options)) as T | undefined;
   }
 
-  /**
-   * One page of the keys, in the order of their code points. Linearizable.
-   *
-   * @throws ClientError; TypeError when the query is not an object
-   */
+  /** Returns one page of keys, ordered by code point. The read is linearizable. */
   async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
     if (!isPlainObject(query))
       throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
@@ -330,10 +343,8 @@ export class KeyValueClient {
   }
 
   /**
-   * All keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline: a key that
-   * exists throughout appears exactly once; one that is written or deleted during the iteration may or may not appear.
-   *
-   * @throws ClientError
+   * Yields all keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline. A key
+   * that is written or deleted during the iteration may or may not appear; every other key appears exactly once.
    */
   async *keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
     for (let after: string | null = ''; after !== null;) {
@@ -346,25 +357,25 @@ export class KeyValueClient {
   /**
    * Stores a value under a key, replacing any previous value.
    *
-   * @throws ClientError; TypeError for a value that is not JSON
+   * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
    */
   put(key: string, value: Storable, options: OperationOptions = {}): Promise<void> {
     return this.write('put', key, value, options);
   }
 
   /**
-   * Adds an item at the end of the list under a key; a missing key counts as an empty list.
+   * Appends an item to the array under a key. A missing key counts as an empty array.
    *
-   * @throws ClientError `refused` when the value under the key is not a list; TypeError for an item that is not JSON
+   * @throws {@link ClientError} `refused` if the key's value is not an array
    */
   append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
     return this.write('append', key, item, options);
   }
 
   /**
-   * Removes a key and its value. False when there was no such key.
+   * Deletes a key.
    *
-   * @throws ClientError
+   * @returns false if the key did not exist
    */
   async delete(key: string, options: OperationOptions = {}): Promise<boolean> {
     return (await this.caller.write((request) => ({ type: 'delete', key, request }), options)) === true;

@@ -1,3 +1,4 @@
+import { performance } from '../util/realTime.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
@@ -17,7 +18,7 @@ import {
   type OperationOptions,
   Semaphore,
 } from './operation.js';
-import type { ClusterClientOptions } from './options.js';
+import type { ResolvedOptions } from './options.js';
 import { ServerList } from './serverList.js';
 
 /** More concurrent operations would only wait for each other, each on its own connection. */
@@ -52,13 +53,12 @@ export class ClusterCaller<Call, Answer> {
   private isClosed = false;
 
   constructor(
-    options: ClusterClientOptions,
+    options: ResolvedOptions,
     carrierOver: (http: HttpClient) => Carrier<Call, Answer>,
     private readonly opening: SessionOpening<Call, Answer>,
     credentials?: Credentials,
   ) {
-    requireServers(options.servers);
-    this.list = new ServerList(options.servers, credentials);
+    this.list = new ServerList(options, credentials);
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
     this.http = new HttpClient({ credentials });
@@ -150,11 +150,13 @@ export class ClusterCaller<Call, Answer> {
   }
 
   /** The answer of one server, which is asked once. @throws ClientError */
-  async askServer(id: number, call: Call, options: OperationOptions): Promise<Answer> {
-    const server = this.servers.find((candidate) => candidate.id === id);
-    if (server === undefined)
-      throw new ClientError('refused', `there is no server ${id} in this cluster`, 'notDone');
-    return this.operate('write', options, (operation) => this.tryServer(server, call, operation));
+  askServer(id: number, call: Call, options: OperationOptions): Promise<Answer> {
+    return this.operate('write', options, (operation) => {
+      const server = this.servers.find((candidate) => candidate.id === id);
+      if (server === undefined)
+        throw new ClientError('refused', `there is no server ${id} in this cluster`, 'notDone');
+      return this.tryServer(server, call, operation);
+    });
   }
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
@@ -177,6 +179,7 @@ export class ClusterCaller<Call, Answer> {
     this.operations.add(operation);
     try {
       operation.checkAborted();
+      if (!this.list.isKnown) await this.list.discover(operation);
       return await action(operation);
     } finally {
       this.operations.delete(operation);
@@ -324,22 +327,6 @@ export class ClusterCaller<Call, Answer> {
   private noteLeader(server: ServerInfo, { leader }: Failure): void {
     this.finder.forgetLeader(server.id);
     if (leader !== undefined) this.finder.presume(leader);
-  }
-}
-
-/**
- * A server without an address would look like one that never answers, and one without an id could never be recognized
- * as the leader.
- *
- * @throws TypeError
- */
-function requireServers(servers: readonly ServerInfo[]): void {
-  for (const [at, server] of servers.entries()) {
-    const { id, host, port }: Partial<ServerInfo> = server;
-    if (Number.isInteger(id) && typeof host === 'string' && Number.isInteger(port)) continue;
-    throw new TypeError(
-      `servers[${at}] is ${JSON.stringify(server)}: give an object with an id (its number in the cluster file), a host (text) and a port (a whole number)`,
-    );
   }
 }
 

@@ -1,46 +1,70 @@
+import { shareAcrossBuilds } from '../util/errors.js';
 import { type FailureOutcome, errorTable, leaderIn, type ErrorKind } from '../protocol/errors.js';
 import { addressOf, type Endpoint } from '../wire/net/connections.js';
 import type { ServerInfo } from './leaderFinder.js';
 
 /**
- * Why an operation of the client ended without a result:
- * - `noLeader`: no leader that accepts the call was found within the deadline; nothing was done
- * - `deadline`: a server had the call, but no answer came within the deadline; it may have taken effect, or may still
- *   do so
- * - `refused`: the service refuses this particular call, and would refuse it again
- * - `denied`: the servers do not accept the client's token, or the client does not trust their certificates
- * - `unreachable`: the server that was addressed does not answer
- * - `aborted`: the caller gave up, or the client was closed
+ * Why an operation failed:
+ *
+ * - `noLeader`: no leader accepted the call within the deadline, or no server was found. The call had no effect.
+ * - `deadline`: a server received the call, but did not answer within the deadline.
+ * - `refused`: the service refuses this call, and would refuse it again. The message says why.
+ * - `denied`: the servers do not accept the client's token, or the client does not trust their certificates.
+ * - `unreachable`: the one server that the method addresses does not answer.
+ * - `aborted`: the operation's `signal` was aborted, or the client was closed.
  */
 export type ClientErrorCode = 'noLeader' | 'deadline' | 'refused' | 'denied' | 'unreachable' | 'aborted';
 
 /**
- * An operation ended without a result. `outcome` covers all its attempts: `notDone` means that it had no effect and
- * never will; `unknown` means that it may have taken effect or may still do so, at most once. `cause` is the last
- * failure.
+ * The error of an operation that failed, after all its retries. `cause` is the last underlying error.
+ *
+ * @example
+ * ```ts
+ * import { ClientError, KeyValueClient } from 'surfstore';
+ *
+ * const client = new KeyValueClient('localhost:9001');
+ * await client.put('color', 'red');
+ * try {
+ *   await client.append('color', 'blue'); // the value is not an array
+ * } catch (error) {
+ *   if (!(error instanceof ClientError)) throw error;
+ *   console.log(error.code, error.outcome); // -> refused notDone
+ * }
+ * client.close();
+ * ```
  */
 export class ClientError extends Error {
   override readonly name = 'ClientError';
 
+  /** @hidden */
   constructor(
+    /** Why the operation failed. */
     readonly code: ClientErrorCode,
     message: string,
+    /**
+     * `notDone`: the operation had no effect, and never will. `unknown`: it may have taken effect, or may still do so, at
+     * most once; read the state to find out.
+     */
     readonly outcome: FailureOutcome,
     cause?: unknown,
   ) {
     super(message, { cause });
   }
 }
+shareAcrossBuilds(ClientError, 'ClientError');
 
 /**
- * Whether a call of a `MetadataClient` failed because the cluster does not offer it: some server runs an earlier
- * release, or the cluster has not reached feature level 2 yet.
+ * Returns whether a call of a {@link MetadataClient} failed because a server runs an earlier release, or because the
+ * cluster has not reached feature level 2 yet.
  */
 export function isUnsupported(error: unknown): boolean {
   return isRefusedWith(error, 'levelTooLow');
 }
 
-/** Whether a cursor was refused because it is too old or from another history. Drop the copy, and list again. */
+/**
+ * Returns whether {@link MetadataClient.getChanges} failed because its cursor is too old, or is from another cluster or
+ * from before a restore. Discard your copy of the records, and call again without a cursor.
+ */
 export function isCursorRefused(error: unknown): boolean {
   return isRefusedWith(error, 'cursorRefused');
 }

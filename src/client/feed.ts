@@ -9,12 +9,15 @@ import type {
 } from '../protocol/records.js';
 import { isCursorRefused } from './errors.js';
 
-/** A record in a page of files or of keys. */
+/** A {@link FileRecord} in a page of files, a {@link KeyRecord} in a page of keys, or a {@link RemovedRecord} in either. */
 export type RecordOf<Of extends NameSpace> = (Of extends 'files' ? FileRecord : KeyRecord) | RemovedRecord;
 
-/** What `watch` yields. */
+/**
+ * What {@link MetadataClient.watch} yields. Apply the batches to a local copy, as in
+ * [the recipe](../../docs/recipes.md#a-local-cache-of-a-prefix).
+ */
 export interface WatchBatch<R extends NamedRecord = NamedRecord> {
-  /** Apply them in order; a name may occur more than once. */
+  /** The changes, in order. A name may occur more than once. */
   readonly records: readonly R[];
   readonly revision: number;
   /** A later `watch` with this cursor continues after this batch. */

@@ -1,9 +1,28 @@
 /**
- * SurfStore as a library: clients for the file metadata and the key/value service. They find the leader of a cluster,
- * and retry without applying anything twice.
+ * The package `surfstore` has three clients:
+ *
+ * - {@link KeyValueClient} stores JSON values under keys.
+ * - {@link SurfStoreClient} reads and updates the file map, and controls single servers.
+ * - {@link MetadataClient} has transactions, watches and locks, for both files and keys.
+ *
+ * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
+ * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
+ * {@link ClientError}, which says whether a write may have taken effect. A `TypeError` means that an argument is invalid,
+ * or that the answer did not come from a SurfStore server.
+ *
+ * Install the package with `npm install PATH_OF_THE_REPOSITORY`, and load it with `import` or `require`. With Jest's
+ * defaults, use `require`: Jest itself refuses any `import()` without `--experimental-vm-modules`. Jest's fake timers do
+ * not affect the clients.
+ *
+ * The examples are TypeScript, and use the servers of `myconfig.txt`. To run an example, save it as `example.mts`, and
+ * type `npx tsx example.mts`. [Recipes](../../docs/recipes.md) has longer examples, also in Python.
+ *
+ * @module surfstore
  */
-export { SurfStoreClient, type NamedUpdate, type SurfStoreClientOptions } from './client.js';
+export { SurfStoreClient, type NamedUpdate } from './client.js';
 export { KeyValueClient, type KeyValueClientOptions } from './client.js';
+export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
+export { hashesOf } from './values.js';
 export type { OperationOptions } from './operation.js';
 export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './metadataClient.js';
 export type { RecordOf, WatchBatch } from './feed.js';

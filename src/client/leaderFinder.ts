@@ -1,5 +1,6 @@
-/** A server that can be asked. */
+/** A server of a cluster. */
 export interface ServerInfo {
+  /** The server's position in the cluster file, counted from 0. */
   readonly id: number;
   readonly host: string;
   readonly port: number;

@@ -1,3 +1,4 @@
+import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { HttpClient } from '../wire/http/client.js';
 import { Connections } from './connections.js';
 import type { Attempt } from './errors.js';

@@ -1,12 +1,14 @@
 // A lock is a key with a time to live, which its holder renews. The key's revision is the fencing token.
+import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { JsonValue } from '../protocol/command.js';
 import { TTL_MS_MAX, TTL_MS_MIN, type KeyStep, type TransactionOutcome } from '../protocol/records.js';
 import type { FollowedPage, RecordOf } from './feed.js';
 import type { OperationOptions } from './operation.js';
 import { described } from './values.js';
 
+/** The options of {@link MetadataClient.lock}. */
 export interface LockOptions {
-  /** How long the lock outlives its last renewal: from 1,000 to 86,400,000. */
+  /** How long the lock lasts after its last renewal, from 1,000 to 86,400,000. */
   readonly ttlMs: number;
   /** The key's value while the lock is held, such as the holder's name. @default null */
   readonly value?: JsonValue | undefined;
@@ -24,9 +26,9 @@ export interface Lock {
   /** Aborted when the lock is lost or released, or the client is closed. Its `reason` is an Error that says which. */
   readonly signal: AbortSignal;
   /**
-   * Stops the renewals, and deletes the key if it still has this revision. False if the key had expired or changed.
+   * Stops the renewals, and deletes the key if it still has this revision. If the call fails, the key expires by itself.
    *
-   * @throws ClientError; the key then expires by itself
+   * @returns false if the key had already expired or changed
    */
   release(options?: OperationOptions): Promise<boolean>;
 }

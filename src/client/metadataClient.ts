@@ -6,14 +6,20 @@ import { ClientError } from './errors.js';
 import { batchesOf, followPages, type FollowedPage, type RecordOf, type WatchBatch } from './feed.js';
 import { acquireLock, type HeldLock, type Lock, type LockOptions } from './lock.js';
 import type { OperationOptions } from './operation.js';
-import type { ClusterClientOptions } from './options.js';
+import {
+  resolveOptions,
+  type ClientSettings,
+  type ClusterLocation,
+  type SurfStoreClientOptions,
+} from './options.js';
 import { described, isPlainObject, jsonOf } from './values.js';
 
-/** The options of a `MetadataClient`. */
-export type MetadataClientOptions = ClusterClientOptions;
+/** The options of a {@link MetadataClient} with the complete list of servers. */
+export type MetadataClientOptions = SurfStoreClientOptions;
 
 /** Selects a page of a listing or of its change feed. */
 export interface ChangeQuery<Of extends NameSpace = NameSpace> {
+  /** Whether to list files or keys. */
   readonly of: Of;
   /** Only names that begin with this. @default all names */
   readonly prefix?: string | undefined;
@@ -25,6 +31,7 @@ export interface ChangeQuery<Of extends NameSpace = NameSpace> {
   readonly waitMs?: number | undefined;
 }
 
+/** @inline */
 interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs'> {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
@@ -34,27 +41,38 @@ interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs
 const POLL_MS = 10_000;
 
 /**
- * A client for the calls that use revisions: reads of several names, listings, change feeds, transactions and locks.
- * It tries the servers in turn until the operation's deadline; a transaction takes effect only once, however often it is
- * sent. Errors are {@link ClientError}s that say whether the outcome is known, and `isUnsupported` recognizes a cluster
- * below feature level 2. A `TypeError` means that an argument cannot be serialized as JSON, or that a response did not
- * come from this service.
+ * A client for the calls that use [revisions](../../docs/revisions.md): consistent reads of several files and keys, listings, change
+ * feeds, transactions and locks. The cluster must be at feature level 2; see {@link isUnsupported}.
  *
  * @example
- *   ```ts
- *   import { MetadataClient } from 'surfstore';
- *   import { readClusterFile } from 'surfstore/cluster-file';
+ * ```ts
+ * import { MetadataClient } from 'surfstore';
  *
- *   const client = new MetadataClient({ servers: readClusterFile('myconfig.txt').servers });
- *   await client.transact([{ key: 'config/mode', ifRevision: 0, value: 'fast' }]); // { applied: true, revision: 7 }
- *   for await (const { records } of client.watch({ of: 'keys', prefix: 'config/' })) console.log(records);
- *   ```
+ * const client = new MetadataClient('localhost:9001,localhost:9002');
+ * const { applied } = await client.transact([{ key: 'app/mode', ifRevision: 0, value: 'fast' }]);
+ * console.log(applied); // -> true
+ * for await (const { records } of client.watch({ of: 'keys', prefix: 'app/' })) {
+ *   console.log(records.map(({ name }) => name)); // -> [ 'app/mode' ]
+ *   break;
+ * }
+ * client.close();
+ * ```
  */
 export class MetadataClient {
   private readonly caller: ClusterCaller<RecordCall, MessageAnswer>;
   private readonly locks = new Set<HeldLock>();
 
-  constructor(options: MetadataClientOptions) {
+  /**
+   * Connects on the first operation, and finds the other servers then.
+   *
+   * @throws TypeError for a malformed address
+   * @throws {@link "surfstore/cluster-file"!ConfigError | ConfigError} if `token` or `ca` is unusable
+   */
+  constructor(cluster: ClusterLocation, settings?: ClientSettings);
+  /** Uses a complete list of servers. */
+  constructor(options: MetadataClientOptions);
+  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
+    const options = resolveOptions(cluster, settings);
     const opening = {
       call: { path: '/sessions', members: '' } as const,
       idIn: (answer: MessageAnswer): string => sessionIdIn((answer as { clientId: string }).clientId),
@@ -67,11 +85,7 @@ export class MetadataClient {
     );
   }
 
-  /**
-   * The records of up to 1,000 files and keys, all as of one revision. Linearizable.
-   *
-   * @throws ClientError
-   */
+  /** Reads up to 1,000 files and keys, all as of one revision. The read is linearizable. */
   async getRecords(
     names: { readonly files?: readonly string[] | undefined; readonly keys?: readonly string[] | undefined },
     options: OperationOptions = {},
@@ -81,10 +95,10 @@ export class MetadataClient {
   }
 
   /**
-   * One page. The pages first list the prefix, and then give each name that has changed since the listing began.
-   * Linearizable.
+   * Reads one page of a change feed. The first pages list the names under the prefix, and later pages give each name that
+   * has changed since. The read is linearizable.
    *
-   * @throws ClientError, for which `isCursorRefused` is true if the caller must drop its copy and list again
+   * @throws {@link ClientError} for which {@link isCursorRefused} is true if the caller must list again
    */
   async getChanges<Of extends NameSpace>(
     query: ChangeQuery<Of>,
@@ -101,11 +115,10 @@ export class MetadataClient {
   }
 
   /**
-   * Applies all steps under one revision, or none if a condition fails. A member that is `undefined` is a TypeError, so
-   * that a condition is never dropped by mistake.
+   * Applies up to 1,000 steps under one revision, or none of them if a condition fails. The option `epoch` is that of
+   * {@link SurfStoreClient.updateFileNamed}.
    *
-   * @param epoch the epoch of block garbage collection, as for `updateFileNamed`
-   * @throws ClientError
+   * @throws TypeError if a member of a step is `undefined`, so that a condition is never dropped by mistake
    */
   async transact(
     steps: readonly Step[],
@@ -121,10 +134,11 @@ export class MetadataClient {
   }
 
   /**
-   * Yields the whole prefix, or what has changed since the cursor, and then each change. It lists again when its cursor
-   * is refused, and waits through outages. It ends when the signal is aborted or the client is closed.
+   * Yields all records under the prefix, or the changes since `cursor`, and then each further change. The watch has no
+   * deadline: it waits through outages, and lists again if its cursor is refused. The iteration ends when `signal` is
+   * aborted or the client is closed.
    *
-   * @throws ClientError `refused` or `denied`
+   * @throws {@link ClientError} `refused` or `denied`
    */
   async *watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
     try {
@@ -135,10 +149,11 @@ export class MetadataClient {
   }
 
   /**
-   * Acquires a lock, and renews it until it is released or lost. Waits for other holders, and through outages, until the
-   * signal is aborted. Waiters are not served in order.
+   * Acquires a lock, which is a key with a time to live, and renews it after each third of `ttlMs`. The call has no
+   * deadline: it waits for other holders, and through outages, until `signal` is aborted. Waiters are not served in
+   * order. See [the recipe](../../docs/recipes.md#a-lock).
    *
-   * @throws ClientError `aborted`, `refused` or `denied`
+   * @throws {@link ClientError} `aborted`, `refused` or `denied`
    */
   async lock(key: string, options: LockOptions): Promise<Lock> {
     const { signal } = requireObject(options, '{ ttlMs: 10000 }');

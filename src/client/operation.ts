@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { FailureOutcome } from '../protocol/errors.js';
 import { ClientError, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
@@ -13,11 +14,11 @@ const ATTEMPT_MS_MIN = 20;
 export const DEFAULT_DEADLINE_MS = 30_000;
 export const DEFAULT_BACKOFF: BackoffOptions = { minMs: 50, maxMs: 1_000, random: () => Math.random() };
 
-/** The limits of one operation. */
+/** The last argument of most methods. */
 export interface OperationOptions {
-  /** @default the client's */
+  /** How long the operation may take, including retries. @default the client's `deadlineMs` */
   readonly deadlineMs?: number;
-  /** Aborts the operation. */
+  /** Ends the operation with the error code `aborted`. A write may still take effect. */
   readonly signal?: AbortSignal;
 }
 
@@ -225,7 +226,11 @@ export class Semaphore {
   }
 }
 
-/** How long to wait between rounds of attempts. */
+/**
+ * How long to wait between rounds of attempts.
+ *
+ * @inline
+ */
 export interface BackoffOptions {
   /** @default 50 */
   readonly minMs: number;

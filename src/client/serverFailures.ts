@@ -41,6 +41,13 @@ export class ServerFailures {
   diagnosis(): Diagnosis | undefined {
     if (this.servers.every(({ id }) => codeOf(this.failures.get(id)?.error) === 'ECONNREFUSED'))
       return { isOfLeader: false, text: nothingListeningAt(this.servers), isComplete: true };
+    const [only, second] = this.servers;
+    if (
+      second === undefined &&
+      this.named !== undefined &&
+      this.failures.get(only?.id ?? 0)?.kind === 'notLeader'
+    )
+      return { isOfLeader: false, text: 'the client knows only a follower: give it the other servers too' };
     const [leader, majority] = [this.leaderProblem(), this.majorityProblem()];
     if (leader === undefined)
       return majority === undefined ? undefined : { isOfLeader: false, text: majority };

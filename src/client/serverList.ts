@@ -5,8 +5,11 @@ import { questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequ
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
 import { adminStatusIn } from './adminStatus.js';
+import { Discovery } from './discovery.js';
 import type { Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
+import type { ClientOperation } from './operation.js';
+import type { ResolvedOptions } from './options.js';
 
 /** A server that is silent for this long is asked for its list again after the next round of attempts. */
 const SILENCE_MS = 1_000;
@@ -24,10 +27,26 @@ export class ServerList {
   private readonly foreign = new Set<string>();
   private readonly http: HttpClient;
   private isAsking = false;
+  /** Set until the servers have been found, if the client was given only some addresses. */
+  private discovery: Discovery | undefined;
 
-  constructor(servers: readonly ServerInfo[], credentials?: Credentials) {
+  constructor({ servers, needsDiscovery }: ResolvedOptions, credentials?: Credentials) {
     this.servers = [...servers];
     this.http = new HttpClient({ keepAlive: false, credentials });
+    if (needsDiscovery) this.discovery = new Discovery(servers, credentials);
+  }
+
+  /** Whether `servers` has the real ids. */
+  get isKnown(): boolean {
+    return this.discovery === undefined;
+  }
+
+  /** Replaces the given addresses with the servers of their cluster. @throws ClientError, ConfigError */
+  async discover(operation: ClientOperation): Promise<void> {
+    const found = await this.discovery?.run(operation);
+    if (found === undefined || this.isKnown) return;
+    this.discovery = undefined;
+    this.servers.splice(0, this.servers.length, ...found);
   }
 
   /**
@@ -67,6 +86,7 @@ export class ServerList {
   }
 
   close(): void {
+    this.discovery?.close();
     this.http.close();
   }
 

@@ -1,13 +1,38 @@
+import type { HashList } from '../protocol/command.js';
 import { indexOfForbidden, PrebuiltXml, XmlRpcDouble } from '../wire/xmlrpc/index.js';
 import type { ParsedValue, XmlRpcValue } from '../wire/xmlrpc/types.js';
 
-/** A hash list as it is sent; opaque to the service. Numbers are integers. */
+/**
+ * A hash list to write, usually a `string[]`. The servers do not interpret it, and also accept strings, integers,
+ * booleans and `Uint8Array`s, and any arrays and `Map`s of these.
+ */
 export type HashListInput = XmlRpcValue;
 
-/** A file's version and its hash list, as it was sent. */
+/** An entry of the file map. */
 export interface FileInfo {
+  /** The version of the last update; the first update has version 1. */
   readonly version: number;
+  /** The hash list as it was written. {@link hashesOf} reads it as strings. */
   readonly hashList: ParsedValue;
+}
+
+/**
+ * Reads a hash list as strings. The servers store whatever a client has sent, so the declared type of a hash list is
+ * wider than `string[]`. A deleted file has the hash list `['0']`.
+ *
+ * @param hashList the `hashList` of a {@link FileInfo}, or the `hashlist` of a {@link FileRecord}
+ * @throws TypeError if the hash list is not an array of strings
+ */
+export function hashesOf(hashList: ParsedValue | HashList): string[] {
+  const items: unknown = hashList;
+  if (!Array.isArray(items))
+    throw new TypeError(
+      `a hash list must be an array of strings, such as file.hashList, not ${described(items)}`,
+    );
+  return items.map((item: unknown, at) => {
+    if (typeof item === 'string') return item;
+    throw new TypeError(`item ${at} of the hash list is ${described(item)}, not a string`);
+  });
 }
 
 /** Selects the keys of a page. */
@@ -20,34 +45,45 @@ export interface KeyPageQuery {
   readonly limit?: number | undefined;
 }
 
-/** A peer as the leader sees it; `lastContactMs` is -1 when it never answered this leader. */
+/** Another server, as the leader sees it. */
 export interface PeerInfo {
   readonly id: number;
   readonly address: string;
+  /** The last log index that the peer is known to have. */
   readonly matchIndex: number;
+  /** The next log index to send to the peer. */
   readonly nextIndex: number;
+  /** The time since the peer's last answer; -1 if it has never answered this leader. */
   readonly lastContactMs: number;
 }
 
-/** The status of one server; -1 stands for an unknown leader or vote. */
+/** The result of {@link SurfStoreClient.status}. */
 export interface ServerStatus {
   readonly id: number;
   readonly address: string;
+  /** The Raft role, such as `follower`, `candidate` or `leader`. */
   readonly role: string;
+  /** Whether the server was crashed by {@link SurfStoreClient.crash}. */
   readonly crashed: boolean;
   readonly lifecycle: string;
   readonly term: number;
+  /** The id of the leader; -1 if it is unknown. */
   readonly leader: number;
   /** Whether it is the leader and hears from a majority; true when a server does not report it. */
   readonly hasQuorum: boolean;
+  /** The id of the server that got this server's vote in this term; -1 for none. */
   readonly votedFor: number;
+  /** The last log index that is known to be committed. */
   readonly commitIndex: number;
+  /** The last log index that the state machine has applied. */
   readonly lastApplied: number;
+  /** The index of the last log entry. */
   readonly lastIndex: number;
   /** The last entry that the server's snapshot covers, 0 without one. */
   readonly snapshotIndex: number;
   /** The number of entries in the log: those after the snapshot, and a tail of those that it covers. */
   readonly logLength: number;
+  /** The number of client calls that are waiting for an answer. */
   readonly waitingCalls: number;
   /** The peers that this server ignores because of `makeUnreachableFrom`. */
   readonly unreachableFrom: readonly number[];
@@ -55,7 +91,9 @@ export interface ServerStatus {
   readonly estranged: readonly { readonly id: number; readonly reason: string }[];
   readonly files: number;
   readonly uptimeSeconds: number;
+  /** The release of SurfStore. */
   readonly version: string;
+  /** The replication progress of the other servers, reported by the leader. */
   readonly peers: readonly PeerInfo[];
   /** Present while the server runs with `--join` and has not yet heard from its cluster. */
   readonly isJoining?: boolean;
@@ -81,7 +119,7 @@ export interface ForgottenNames {
   readonly cluster: string;
 }
 
-/** An action of a server and its reason. */
+/** An action of a server and its reason, from {@link SurfStoreClient.trace}. */
 export interface TracedStep {
   /** ISO 8601, by the server's clock. */
   readonly time: string;

@@ -1,6 +1,22 @@
+/**
+ * Reads [cluster files](../../docs/reference.md#cluster-file).
+ *
+ * @example
+ * ```ts
+ * import { KeyValueClient } from 'surfstore';
+ * import { readClusterFile } from 'surfstore/cluster-file';
+ *
+ * const { servers } = readClusterFile('myconfig.txt');
+ * console.log(servers.length); // -> 5
+ * new KeyValueClient({ servers }).close();
+ * ```
+ *
+ * @module surfstore/cluster-file
+ */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
+import { shareAcrossBuilds } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 import { redactUrls } from '../wire/net/credentials.js';
 import { decodeText, shown } from './savedText.js';
@@ -19,6 +35,7 @@ export class ConfigError extends Error {
     this.name = 'ConfigError';
   }
 }
+shareAcrossBuilds(ConfigError, 'ConfigError');
 
 /** One server of a cluster. */
 export interface ServerAddress {
@@ -32,6 +49,7 @@ export interface ServerAddress {
   readonly port: number;
 }
 
+/** The content of a cluster file. A client's constructor accepts it as it is. */
 export interface ClusterConfig {
   /** By id: `servers[i].id === i`. At least one. */
   readonly servers: readonly ServerAddress[];
@@ -39,7 +57,7 @@ export interface ClusterConfig {
   readonly warnings?: readonly string[];
 }
 
-/** A larger M is a typo: each server talks to every other one. */
+/** The largest number of servers in a cluster file. A larger M is a typo: each server talks to every other one. */
 export const clusterSizeMax = 100;
 
 const portMax = 65_535;
@@ -58,7 +76,7 @@ const UNSEEN = /\p{Default_Ignorable_Code_Point}|\cZ/gu;
  *
  * @param text the contents of the file
  * @param name what to call the file in messages
- * @throws {ConfigError} when the text does not describe a cluster
+ * @throws {@link ConfigError} when the text does not describe a cluster
  */
 export function parseClusterFile(text: string, name: string): ClusterConfig {
   if (text.includes('\0'))
@@ -149,7 +167,7 @@ function notUnderstood(lines: readonly Line[]): string {
 /**
  * Reads and parses a cluster file, saved in UTF-8, UTF-16 or Windows-1252.
  *
- * @throws {ConfigError} when the file cannot be read, or as {@link parseClusterFile}
+ * @throws {@link ConfigError} when the file cannot be read, or as {@link parseClusterFile}
  */
 export function readClusterFile(path: string): ClusterConfig {
   let text: string;
@@ -165,7 +183,7 @@ export function readClusterFile(path: string): ClusterConfig {
  * The server that a command line means by its id.
  *
  * @param idText the id as it was typed
- * @throws {ConfigError} when it is not the id of a server of this cluster
+ * @throws {@link ConfigError} when it is not the id of a server of this cluster
  */
 export function serverOf(config: ClusterConfig, idText: string): ServerAddress {
   const server = /^\d{1,9}$/.test(idText) ? config.servers[Number(idText)] : undefined;

@@ -33,7 +33,7 @@ export type HashList =
   | { readonly double: string }
   | { readonly struct: readonly (readonly [string, HashList])[] };
 
-/** Keys in the order of their code points, which is that of their bytes in UTF-8. */
+/** A page of keys, ordered by code point. */
 export interface KeyPage {
   readonly keys: readonly string[];
   /** The `after` of the next page; null when no more keys follow. */

@@ -1,7 +1,11 @@
 import { addressOf } from '../wire/net/connections.js';
 import type { NodeId } from '../raft/types.js';
 
-/** Whether an operation that ended in an error is certain to have no effect, or may have one. */
+/**
+ * Whether an operation that ended in an error is certain to have no effect, or may have one.
+ *
+ * @inline
+ */
 export type FailureOutcome = 'notDone' | 'unknown';
 
 /**

@@ -11,12 +11,13 @@ export const STEPS_MAX = 1_000;
 export const TTL_MS_MIN = 1_000;
 export const TTL_MS_MAX = 24 * 60 * 60 * 1000;
 
-/** Files and keys have separate names, indexes and horizons, so that busy keys never invalidate a cursor on files. */
+/** Files and keys have separate names and change feeds, so changes of keys never invalidate a cursor on files. */
 export type NameSpace = 'files' | 'keys';
 
 /** A name, and the revision of its last change. */
 export interface NamedChange {
   readonly name: string;
+  /** The revision of the name's last change. */
   readonly revision: number;
 }
 
@@ -26,20 +27,22 @@ export interface FileRecord extends NamedChange {
   readonly hashlist: HashList;
 }
 
+/** A key and its value. */
 export interface KeyRecord extends NamedChange {
   readonly value: JsonValue;
   /** The time to live that the key was written with, not the time that is left. */
   readonly ttl_ms?: number;
 }
 
-/** A name that does not exist. `getrecords` gives it revision 0, and `getchanges` the revision of its removal. */
+/** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
 export interface RemovedRecord extends NamedChange {
   readonly removed: true;
 }
 
+/** Any record. Test `'removed' in record` to tell a removed name from the others. */
 export type NamedRecord = FileRecord | KeyRecord | RemovedRecord;
 
-/** The result of `getrecords`: a record for each name, in the order of the request, all as of `revision`. */
+/** The result of a read by name: a record for each name, in the order of the request, all as of `revision`. */
 export interface Records {
   readonly revision: number;
   readonly files: readonly (FileRecord | RemovedRecord)[];
@@ -47,12 +50,13 @@ export interface Records {
 }
 
 /**
- * The result of `getchanges`. A reader applies the records in order. Whenever `more` is false, its copy then equals the
+ * A page of a change feed. A reader applies the records in order. Whenever `more` is false, its copy then equals the
  * store under the prefix at `revision`. While `more` is true, the copy may mix different moments.
  */
 export interface ChangePage<R extends NamedRecord = NamedRecord> {
   readonly records: readonly R[];
   readonly revision: number;
+  /** Pass this to the next call to get the next page. */
   readonly cursor: string;
   readonly more: boolean;
 }
@@ -61,10 +65,13 @@ export interface ChangePage<R extends NamedRecord = NamedRecord> {
 interface BaseStep {
   /** The condition: the name has this revision. 0 means that the name is absent, or is a deleted file. */
   readonly ifRevision?: number;
-  /** Has no effect on a name that is absent or already deleted. */
+  /** Deletes the name. Has no effect on a name that is absent or already deleted. */
   readonly delete?: true;
 }
 
+/**
+ * A step of a transaction, on a file. A step has at most one action; without an action it only checks its condition.
+ */
 export interface FileStep extends BaseStep {
   readonly file: string;
   /** Writes the file, with the stored version plus 1. */
@@ -73,8 +80,10 @@ export interface FileStep extends BaseStep {
   readonly version?: number;
 }
 
+/** A step of a transaction, on a key. A step has at most one action; without an action it only checks its condition. */
 export interface KeyStep extends BaseStep {
   readonly key: string;
+  /** Writes this value. */
   readonly value?: JsonValue;
   /** The time to live of the written value. */
   readonly ttl_ms?: number;
@@ -82,6 +91,7 @@ export interface KeyStep extends BaseStep {
   readonly renew?: true;
 }
 
+/** A step of a transaction. */
 export type Step = FileStep | KeyStep;
 
 /** The result of `transact`: the revision of all its changes, or the position of the first step whose condition failed. */

@@ -12,3 +12,18 @@ export function codeOf(error: unknown): string | undefined {
 export function errorOf(thrown: unknown): Error {
   return thrown instanceof Error ? thrown : new Error(String(thrown));
 }
+
+/**
+ * Makes `instanceof` recognize the instances of other copies of this class. A program that both imports and requires the
+ * package has two copies.
+ */
+export function shareAcrossBuilds(kind: abstract new (...args: never) => Error, name: string): void {
+  const mark = Symbol.for(`surfstore.${name}`);
+  Object.defineProperty(kind.prototype, mark, { value: true });
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      // Subclasses inherit this method.
+      return this === kind ? mark in Object(value) : Function.prototype[Symbol.hasInstance].call(this, value);
+    },
+  });
+}

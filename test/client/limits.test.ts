@@ -306,7 +306,8 @@ describe('client: the servers it is given', () => {
       'TypeError: servers[1] is "localhost:9002": give an object with an id (its number in the cluster file), a host (text) and a port (a whole number)',
     );
     expect(refused([{ id: 0, host: 'localhost', port: '9001' }])).to.match(/^TypeError: servers\[0\] is \{/);
-    expect(refused([{ host: 'localhost', port: 9001 }])).to.match(/^TypeError: servers\[0\] is \{/);
+    const numbered = { id: 1, host: 'localhost', port: 9002 };
+    expect(refused([{ host: 'localhost', port: 9001 }, numbered])).to.match(/^TypeError: servers\[0\] is \{/);
     expect(refused([{ id: 0, host: 'localhost', port: 9001 }])).to.equal('none');
   });
 });

@@ -1,10 +1,16 @@
 import { expect } from 'chai';
-import { lostCall, serviceFailure, type Failure } from '../../src/client/errors.js';
+import {
+  ClientError,
+  isNothingListening,
+  lostCall,
+  serviceFailure,
+  type Failure,
+} from '../../src/client/errors.js';
 import { ClientOperation } from '../../src/client/operation.js';
 import { ServiceError, type ErrorKind } from '../../src/protocol/errors.js';
 import { clientErrorOf } from './cluster.js';
 
-const servers = [0, 1, 2].map((id) => ({ id, host: 'h', port: 9000 + id }));
+const three = [0, 1, 2].map((id) => ({ id, host: 'h', port: 9000 + id }));
 
 function says(kind: ErrorKind, explanation = 'so it is'): Failure {
   return serviceFailure(kind, new ServiceError(kind, explanation), 'notDone');
@@ -16,7 +22,9 @@ const [refused, reset, silent] = [lost('ECONNREFUSED'), lost('ECONNRESET'), lost
 const names = (leader: number): Failure => ({ ...says('notLeader'), leader });
 
 /** The error of a read that has had these failures at servers 0, 1, 2, 0 ... when its deadline is over. */
-async function reasonAfter(...failures: readonly Failure[]): Promise<string> {
+const reasonAfter = (...failures: readonly Failure[]): Promise<string> => reasonAt(three, failures);
+
+async function reasonAt(servers: typeof three, failures: readonly Failure[]): Promise<string> {
   const backoff = { minMs: 1, maxMs: 1, random: () => 0 };
   const operation = new ClientOperation('read', {}, { deadlineMs: Infinity, backoff, servers });
   failures.forEach((failure, at) => operation.noteFailure(failure, at % servers.length));
@@ -35,6 +43,19 @@ describe('client: the reason for an operation without an answer', () => {
     );
     expect(await reasonAfter(refused, says('crashed'), refused)).to.contain(
       '; 0 of 3 servers are up, and 2 are needed',
+    );
+  });
+
+  it('lets a program recognize that nothing is listening', async () => {
+    const errorOf = async (...failures: readonly Failure[]): Promise<ClientError> =>
+      new ClientError('noLeader', await reasonAfter(...failures), 'notDone');
+    expect(isNothingListening(await errorOf(refused, refused, refused))).to.equal(true);
+    expect(isNothingListening(await errorOf(refused, says('crashed'), refused))).to.equal(false);
+  });
+
+  it('says what to do when the only known server is a follower', async () => {
+    expect(await reasonAt(three.slice(0, 1), [names(2)])).to.contain(
+      '; the client knows only a follower: give it the other servers too; ',
     );
   });
 

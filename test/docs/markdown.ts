@@ -98,10 +98,15 @@ function anchorOf(heading: string): string {
 }
 
 function anchorsOf(page: Page): Set<string> {
+  const anchors = withoutBlocks(page).flatMap((line) => {
+    const heading = /^#+ (.+)$/.exec(line)?.[1];
+    return heading === undefined ? [] : [anchorOf(heading)];
+  });
+  // GitHub numbers the repetitions of a heading.
   return new Set(
-    withoutBlocks(page).flatMap((line) => {
-      const heading = /^#+ (.+)$/.exec(line)?.[1];
-      return heading === undefined ? [] : [anchorOf(heading)];
+    anchors.map((anchor, at) => {
+      const earlier = anchors.slice(0, at).filter((other) => other === anchor).length;
+      return earlier === 0 ? anchor : `${anchor}-${earlier}`;
     }),
   );
 }

@@ -17,6 +17,7 @@ export const OPERATING = 'docs/operating.md';
 /** The parts of the tree that the commands use. */
 const LINKED = [
   'dist',
+  'docs',
   'node_modules',
   'test',
   'package.json',

@@ -53,7 +53,7 @@ describe('the package', function () {
     }
     const unexpected = paths.filter(
       (path) =>
-        !/^(dist\/(src|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
+        !/^(dist\/(src|cjs|lab|chaos|web)|docs|packaging)\/|^(LICENSE|(README|CONTRIBUTING|SECURITY)\.md|package\.json|(chaos|lab)\/README\.md|myconfig\.txt)$/.test(
           path,
         ),
     );
@@ -71,16 +71,21 @@ describe('the package', function () {
   it('has types that compile without those of Node.js, however modules are resolved', () => {
     const folder = mkdtempSync(join(tmpdir(), 'surfstore-types-'));
     try {
-      for (const path of paths.filter((path) => /^package\.json$|\.d\.ts$/.test(path)))
+      for (const path of paths.filter((path) => /package\.json$|\.d\.ts$/.test(path)))
         cpSync(join(root, path), join(folder, 'node_modules', 'surfstore', path));
-      const file = join(folder, 'program.mts');
+      const files = ['program.mts', 'program.cts'].map((name) => join(folder, name));
       const lines = [
-        "export { SurfStoreClient } from 'surfstore';",
+        "import { hashesOf, SurfStoreClient, type FileInfo } from 'surfstore';",
+        "export const client = new SurfStoreClient(['localhost:9001'], { deadlineMs: 1 });",
+        'export const hashes = (file: FileInfo): string[] => hashesOf(file.hashList);',
         "export { serverOf } from 'surfstore/cluster-file';",
       ];
-      writeFileSync(file, lines.join('\n'));
+      for (const file of files) writeFileSync(file, lines.join('\n'));
       for (const resolution of [
+        // Unlike nodenext, it refuses to let CommonJS require an ES module.
+        { module: 'node16' },
         { module: 'nodenext' },
+        { module: 'preserve', moduleResolution: 'bundler' },
         { module: 'esnext', moduleResolution: 'node', ignoreDeprecations: '6.0' },
       ]) {
         const settings = {
@@ -91,7 +96,7 @@ describe('the package', function () {
           skipDefaultLibCheck: true,
         };
         const { options } = ts.convertCompilerOptionsFromJson(settings, folder);
-        const errors = ts.getPreEmitDiagnostics(ts.createProgram([file], options));
+        const errors = ts.getPreEmitDiagnostics(ts.createProgram(files, options));
         expect(errors.map(({ messageText }) => messageText)).to.deep.equal([]);
       }
     } finally {

@@ -1,5 +1,6 @@
 import { connect, type LookupFunction, type Socket } from 'node:net';
 import { domainToASCII } from 'node:url';
+import { clearTimeout, nextTick, performance, setTimeout } from '../../util/realTime.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import { SlotMap } from '../../util/slotMap.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
@@ -115,7 +116,7 @@ export class HttpClient {
     }
     const exchange = new Exchange(request, pool, this.options.keepAlive ?? true, (outcome) => {
       this.open.take(number);
-      process.nextTick(done, outcome);
+      nextTick(done, outcome);
     });
     const number = this.open.add(exchange);
     if (this.isClosed) exchange.abort('the client is closed');

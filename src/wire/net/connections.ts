@@ -2,7 +2,7 @@
 export interface Endpoint {
   readonly host: string;
   readonly port: number;
-  /** Use TLS even if the credentials have no CA; the system's CAs are trusted then. */
+  /** Use TLS even if the credentials have no CA; Node's default CAs are trusted then. */
   readonly isTls?: boolean;
 }
 
@@ -11,7 +11,7 @@ export function endpointOf({ host, port, isTls }: Endpoint): Endpoint {
   return isTls === true ? { host, port, isTls } : { host, port };
 }
 
-/** An address as in a URL: `host:port`, with an IPv6 address in brackets. */
+/** Formats an address as in a URL: `host:port`, with an IPv6 address in brackets. */
 export function addressOf({ host, port }: { readonly host: string; readonly port: number }): string {
   return `${host.includes(':') ? `[${host}]` : host}:${port}`;
 }
@@ -21,14 +21,13 @@ export function addressOf({ host, port }: { readonly host: string; readonly port
  * no message of its own, so each address is listed with its reason.
  */
 export function connectionFailureText(error: unknown): string {
-  if (error instanceof AggregateError && error.errors.length > 0)
-    return [...new Set(error.errors.map(connectionFailureText))].join('; ');
-  if (!(error instanceof Error)) return String(error);
-  const { code, syscall, address, port }: NodeJS.ErrnoException & { address?: unknown; port?: unknown } =
-    error;
+  // Not `instanceof`: in Jest's sandbox, the errors of Node's own modules belong to another realm.
+  const { errors, message, code, syscall, address, port } = Object(error) as Record<string, unknown>;
+  if (Array.isArray(errors) && errors.length > 0)
+    return [...new Set(errors.map(connectionFailureText))].join('; ');
   if (syscall === 'connect' && typeof address === 'string' && typeof port === 'number')
-    return `connect ${code ?? 'failed'} ${addressOf({ host: address, port })}`;
-  return error.message === '' ? String(error) : error.message;
+    return `connect ${typeof code === 'string' ? code : 'failed'} ${addressOf({ host: address, port })}`;
+  return typeof message === 'string' && message !== '' ? message : String(error);
 }
 
 /** A no-op listener, for events such as a connection's `error`, which is handled when the connection closes. */

@@ -1,6 +1,7 @@
 import type { LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { networkInterfaces } from 'node:os';
+import { nextTick } from '../../util/realTime.js';
 
 const IPV4_LOOPBACK: LookupAddress = { address: '127.0.0.1', family: 4 };
 const IPV6_LOOPBACK: LookupAddress = { address: '::1', family: 6 };
@@ -32,8 +33,8 @@ let loopbackAddresses: readonly LookupAddress[] | undefined;
 
 const findLoopback: LookupFunction = (_host, { all }, done) => {
   loopbackAddresses ??= hasIPv6Loopback() ? [IPV4_LOOPBACK, IPV6_LOOPBACK] : [IPV4_LOOPBACK];
-  if (all === true) process.nextTick(done, null, [...loopbackAddresses]);
-  else process.nextTick(done, null, IPV4_LOOPBACK.address, IPV4_LOOPBACK.family);
+  if (all === true) nextTick(done, null, [...loopbackAddresses]);
+  else nextTick(done, null, IPV4_LOOPBACK.address, IPV4_LOOPBACK.family);
 };
 
 /** Without this check, every refused connection would be reported with a second, misleading reason. */

@@ -1,3 +1,6 @@
+// Not the global timers, which Jest may have replaced.
+import timers from 'node:timers';
+
 /** The throughput of one of 16 connections on a 1 Mbit/s link. */
 const SLOWEST_BYTES_PER_MS = 8;
 /** Idle time is counted in ticks, so that a stall of this process does not count against the remote side. */
@@ -32,7 +35,7 @@ export class SilenceWatch {
   constructor({ silenceMs, busy }: SilenceLimit, onSilent: () => void) {
     let ticks = 0;
     const tickMs = silenceMs / TICKS;
-    this.timer = setInterval(() => {
+    this.timer = timers.setInterval(() => {
       ticks += 1;
       this.silentTicks += 1;
       if (this.silentTicks > TICKS) {
@@ -48,7 +51,7 @@ export class SilenceWatch {
   };
 
   end(): void {
-    clearInterval(this.timer);
+    timers.clearInterval(this.timer);
   }
 }
 

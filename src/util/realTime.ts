@@ -1,0 +1,11 @@
+// The timers and the clock of the client library. Test frameworks such as Jest replace the global ones with fakes that
+// stand still, while the network and the servers' timeouts keep running in real time.
+import { performance } from 'node:perf_hooks';
+import timers from 'node:timers';
+
+export { performance };
+export const { setTimeout, clearTimeout } = timers;
+
+/** No module offers the real `process.nextTick`. A fake one, which has a `clock`, may be installed before this runs. */
+export const nextTick: <Args extends unknown[]>(callback: (...args: Args) => void, ...args: Args) => void =
+  'clock' in process.nextTick ? timers.setImmediate : process.nextTick.bind(process);

@@ -1,0 +1,17 @@
+import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { root } from './markdown.js';
+
+describe('documents: the reference of the library', () => {
+  after(stopEverything);
+
+  it('is what the doc comments generate', () => {
+    const file = join(temporaryFolder(), 'library.md');
+    execFileSync(process.execPath, [join(root, 'scripts', 'libraryReference.mjs'), file], { cwd: root });
+    const page = readFileSync(join(root, 'docs', 'library.md'), 'utf8');
+    expect(page, 'run npm run library-reference').to.equal(readFileSync(file, 'utf8'));
+  });
+});

@@ -1,0 +1,132 @@
+import { expect } from 'chai';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { SurfStoreClient } from '../../src/client/index.js';
+import {
+  atEnd,
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
+import { Program, root, surfstoreCommand } from '../../lab/cluster/program.js';
+import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
+
+/** What `jest.useFakeTimers()` does to the globals. Node's own modules keep the real `nextTick` there, as they do here. */
+const FAKE_TIMERS = `
+  const never = Object.assign(() => ({ unref() {} }), { clock: {} });
+  Object.assign(globalThis, { setTimeout: never, setInterval: never, setImmediate: never, queueMicrotask: never });
+  globalThis.performance = { now: () => 0 };
+  globalThis.process = Object.create(process, { nextTick: { value: never } });`;
+
+describe('the packed library, on a cluster with TLS and tokens whose first server has crashed', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+
+  const token = newToken();
+  let project: string;
+  let ca: string;
+  /** The first is that of the crashed server, which can only name the others. */
+  let urls: readonly [string, ...string[]];
+
+  before(async () => {
+    project = temporaryFolder();
+    const installed = join(project, 'node_modules', 'surfstore');
+    mkdirSync(installed, { recursive: true });
+    const flags = ['--ignore-scripts', '--offline', '--no-update-notifier', '--silent'];
+    const packed = execFileSync('npm', ['pack', '--pack-destination', project, ...flags], { cwd: root });
+    execFileSync('tar', [
+      '-xzf',
+      join(project, String(packed).trim()),
+      '-C',
+      installed,
+      '--strip-components=1',
+    ]);
+
+    const cluster = await Cluster.prepare(3, [], { startMs: LONG_TIMEOUT_MS });
+    const secrets = new ClusterSecrets(cluster);
+    await secrets.certs();
+    const tokens = [`peer ${newToken()}`, `operate ${token}`];
+    for (const id of cluster.ids) secrets.copyTo(id, tokens);
+    await Promise.all(cluster.ids.map((id) => cluster.startServer(id, secrets.flagsOf(id))));
+    const urlOf = (id: number): string => `https://localhost:${cluster.port(id)}`;
+    [ca, urls] = [secrets.ca, [urlOf(0), urlOf(1), urlOf(2)]];
+    const client = new SurfStoreClient(urls, { token, ca, deadlineMs: LONG_TIMEOUT_MS });
+    atEnd(() => client.close());
+    await client.updateFile('first', 1, []);
+    await client.crash(0);
+  });
+  after(stopEverything);
+
+  /** The output of a command that trusts the cluster's CA as it does the public ones, without SURFSTORE_CA. */
+  async function run(command: readonly string[], env: Record<string, string> = {}): Promise<string> {
+    const program = new Program(command, {
+      cwd: project,
+      env: { SURFSTORE_TOKEN: token, NODE_EXTRA_CA_CERTS: ca, ...env },
+    });
+    expect(await program.closed, program.stderr).to.equal(0);
+    return program.stdout;
+  }
+
+  function runFile(name: string, text: string, env?: Record<string, string>): Promise<string> {
+    writeFileSync(join(project, name), text);
+    return run([process.execPath, name, urls[0]], env);
+  }
+
+  it('is an ES module, whose errors are also those of the CommonJS build', async () => {
+    const program = `
+      import { createRequire } from 'node:module';
+      import { ClientError, KeyValueClient } from 'surfstore';
+      import { ConfigError } from 'surfstore/cluster-file';
+      const required = createRequire(import.meta.url)('surfstore');
+      const client = new KeyValueClient(process.argv[2]);
+      await client.put('esm', 1);
+      const error = await client.append('esm', 2).catch((thrown) => thrown);
+      class Own extends ClientError {}
+      console.log(required.ClientError === ClientError, error instanceof required.ClientError);
+      console.log(error instanceof Own, error instanceof ConfigError, null instanceof ClientError);
+      try { new required.KeyValueClient('h:1', { token: 'a b' }); } catch (e) { console.log(e instanceof ConfigError); }
+      client.close();`;
+    expect(await runFile('esm.mjs', program)).to.equal('false true\nfalse false false\ntrue\n');
+  });
+
+  // The crashed server is tried first, and the last call must wait for its deadline: both need real timers.
+  const useWith = (freePort: number): string => `
+    const client = new KeyValueClient(process.argv[2]);
+    const absent = new KeyValueClient('localhost:${freePort}', { deadlineMs: 100 });
+    client.put('cjs', 1)
+      .then(async () => console.log(await client.get('cjs'), await absent.get('k').catch(({ code }) => code)))
+      .finally(() => [client, absent].forEach((each) => each.close()));`;
+  const load = "const { KeyValueClient } = require('surfstore');";
+
+  it('can be required before or after fake timers are installed', async () => {
+    const [freePort = 0] = await freePorts(1);
+    const use = useWith(freePort);
+    expect(await runFile('before.cjs', load + FAKE_TIMERS + use)).to.equal('1 noLeader\n');
+    expect(await runFile('after.cjs', FAKE_TIMERS + load + use)).to.equal('1 noLeader\n');
+  });
+
+  it('does not trust an https address whose CA is unknown', async () => {
+    const program = `${load} new KeyValueClient(process.argv[2]).get('k').catch(({ code }) => console.log(code));`;
+    expect(await runFile('untrusted.cjs', program, { NODE_EXTRA_CA_CERTS: '' })).to.equal('denied\n');
+  });
+
+  it('has a Python client that gets past the crashed server', async () => {
+    const program = `
+import sys
+from surfstore import Client
+client = Client(sys.argv[1])
+client.transact({"key": "py", "value": 1})
+print(client.call("records", keys=["py"])["keys"][0]["value"])`;
+    const env = { SURFSTORE_CA: ca, PYTHONPATH: join(project, 'node_modules', 'surfstore', 'docs') };
+    expect(await run(['python3', '-B', '-c', program, urls.join()], env)).to.equal('1\n');
+  });
+
+  it('is what lets sync use an https URL', async () => {
+    const [one, other] = [temporaryFolder(), temporaryFolder()];
+    writeFileSync(join(one, 'a.txt'), 'kelp');
+    for (const folder of [one, other]) await run([...surfstoreCommand, 'sync', urls[0], folder]);
+    expect(readFileSync(join(other, 'a.txt'), 'utf8')).to.equal('kelp');
+  });
+});
