@@ -25,7 +25,7 @@ import type { ServerInfo } from './leaderFinder.js';
 import { ClientOperation, DEFAULT_BACKOFF, DEFAULT_DEADLINE_MS, type OperationOptions } from './operation.js';
 
 /** A server with its id. The TLS setting travels with the address, so any client can be given these as `servers`. */
-export type DiscoveredServer = ServerInfo & Endpoint;
+type DiscoveredServer = ServerInfo & Endpoint;
 
 /** The idle timeout of a status request. It doubles while no server meets it: the link may be slow. */
 const SILENCE_MS = 900;

@@ -19,9 +19,9 @@
  *
  * @module surfstore
  */
+export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
 export { SurfStoreClient, type NamedUpdate } from './client.js';
 export { KeyValueClient, type KeyValueClientOptions } from './client.js';
-export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
 export { hashesOf } from './values.js';
 export type { OperationOptions } from './operation.js';
 export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './metadataClient.js';

@@ -130,7 +130,7 @@ function requireServers(servers: readonly unknown[]): readonly ServerInfo[] {
     const { id, host, port } = isObject(server) ? server : {};
     if (Number.isInteger(id) && typeof host === 'string' && Number.isInteger(port)) continue;
     throw new TypeError(
-      `servers[${at}] is ${redactUrls(String(JSON.stringify(server)))}: give an object with an id (its number in the cluster file), a host (text) and a port (a whole number)`,
+      `servers[${at}] is ${redactUrls(isObject(server) || typeof server === 'string' ? JSON.stringify(server) : described(server))}: give an object with an id (its number in the cluster file), a host (text) and a port (a whole number)`,
     );
   }
   return servers as readonly ServerInfo[];

@@ -4,8 +4,10 @@ import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
 
 export { performance };
-export const { setTimeout, clearTimeout } = timers;
+export const setTimeout = timers.setTimeout;
+export const clearTimeout = timers.clearTimeout;
 
 /** No module offers the real `process.nextTick`. A fake one, which has a `clock`, may be installed before this runs. */
 export const nextTick: <Args extends unknown[]>(callback: (...args: Args) => void, ...args: Args) => void =
+  // eslint-disable-next-line @typescript-eslint/unbound-method -- it is only inspected
   'clock' in process.nextTick ? timers.setImmediate : process.nextTick.bind(process);

@@ -70,14 +70,14 @@ describe('client: discovery', () => {
     const ports = [gone0, a.port, b.port];
     a.is(1, ports);
     b.page = 'silence';
-    expect(await found(a.port)).to.deep.equal({ ...ports });
-    expect(await found(b.port, gone0, a.port)).to.deep.equal({ ...ports });
+    expect(await found(a.port)).to.deep.equal(Object.fromEntries(ports.entries()));
+    expect(await found(b.port, gone0, a.port)).to.deep.equal(Object.fromEntries(ports.entries()));
   });
 
   it("prefers the servers' own addresses to that of a load balancer, if they work", async () => {
     const ports = [a.port, gone1, gone2];
     for (const stub of [a, proxy]) stub.is(0, ports, { cluster: 'one' });
-    expect(await found(proxy.port)).to.deep.equal({ ...ports });
+    expect(await found(proxy.port)).to.deep.equal(Object.fromEntries(ports.entries()));
   });
 
   it("keeps the given addresses if the servers' own do not work", async () => {

@@ -34,8 +34,8 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
   [
     'a client keeps the first authority that it has trusted',
     tlsClient,
-    'latest?.ca !== ca',
-    'latest === undefined',
+    'latest.ca !== ca',
+    'false',
   ],
   [
     'a certificate that is not trusted is a reason for plain text',
