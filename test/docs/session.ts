@@ -17,9 +17,11 @@ export const OPERATING = 'docs/operating.md';
 /** The parts of the tree that the commands use. */
 const LINKED = [
   'dist',
+  'docs',
   'node_modules',
   'test',
   'package.json',
+  'LICENSE',
   '.mocharc.json',
   'run-server.sh',
   'run-client.sh',
