@@ -11,7 +11,7 @@ import type {
 } from '../../lab/runRecord.js';
 import { quantiles, type Quantiles } from '../format.js';
 
-export type OverallResult = 'pass' | 'fail' | 'unknown';
+type OverallResult = 'pass' | 'fail' | 'unknown';
 
 /** One failed check fails the run; otherwise one undecided check leaves it undecided. */
 export function overallResult(checks: readonly CheckResult[]): OverallResult {

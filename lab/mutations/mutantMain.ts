@@ -17,7 +17,7 @@ if (mutation === undefined || directory === undefined) {
 }
 
 mkdirSync(directory);
-for (const name of ['src', 'chaos', 'package.json', 'tsconfig.json', 'tsconfig.build.json'])
+for (const name of ['src', 'lab', 'chaos', 'package.json', 'tsconfig.json', 'tsconfig.build.json'])
   cpSync(name, join(directory, name), { recursive: true });
 symlinkSync(resolve('node_modules'), join(directory, 'node_modules'));
 for (const [file, text] of mutate(mutation, readSource)) writeFileSync(join(directory, file), text);

@@ -21,7 +21,7 @@ export function BugPanel({ model }: { model: PageModel }): JSX.Element | null {
   const isPlanted = setup.bug !== undefined;
   const isSeen = film === undefined && (topic.isFilm || world.violation !== undefined);
   return (
-    <section class="card guide" aria-label="Bug">
+    <section class={`card guide ${topic.isFilm ? 'film' : ''}`} aria-label="Bug">
       <h2>{isPlanted ? 'A bug in every server' : 'The same actions on correct servers, without this bug'}</h2>
       <p class="question">
         <Prose text={bug.title} />
