@@ -1,6 +1,4 @@
 // Starts five servers, writes to them, crashes the leader by the button, and takes a picture of the dashboard.
-import { Buffer } from 'node:buffer';
-import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SurfStoreClient } from 'surfstore';
 import { openPage, withBrowser, withCluster } from '../fixtures.mjs';
@@ -11,8 +9,6 @@ export function takeDashboard(path, window) {
     let isWriting = true;
     try {
       while (!(await hasLeader(client))) await sleep(100);
-      const blocks = await Promise.all([0, 1, 2, 3, 4, 5].map((part) => putBlock(client, `a part ${part}`)));
-      await client.updateFile('films/rome.mp4', 1, blocks);
       const writers = ['paris', 'lisbon', 'oslo'].map((city) => write(client, city, () => isWriting));
       await withBrowser(async (browser) => {
         const tab = await openPage(browser, `http://localhost:${servers[1].port}/ui/`, window);
@@ -36,9 +32,6 @@ async function crashLeader(tab) {
   await tab.getByRole('button', { name: 'Crash the leader' }).click();
   await verdict.filter({ hasText: 'degraded' }).waitFor();
   await sleep(30_000);
-  await tab.locator('.names').scrollIntoViewIfNeeded();
-  await tab.getByRole('button', { name: 'films/rome.mp4' }).click();
-  await sleep(4_000);
   // The verdict follows the window, and belongs at the top of the picture.
   await tab.evaluate('scrollTo(0, 0)');
 }
@@ -48,13 +41,6 @@ function hasLeader(client) {
     () => true,
     () => false,
   );
-}
-
-/** Stores a block, and returns its hash. */
-async function putBlock(client, text) {
-  const block = Buffer.from(text);
-  await client.putBlock(0, block);
-  return createHash('sha256').update(block).digest('hex');
 }
 
 /** Updates the photos of one city, one after another. */

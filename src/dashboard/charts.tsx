@@ -6,8 +6,10 @@ import { clockTime, duration, rate, whole } from './format.js';
 import { leader, points, sample, servers } from './store.js';
 
 const HEIGHT = 170;
-/** The charts always span this much time, even if there is less data. */
-const SPAN_SECONDS = 120;
+/** The charts span at least this much time, even if there is less data. */
+const SPAN_SECONDS_MIN = 60;
+/** The possible distances between two labels of the time axis. */
+const LABEL_SECONDS = [15, 30, 60, 120, 300];
 
 interface Line {
   readonly name: string;
@@ -23,47 +25,37 @@ const serverColours = Array.from({ length: 10 }, (_, id) => `--line-${id}`);
 export function Charts(): JSX.Element {
   const ids = servers.value.map(({ id }) => id);
   const seconds = (value: number): string => duration(value);
-  const [first, last] = [points.value[0], points.value.at(-1)];
-  const isCutShort =
-    first !== undefined && last !== undefined && last.atMs - first.atMs < SPAN_SECONDS * 1000;
   return (
-    <>
-      <div class="charts">
-        <Chart
-          title="Throughput, per second"
-          lines={[
-            { name: 'writes', colour: '--line-0', valueOf: ({ writes }) => writes },
-            { name: 'reads', colour: '--line-1', dash: [5, 3], valueOf: ({ reads }) => reads },
-            { name: 'calls that wait', colour: '--line-2', dash: [2, 3], valueOf: ({ waiting }) => waiting },
-          ]}
-          text={rate}
-        />
-        <Chart
-          title="Latency of writes"
-          lines={[
-            { name: 'half of them', colour: '--line-0', valueOf: ({ p50Ms }) => p50Ms },
-            { name: '99 of 100', colour: '--line-3', dash: [5, 3], valueOf: ({ p99Ms }) => p99Ms },
-          ]}
-          text={seconds}
-        />
-        <Chart
-          key={ids.join(' ')}
-          title="Event loop delay"
-          lines={ids.map((id) => ({
-            name: `server ${id}`,
-            colour: serverColours[id % serverColours.length] ?? '--line-0',
-            ...(id % 2 === 1 ? { dash: [5, 3] } : {}),
-            valueOf: ({ eventLoopMs }) => eventLoopMs[id] ?? null,
-          }))}
-          text={seconds}
-        />
-      </div>
-      {isCutShort && (
-        <p class="muted">
-          {`The charts begin at ${clockTime(first.atMs)}: nothing is sampled while no page is visible. Elections are recorded at all times.`}
-        </p>
-      )}
-    </>
+    <div class="charts">
+      <Chart
+        title="Throughput, per second"
+        lines={[
+          { name: 'writes', colour: '--line-0', valueOf: ({ writes }) => writes },
+          { name: 'reads', colour: '--line-1', dash: [5, 3], valueOf: ({ reads }) => reads },
+          { name: 'waiting calls', colour: '--line-2', dash: [2, 3], valueOf: ({ waiting }) => waiting },
+        ]}
+        text={rate}
+      />
+      <Chart
+        title="Write latency"
+        lines={[
+          { name: 'p50', colour: '--line-0', valueOf: ({ p50Ms }) => p50Ms },
+          { name: 'p99', colour: '--line-3', dash: [5, 3], valueOf: ({ p99Ms }) => p99Ms },
+        ]}
+        text={seconds}
+      />
+      <Chart
+        key={ids.join(' ')}
+        title="Event-loop lag"
+        lines={ids.map((id) => ({
+          name: `server ${id}`,
+          colour: serverColours[id % serverColours.length] ?? '--line-0',
+          ...(id % 2 === 1 ? { dash: [5, 3] } : {}),
+          valueOf: ({ eventLoopMs }) => eventLoopMs[id] ?? null,
+        }))}
+        text={seconds}
+      />
+    </div>
   );
 }
 
@@ -150,7 +142,7 @@ function optionsOf(
     legend: { show: false },
     cursor: { y: false, points: { size: 6 }, drag: { x: false, y: false } },
     scales: {
-      x: { time: true, range: (_chart, _min, max) => [max - SPAN_SECONDS, max] },
+      x: { time: true, range: (_chart, min, max) => [Math.min(min, max - SPAN_SECONDS_MIN), max] },
       y: { range: (_chart, _min, max) => [0, max > 0 ? max * 1.15 : 1] },
     },
     axes: [
@@ -158,6 +150,7 @@ function optionsOf(
         ...axis,
         grid: { show: false },
         space: 80,
+        incrs: LABEL_SECONDS,
         size: 28,
         values: (_chart, values) => values.map((value) => clockTime(value * 1000)),
       },
@@ -194,16 +187,16 @@ export function Figures(): JSX.Element {
   return (
     <section class="figures" aria-label="Figures">
       <Figure name="Writes" value={`${rate(last?.writes)}/s`} />
-      <Figure name="Reads confirmed" value={`${rate(last?.reads)}/s`} />
+      <Figure name="Reads" value={`${rate(last?.reads)}/s`} />
       <Figure
-        name="Write latency"
+        name="Write p50"
         value={latency === null ? '–' : duration(latency.p50Ms)}
-        note={latency === null ? 'no writes now' : `99 %: ${duration(latency.p99Ms)}`}
+        note={latency === null ? 'no writes' : `p99: ${duration(latency.p99Ms)}`}
       />
       <Figure
-        name="Calls that wait"
+        name="Waiting calls"
         value={whole(calls)}
-        note={calls === 0 ? 'no call is waiting' : oldest}
+        note={calls === 0 ? '' : oldest}
         isBad={calls > 0 && leader.value === null}
       />
       <Figure name="Files" value={state === null ? '–' : whole(state.files)} />
@@ -241,7 +234,7 @@ function waitingOf(): { readonly calls: number; readonly oldest: string } {
     calls += told.waiting.calls;
     if (told.waiting.oldestMs === null || told.waiting.oldestMs <= oldestMs) continue;
     oldestMs = told.waiting.oldestMs;
-    oldest = `a ${told.waiting.oldestIsWrite ? 'write' : 'read'} at ${id} for ${duration(oldestMs)}`;
+    oldest = `oldest: ${duration(oldestMs)}, a ${told.waiting.oldestIsWrite ? 'write' : 'read'} on server ${id}`;
   }
   return { calls, oldest };
 }

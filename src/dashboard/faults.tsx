@@ -33,7 +33,7 @@ async function pressAll(action: FaultAction, ids: readonly number[]): Promise<vo
 /** The buttons in a server's row. */
 export function ServerButtons({ view }: { readonly view: ServerView }): JSX.Element | null {
   const role = roleOf(view);
-  if (role === 'gone' || role === 'unknown') return <span class="muted">nothing to press</span>;
+  if (role === 'gone' || role === 'unknown') return <span class="muted">–</span>;
   const { id } = view;
   const isBusy = busy.value.has(id);
   const crash: FaultAction = role === 'crashed' ? 'restore' : 'crash';
@@ -69,8 +69,8 @@ export function Faults(): JSX.Element | null {
     <section class="card faults" aria-labelledby="faults-title">
       <h2 id="faults-title">Fault injection</h2>
       <p class="muted">
-        The crash hooks of this cluster are on. A crashed server keeps its state and its place; restore brings
-        it back. Isolating a server cuts it off from all its peers.
+        The crash hooks of this cluster are enabled. A crashed server keeps its state until it is restored.
+        Isolating a server cuts it off from all its peers.
       </p>
       <div class="buttons">
         <button

@@ -1,4 +1,4 @@
-import type { ClusterSample, Hello, Point } from '../server/health/sample.js';
+import { POINTS_MAX, type ClusterSample, type Hello, type Point } from '../server/health/sample.js';
 
 /** How the page is connected to its server. */
 export type StreamState =
@@ -27,8 +27,6 @@ export const SILENT_MS = 4_000;
 export const RETRY_MS = 1_000;
 /** The stream is closed when no page has requested a view for this long, so that the server can stop sampling. */
 export const UNASKED_MS = 5_000;
-/** The most points that the charts show; the server keeps as many. */
-const POINTS_MAX = 300;
 
 /**
  * One stream of samples for any number of pages, which reconnects whenever it breaks. Pages request the next view when

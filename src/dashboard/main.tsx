@@ -1,13 +1,15 @@
 import { type JSX, render } from 'preact';
 import 'uplot/dist/uPlot.min.css';
 import { Charts, Figures } from './charts.js';
+import { DataBrowser } from './data/dataBrowser.js';
+import { place } from './data/place.js';
 import { Faults } from './faults.js';
 import { clockTime, duration } from './format.js';
-import { Names, followNames } from './names.js';
 import { Ring } from './ring.js';
 import { ServerTable, HealthBanner } from './serverTable.js';
 import { follow, sample, stream } from './store.js';
 import './style.css';
+import './data/style.css';
 
 function App(): JSX.Element {
   return (
@@ -17,11 +19,13 @@ function App(): JSX.Element {
           <img src="icon.svg" alt="" width="24" height="24" />
           SurfStore
         </a>
+        <Tabs />
         <Connection />
       </header>
       <main>
         <HealthBanner />
-        {sample.value !== null && (
+        {place.value !== null && <DataBrowser place={place.value} />}
+        {place.value === null && sample.value !== null && (
           <>
             <div class="top">
               <Ring />
@@ -33,7 +37,6 @@ function App(): JSX.Element {
             </div>
             <ServerTable />
             <Charts />
-            <Names />
           </>
         )}
       </main>
@@ -44,6 +47,21 @@ function App(): JSX.Element {
   );
 }
 
+const tabs = { cluster: 'Cluster', files: 'Files', keys: 'Keys' } as const;
+
+function Tabs(): JSX.Element {
+  const current = place.value?.of ?? 'cluster';
+  return (
+    <nav class="tabs" aria-label="Sections">
+      {Object.entries(tabs).map(([id, title]) => (
+        <a key={id} href={`#${id}`} aria-current={id === current ? 'page' : undefined}>
+          {title}
+        </a>
+      ))}
+    </nav>
+  );
+}
+
 /** Shows which server this page is connected to, and whether the connection is alive. */
 function Connection(): JSX.Element {
   const { kind } = stream.value;
@@ -51,9 +69,7 @@ function Connection(): JSX.Element {
   const words = { connecting: 'connecting', open: 'live', resting: 'paused', lost: 'lost' } as const;
   return (
     <span class="connection">
-      {told === null
-        ? ''
-        : `as server ${told.self} of ${told.servers.length} sees it, ${clockTime(told.atMs)} `}
+      {told === null ? '' : `server ${told.self}, ${clockTime(told.atMs)} `}
       <span class={`dot ${kind}`} />
       {words[kind]}
     </span>
@@ -64,23 +80,22 @@ function Connection(): JSX.Element {
 function Costs(): JSX.Element | null {
   const told = sample.value;
   if (told === null) return null;
-  const viewers = told.viewers === 1 ? 'one browser looks' : `${told.viewers} browsers look`;
+  const viewers = told.viewers === 1 ? '1 browser is' : `${told.viewers} browsers are`;
   return (
     <p>
-      {`${viewers} at server ${told.self}, which asks the others ${told.asksPerSecond.toFixed(1)} times a second for all of them together.`}{' '}
+      {`${viewers} connected to server ${told.self}, which polls its peers ${told.asksPerSecond.toFixed(1)} times a second in total.`}{' '}
       <a href="/metrics">Metrics</a>, <a href="/admin/status">status as JSON</a>,{' '}
       <a href="/">all pages of this server</a>.
     </p>
   );
 }
 
-const place = document.getElementById('app');
-if (place === null) throw new Error('the page has no place for the dashboard');
+const root = document.getElementById('app');
+if (root === null) throw new Error('the page has no element for the dashboard');
 const { username, password } = new URL(document.baseURI);
 if (username === '' && password === '') {
   follow();
-  followNames();
-  render(<App />, place);
+  render(<App />, root);
 } else {
   // Remove the token from the page's address, or every relative link would repeat it. The browser remembers the token
   // and keeps sending it.
@@ -107,7 +122,7 @@ function Elections(): JSX.Element {
                 <th scope="col">Won by</th>
                 <th scope="col">At</th>
                 <th scope="col">Without a leader</th>
-                <th scope="col">Why</th>
+                <th scope="col">Reason</th>
               </tr>
             </thead>
             <tbody>

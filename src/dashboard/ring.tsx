@@ -56,8 +56,8 @@ export function Ring(): JSX.Element {
         )}
       </svg>
       <p class="legend">
-        The arc around a server is how much of its election timeout had passed when it was last asked. A line
-        is a follower that the leader has heard from; a dashed red one is cut by the hook.
+        The arc around a server shows the elapsed part of its election timeout. A line joins the leader to
+        each follower that responds; a dashed red line is a cut link.
       </p>
       <SimulatorButton />
     </section>
@@ -97,7 +97,7 @@ function Node({
       </text>
       {!areMany && (
         <text class="node-term" y="17">
-          {view.sample === null ? '' : `t ${view.sample.term}`}
+          {view.sample === null ? '' : `term ${view.sample.term}`}
         </text>
       )}
       <text class="word" {...(areMany ? outside(place, size) : { y: size + 26 })}>
@@ -228,7 +228,7 @@ function SimulatorButton(): JSX.Element {
         <a href="raft.html">Raft in your browser</a>
       </div>
       <p class={now.kind === 'failed' ? 'outcome error' : 'outcome'} role="status">
-        {now.kind === 'asking' && 'asking the servers, one after another, for the ends of their logs …'}
+        {now.kind === 'asking' && 'fetching the log tail of each server …'}
         {now.kind === 'failed' && `the logs could not be fetched: ${now.text}`}
         {now.kind === 'ready' && (
           <>

@@ -8,12 +8,12 @@ export type ShownRole = 'leader' | 'unheard' | 'follower' | 'candidate' | 'crash
 
 export const roleWords: Readonly<Record<ShownRole, string>> = {
   leader: 'leader',
-  unheard: 'leader, unheard',
+  unheard: 'leader, no quorum',
   follower: 'follower',
   candidate: 'candidate',
   crashed: 'crashed',
   gone: 'no answer',
-  unknown: 'not asked yet',
+  unknown: 'not polled yet',
 };
 
 /** The shape that the role is drawn with. */

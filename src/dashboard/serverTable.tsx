@@ -10,13 +10,13 @@ import { hasHooks, leader, sample, servers, stream, health } from './store.js';
 const columns = [
   'Server',
   'Role',
-  'Term, vote',
+  'Term and vote',
   'Last / committed / applied',
-  'Behind',
+  'Lag',
   'Last contact',
   'Peer requests',
   'Data',
-  'Version, up',
+  'Version, uptime',
 ] as const;
 
 /** A table of all servers: log position, last contact, request rate and storage. */
@@ -103,18 +103,18 @@ function Cell({
 type Told = NonNullable<ServerView['sample']>;
 
 function termText({ term, votedFor }: Told): string {
-  return votedFor === null ? `${term}, no vote` : `${term}, for ${votedFor}`;
+  return votedFor === null ? `term ${term}, no vote` : `term ${term}, voted for ${votedFor}`;
 }
 
 function behindText({ lag, failure }: ServerView): string {
   if (lag === null || failure !== null) return '–';
-  if (lag.entries === 0) return 'nothing';
+  if (lag.entries === 0) return 'none';
   return `${whole(lag.entries)} (${duration(lag.seconds * 1000)})`;
 }
 
 /** The time since the leader last heard from a follower or, without a leader, the age of the follower's last sample. */
 function contactText({ id, contactMs, ageMs, failure }: ServerView): string {
-  if (leader.value?.id === id) return 'leads';
+  if (leader.value?.id === id) return '–';
   if (contactMs !== null) return `${duration(contactMs)} ago`;
   if (failure !== null) return ageMs === null ? 'never' : `${duration(ageMs)} ago`;
   return '–';
@@ -160,7 +160,7 @@ const marks: Readonly<Record<HealthStatus['level'], string>> = {
 export function HealthBanner(): JSX.Element {
   const { level, headline, next, notes, warnings } = health.value;
   return (
-    <section class={`verdict ${level}`} aria-label="Verdict">
+    <section class={`verdict ${level}`} aria-label="Cluster health">
       <div class="verdict-head">
         <svg class="verdict-mark" viewBox="0 0 24 24" width="40" height="40" aria-hidden="true">
           <circle cx="12" cy="12" r="11" />
@@ -216,5 +216,5 @@ function OtherServers(): JSX.Element | null {
 }
 
 function pageOf({ address }: ServerView): string {
-  return `${location.protocol}//${address}/ui/`;
+  return `${location.protocol}//${address}/ui/${location.hash}`;
 }

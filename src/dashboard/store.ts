@@ -15,6 +15,11 @@ export const busy = signal<ReadonlySet<number>>(new Set());
 
 export const servers = computed<readonly ServerView[]>(() => sample.value?.servers ?? []);
 
+/** The latest sample of the server that serves this page. */
+export const ownSample = computed(
+  () => servers.value.find(({ id }) => id === sample.value?.self)?.sample ?? null,
+);
+
 /** The health status for the first line of the page: the server's, or a notice that the server does not answer. */
 export const health = computed<HealthStatus>(() => {
   const { value: state } = stream;
@@ -23,13 +28,19 @@ export const health = computed<HealthStatus>(() => {
   if (state.kind === 'lost')
     return {
       level: 'down',
-      headline: `no word from ${server}`,
-      next: 'look from another server; this page keeps trying',
+      headline: `no response from ${server}`,
+      next: 'open the dashboard of another server; this page keeps retrying',
       notes: [`${server} ${state.reason}; what is shown below is its last report`],
       warnings: [],
     };
   if (told === null)
-    return { level: 'unknown', headline: 'asking the server ...', next: null, notes: [], warnings: [] };
+    return {
+      level: 'unknown',
+      headline: 'connecting to the server ...',
+      next: null,
+      notes: [],
+      warnings: [],
+    };
   return told.verdict;
 });
 
@@ -52,7 +63,7 @@ export function follow(): void {
       stream.value = view.state;
       if (view.sample === null) return;
       sample.value = view.sample;
-      // The charts are drawn again for a new point only.
+      // The charts are drawn again for new points only.
       if (view.points.at(-1)?.atMs !== points.value.at(-1)?.atMs) points.value = view.points;
     }),
   );

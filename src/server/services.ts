@@ -21,10 +21,10 @@ import { buildRevisionService } from './api/revisionService.js';
 import type { Apis } from './api/apis.js';
 import { surfstoreMethods } from './api/surfstoreMethods.js';
 import { XmlRpcApi } from './api/xmlrpcApi.js';
-import type { ClusterBlocks } from './blocks/clusterBlocks.js';
 import { openBlockService } from './blockService.js';
 import { alertConditionsOf } from './health/alertConditions.js';
 import { Dashboard } from './dashboard/dashboard.js';
+import type { DataOptions } from './dashboard/dataRoutes.js';
 import type { AlertConditions, FailedCall } from './health/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
 import { randomSessionDigits, type Replica } from './replica.js';
@@ -62,6 +62,8 @@ export async function buildServices(
   metrics.watchAlertConditions(concerns, replica.elections);
   const dashboard = buildDashboard(setup, replica, peers, metrics, {
     blocks: blockService.blocks,
+    expiry,
+    access,
     concerns,
     checkRestart,
   });
@@ -134,19 +136,14 @@ function buildDashboard(
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
-  {
-    blocks,
-    concerns,
-    checkRestart,
-  }: {
-    readonly blocks: ClusterBlocks;
+  parts: Omit<DataOptions, 'state'> & {
     readonly concerns: () => AlertConditions;
     readonly checkRestart: () => Promise<FailedCall[]>;
   },
 ): Dashboard {
   const { node, router, state, status, elections, hooks, disk } = replica;
   const dashboard = new Dashboard({
-    ...{ node, state, blocks, metrics, elections, hooks, concerns, checkRestart },
+    ...{ node, state, metrics, elections, hooks, ...parts },
     source: status,
     leaderlessCalls: () => router.leaderlessCalls,
     disk:

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { createHash } from 'node:crypto';
 import type { Page } from 'playwright-core';
-import type { ClusterSample } from '../../src/server/health/sample.js';
+import type { ClusterSample, Hello } from '../../src/server/health/sample.js';
 import { axeProblems } from '../lab/playground/raftPage.js';
 import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../../lab/cluster/browser.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';
@@ -75,13 +75,12 @@ describe('the dashboard in a browser', function () {
     await page.setViewportSize({ width: 1360, height: 900 });
   });
 
-  it('keeps the health status visible, leaves space for the reason of an election, and says where its charts begin', async () => {
+  it('keeps the health status visible, and leaves space for the reason of an election', async () => {
     await page.setViewportSize({ width: 1024, height: 768 });
     await page.locator('footer').scrollIntoViewIfNeeded();
     expect(await page.evaluate('window.scrollY')).to.be.above(768);
     expect((await page.locator('#verdict').boundingBox())?.y).to.be.within(0, 100);
     expect((await page.locator('.elections td:last-child').first().boundingBox())?.width).to.be.above(400);
-    await page.getByText(/^The charts begin at /).waitFor();
     await page.setViewportSize({ width: 1360, height: 900 });
     expect((await page.locator('.chart').first().boundingBox())?.width, 'a third').to.be.above(400);
   });
@@ -158,27 +157,6 @@ describe('the dashboard in a browser', function () {
     await simulator.close();
   });
 
-  it('finds files by a part of their name', async () => {
-    const leader = await cluster.leader();
-    for (const name of ['photos/cat.jpg', 'photos/dog.jpg', 'notes.txt'])
-      await cluster.update(leader, name, 1);
-    await page.locator('.names').scrollIntoViewIfNeeded();
-    await until('all three', async () => (await page.locator('.name-row').count()) === 3);
-    // An observer sees one list and then the other, never one without its names.
-    await page.evaluate(`{
-      window.emptyRows = 0;
-      new MutationObserver(() => {
-        window.emptyRows += document.evaluate('count(//*[@role="cell"][.="..."])', document).numberValue;
-      }).observe(document.querySelector('.names'), { subtree: true, childList: true, characterData: true });
-    }`);
-    await page.getByRole('searchbox').fill('CAT');
-    await until('the one that matches', async () => (await textOf('.names')).includes('1 of 3 match'));
-    expect(await page.locator('.name-row').allTextContents()).to.deep.equal([
-      'photos/cat.jpgversion 11 block',
-    ]);
-    expect(await page.evaluate('window.emptyRows')).to.equal(0);
-  });
-
   it('shows where the blocks of a file are stored', async () => {
     const block = Buffer.from('a picture');
     const hash = createHash('sha256').update(block).digest('hex');
@@ -188,14 +166,13 @@ describe('the dashboard in a browser', function () {
     });
     expect(stored.headers.get('surfstore-copies')).to.equal('2');
     await cluster.call(await cluster.leader(), 'updatefile', ['photos/fox.jpg', 1, [hash]]);
-    await page.getByRole('searchbox').fill('fox');
-    await press('photos/fox.jpg');
-    const blocks = page.getByRole('region', { name: 'Blocks of photos/fox.jpg' });
-    await blocks.getByText('version 1; 1 block').waitFor();
-    expect(await blocks.getByText('has it').count()).to.equal(2);
-    expect(await axeProblems(page)).to.deep.equal([]);
-    await press('Close the blocks');
-    expect(await blocks.count()).to.equal(0);
+    await page.getByRole('link', { name: 'Files', exact: true }).click();
+    await page.getByRole('link', { name: 'photos/' }).click();
+    await page.getByRole('link', { name: 'fox.jpg' }).click();
+    const blocks = page.getByRole('region', { name: 'Where each block is stored' });
+    await blocks.waitFor();
+    expect(await blocks.getByRole('img', { name: 'stored' }).count()).to.equal(2);
+    await page.getByRole('link', { name: 'Cluster', exact: true }).click();
   });
 
   it('starts the chaos monkey, shows its progress, and offers its report when it is stopped', async () => {
@@ -232,18 +209,21 @@ describe('the dashboard in a browser', function () {
   });
 
   it('says that its own server is crashed, and when its process is gone, and comes back with it', async () => {
-    const own = cluster.ids.findIndex((id) => page.url() === at(id));
+    const own = cluster.ids.findIndex((id) => page.url().startsWith(at(id)));
     await cluster.crash(own);
     await reads(/^degraded: .* 2 of 3 answer/, `server ${own} was crashed by its crash hook`);
+    await page.getByRole('link', { name: 'Files', exact: true }).click();
+    await page.getByText(`Server ${own} is not in contact with a majority`).waitFor();
+    await page.getByRole('link', { name: 'photos/' }).waitFor();
     await cluster.kill(own);
-    await reads(new RegExp(`^no word from server ${own}$`));
+    await reads(new RegExp(`^no response from server ${own}$`));
     expect(await page.locator('.others a').count()).to.equal(2);
     await cluster.startServer(own);
     await reads(/^healthy: /);
   });
 
   it('works in eight windows of one browser, which share one stream, whichever of them is closed', async () => {
-    const own = cluster.ids.find((id) => page.url() !== at(id)) ?? 0;
+    const own = cluster.ids.find((id) => !page.url().startsWith(at(id))) ?? 0;
     const profile = await openProfile();
     // Six pages with a stream each would leave no connection for the seventh.
     await profile.addInitScript('delete window.EventSource');
@@ -252,7 +232,7 @@ describe('the dashboard in a browser', function () {
     const allShow = (selector: string, hasText: string): Promise<unknown> =>
       Promise.all(profile.pages().map((window) => window.locator(selector, { hasText }).waitFor()));
     await allShow('#verdict', 'healthy');
-    await windows[0]?.locator('footer', { hasText: 'one browser looks' }).waitFor();
+    await windows[0]?.locator('footer', { hasText: '1 browser is' }).waitFor();
     await windows[7]?.getByRole('button', { name: 'Crash the leader' }).click();
     // A late event loop also makes it degraded; only the note shows that the crash has arrived.
     await allShow('.verdict.degraded', 'was crashed by its crash hook');
@@ -288,6 +268,7 @@ describe('the dashboard with ten viewers', function () {
     const watched = ((await cluster.leader(LONG_TIMEOUT_MS)) + 1) % 3;
     const viewers = new AbortController();
     const quiet = await measure(cluster, watched, 2_000);
+    const openedAtMs = Date.now();
     const streams = await Promise.all(
       Array.from({ length: 10 }, () =>
         fetch(`http://localhost:${cluster.port(watched)}/ui/events`, { signal: viewers.signal }),
@@ -297,6 +278,11 @@ describe('the dashboard with ten viewers', function () {
     await until('ten viewers have a verdict', () =>
       newest.every(({ sample }) => sample?.viewers === 10 && sample.verdict.level === 'healthy'),
     );
+    const past = newest[0]?.hello?.points ?? [];
+    expect(
+      past.some(({ atMs }) => atMs < openedAtMs),
+      'the charts begin before the first viewer',
+    ).to.equal(true);
     const busy = await measure(cluster, watched, 5_000);
     const rates = (newest[0]?.sample?.servers ?? []).map((view) => view.rates?.fromPeers ?? 0);
     viewers.abort();
@@ -342,9 +328,10 @@ async function measure(cluster: Cluster, watched: number, spanMs: number): Promi
   return { asked: (after.asked - before.asked) / seconds, cpu: (after.cpu - before.cpu) / seconds };
 }
 
-/** The newest sample of a stream. */
+/** The newest sample and history of a stream. */
 class Newest {
   sample: ClusterSample | undefined;
+  hello: Hello | undefined;
 
   constructor(reply: Response) {
     // The test ends the stream.
@@ -359,8 +346,9 @@ class Newest {
       const events = text.split('\n\n');
       text = events.pop() ?? '';
       for (const event of events) {
-        const data = /^event: sample\ndata: (.*)$/.exec(event)?.[1];
-        if (data !== undefined) this.sample = JSON.parse(data) as ClusterSample;
+        const [, name, data = ''] = /^event: (\w+)\ndata: (.*)$/.exec(event) ?? [];
+        if (name === 'sample') this.sample = JSON.parse(data) as ClusterSample;
+        if (name === 'hello') this.hello = JSON.parse(data) as Hello;
       }
     }
   }

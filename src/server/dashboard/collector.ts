@@ -1,10 +1,18 @@
 import { addressOf } from '../../wire/net/connections.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
+import { ChartPoints } from './chartPoints.js';
 import { CommitHistory, KnownServer } from './knownServer.js';
 import { mergedElections } from '../health/electionLog.js';
 import type { LogTails } from './logTails.js';
 import { NoAnswerError } from '../peers/dashboardCalls.js';
-import type { ChaosSample, ClusterSample, Hello, Point, ServerSample } from '../health/sample.js';
+import {
+  POINT_MS,
+  type ChaosSample,
+  type ClusterSample,
+  type Hello,
+  type Point,
+  type ServerSample,
+} from '../health/sample.js';
 import { isLed, healthOfCluster } from '../health/healthStatus.js';
 
 /** Each step samples this server and polls at most one peer: two requests per second, whatever the cluster size. */
@@ -15,9 +23,6 @@ const POKE_MS = 100;
 const LEADER_AGE_MS = 900;
 /** Servers that the leader cannot reach get priority only this often, to leave time for all the others. */
 const SUSPECT_MS = 2_000;
-/** The charts get a point this often, and show this many. */
-const POINT_MS = 1_000;
-const POINTS_MAX = 300;
 /** The window over which the polling rate is measured. */
 const ASKS_MS = 10_000;
 /** Samples are forgotten when there has been no viewer for this long. */
@@ -27,12 +32,14 @@ interface CollectorOptions {
   readonly self: number;
   readonly servers: readonly LeaderAddress[];
   /** Samples this server. */
-  readonly own: () => Promise<ServerSample>;
+  readonly own: (withHistory: boolean) => Promise<ServerSample>;
   /** Samples a peer; rejects with a short reason. */
-  readonly ask: (server: number) => Promise<ServerSample>;
+  readonly ask: (server: number, withHistory: boolean) => Promise<ServerSample>;
   /** Requests for log tails, which take the place of a step's poll. */
   readonly logs: Pick<LogTails, 'next' | 'askNext'>;
   readonly publish: (sample: ClusterSample) => void;
+  /** Called when a server's history has changed the past of the charts. */
+  readonly publishHistory: (hello: Hello) => void;
   readonly viewers: () => number;
   /** The run of the chaos monkey that was started here. */
   readonly chaos: () => ChaosSample | null;
@@ -54,7 +61,9 @@ export class Collector {
   /** Servers to poll before all others. */
   private readonly urgent = new Set<number>();
   private readonly clockMs: () => number;
-  private points: Point[] = [];
+  private readonly points: ChartPoints;
+  /** The servers that have been sampled, and so have sent their history, since polling started. */
+  private readonly sampled = new Set<number>();
   /** The leader, according to this server. */
   private leaderSeen: number | null = null;
   private suspectedAt = -Infinity;
@@ -66,6 +75,7 @@ export class Collector {
   constructor(private readonly options: CollectorOptions) {
     this.clockMs = options.clockMs ?? performance.now.bind(performance);
     this.known = new Map(options.servers.map(({ id }) => [id, new KnownServer(id, this.commits)]));
+    this.points = new ChartPoints([...this.known.keys()]);
   }
 
   get isRunning(): boolean {
@@ -76,6 +86,7 @@ export class Collector {
   start(): void {
     if (this.timer !== undefined) return;
     if (this.clockMs() - this.stoppedAt > STALE_MS) this.forget();
+    this.sampled.clear();
     this.timer = setInterval(this.step, STEP_MS).unref();
     this.step();
   }
@@ -92,7 +103,7 @@ export class Collector {
 
   /** The history that the charts of a new viewer begin with. */
   hello(): Hello {
-    return { points: this.points };
+    return { points: this.points.all };
   }
 
   /** Publishes a new sample soon, because this server's state has changed. */
@@ -126,8 +137,8 @@ export class Collector {
 
   private async lookAtSelf(): Promise<void> {
     const { self, own } = this.options;
-    const sample = await own();
-    this.known.get(self)?.answered(sample, this.clockMs());
+    const sample = await own(!this.sampled.has(self));
+    this.answered(self, sample);
     // Poll a new leader first, because its sample has the most information.
     if (sample.leader !== null && sample.leader !== this.leaderSeen && sample.leader !== self)
       this.urgent.add(sample.leader);
@@ -140,13 +151,20 @@ export class Collector {
     this.asking.add(server);
     this.asked.push(this.clockMs());
     try {
-      const sample = await this.options.ask(server);
-      known?.answered(sample, this.clockMs());
+      this.answered(server, await this.options.ask(server, !this.sampled.has(server)));
     } catch (error) {
       const isSilent = error instanceof NoAnswerError && error.isSilent;
       known?.failed(error instanceof Error ? error.message : String(error), isSilent, this.clockMs());
     }
     this.asking.delete(server);
+  }
+
+  private answered(server: number, sample: ServerSample): void {
+    this.known.get(server)?.answered(sample, this.clockMs());
+    this.sampled.add(server);
+    if (sample.history === undefined) return;
+    this.points.addHistory(server, sample.history, Date.now());
+    this.options.publishHistory(this.hello());
   }
 
   /**
@@ -206,24 +224,10 @@ export class Collector {
   private newPoint(): Point | null {
     const atMs = Date.now();
     // Allow for timer jitter.
-    if (atMs - (this.points.at(-1)?.atMs ?? 0) < POINT_MS - STEP_MS / 4) return null;
-    const known = [...this.known.values()];
-    const sum = (values: readonly (number | null)[]): number | null => {
-      const present = values.filter((value) => value !== null);
-      return present.length === 0 ? null : present.reduce((total, value) => total + value, 0);
-    };
-    const latency = known.find(({ isLeading }) => isLeading)?.latency ?? null;
-    const point: Point = {
-      atMs,
-      writes: sum(known.map(({ rates }) => rates?.writes ?? null)),
-      reads: sum(known.map(({ rates }) => rates?.reads ?? null)),
-      p50Ms: latency?.p50Ms ?? null,
-      p99Ms: latency?.p99Ms ?? null,
-      waiting: sum(known.map(({ waitingCalls }) => waitingCalls)) ?? 0,
-      eventLoopMs: known.map(({ eventLoopMs }) => eventLoopMs),
-    };
-    this.points = [...this.points.slice(1 - POINTS_MAX), point];
-    return point;
+    if (atMs - this.points.lastLiveAtMs < POINT_MS - STEP_MS / 4) return null;
+    // Without the leader's sample, the point would show no writes. The leader's history will cover this time.
+    if (this.leaderSeen !== null && this.known.get(this.leaderSeen)?.triedAt === null) return null;
+    return this.points.addLive(atMs, [...this.known.values()]);
   }
 
   private asksPerSecond(now: number): number {
@@ -235,7 +239,6 @@ export class Collector {
   private forget(): void {
     for (const known of this.known.values()) known.forget();
     this.commits.clear();
-    this.points = [];
     this.asked.length = 0;
     this.leaderlessSince = null;
   }

@@ -2,25 +2,19 @@ import { dashboardFolder } from '../../config/builtFiles.js';
 import type { StatusSource } from '../api/adminStatus.js';
 import type { ChaosHooks } from '../api/chaosHooks.js';
 import type { Route } from '../api/apis.js';
+import { queryOf } from '../api/blocksHttp.js';
 import { sendJson } from '../api/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
 import type { ElectionLog } from '../health/electionLog.js';
-import {
-  findFileBlocks,
-  NameSearch,
-  QUERY_CHARS_MAX,
-  ROWS_MAX,
-  TooBusyError,
-  type NamedState,
-} from './nameSearch.js';
+import { DataRoutes, type DataOptions } from './dataRoutes.js';
 import { FaultActions } from './faultActions.js';
 import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
 import { PageFiles, replayHeaders, reportHeaders } from './pageFiles.js';
+import { Recorder } from './recorder.js';
 import type { DashboardCalls } from '../peers/dashboardCalls.js';
 import {
   faultActions,
@@ -28,28 +22,19 @@ import {
   type DiskSample,
   type FailedCall,
   type FaultAction,
+  type ServerSample,
 } from '../health/sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';
-/** The paths under `/ui/` that are not static files. */
-const parts: ReadonlySet<string> = new Set([
-  'events',
-  'names',
-  'blocks',
-  'logs',
-  'chaos',
-  'chaos.html',
-  'replay.html',
-]);
+/** The paths under `/ui/` that are neither static files nor routes of the data browser. */
+const parts: ReadonlySet<string> = new Set(['events', 'logs', 'chaos', 'chaos.html', 'replay.html']);
 const CHAOS_SECONDS_MAX = 600;
 const NO_HOOKS = 'This server runs with --no-chaos-hooks: nothing can be crashed or cut off from here.';
 
-interface DashboardOptions {
+interface DashboardOptions extends DataOptions {
   readonly source: StatusSource;
   readonly node: Pick<RaftNode<unknown>, 'crash' | 'restore' | 'makeUnreachableFrom' | 'status' | 'logTail'>;
-  readonly state: NamedState;
-  readonly blocks: Pick<ClusterBlocks, 'heldBy' | 'isShared'>;
   readonly metrics: ReadingsSource;
   readonly elections: ElectionLog;
   readonly leaderlessCalls: () => number;
@@ -75,9 +60,9 @@ interface DashboardOptions {
 }
 
 /**
- * The dashboard at `/ui/` and its endpoints: a stream of samples at `events`, the search at `names`, a file's `blocks`,
- * the `logs` of all servers, and fault injection at `servers/ID/ACTION`. It is idle while no stream is open and no
- * request is waiting for logs.
+ * The dashboard at `/ui/` and its endpoints: a stream of samples at `events`, the reads of the data browser, the `logs`
+ * of all servers, and fault injection at `servers/ID/ACTION`. It calls no peer while no stream is open and no request
+ * is waiting for logs.
  */
 export class Dashboard implements Route {
   readonly needs = {
@@ -91,7 +76,8 @@ export class Dashboard implements Route {
   private readonly viewers: Viewers;
   private readonly collector: Collector;
   private readonly logs: LogTails;
-  private readonly names: NameSearch;
+  private readonly recorder: Recorder;
+  private readonly data: DataRoutes;
   private readonly actions: FaultActions;
   private readonly chaos: ChaosRuns;
 
@@ -99,6 +85,11 @@ export class Dashboard implements Route {
     const { source, node, peers, failed } = options;
     this.files = new PageFiles(options.page ?? dashboardFolder);
     this.own = new OwnSample(options);
+    this.recorder = new Recorder({
+      metrics: options.metrics,
+      waitingCalls: () => node.status.waitingCalls + options.leaderlessCalls(),
+      failed,
+    });
     this.chaos = new ChaosRuns({
       monkey: options.monkey,
       caFile: options.caFile,
@@ -115,9 +106,10 @@ export class Dashboard implements Route {
       logs: this.logs,
       self: source.id,
       servers: source.servers,
-      own: () => this.own.take(),
-      ask: (server) => peers.sampleOf(server),
+      own: (withHistory) => this.sample(withHistory),
+      ask: (server, withHistory) => peers.sampleOf(server, withHistory),
       publish: (sample) => this.viewers.send('sample', sample),
+      publishHistory: (hello) => this.viewers.queue('hello', hello),
       viewers: () => this.viewers.size,
       chaos: () => this.chaos.sample,
       failed,
@@ -125,13 +117,10 @@ export class Dashboard implements Route {
     this.viewers = new Viewers({
       changed: (viewers) => {
         if (viewers > 0) this.collector.start();
-        else {
-          this.restIfIdle();
-          this.names.forget();
-        }
+        else this.restIfIdle();
       },
     });
-    this.names = new NameSearch(options.state);
+    this.data = new DataRoutes(options);
     this.actions = new FaultActions({
       self: source.id,
       servers: source.servers.map(({ id }) => id),
@@ -142,9 +131,9 @@ export class Dashboard implements Route {
   }
 
   /** This server's own sample, as JSON, for the dashboards of other servers and for `surfstore health`. */
-  async sampleText(checksRestart = false): Promise<string> {
+  async sampleText(checksRestart = false, withHistory = false): Promise<string> {
     const failedCalls = checksRestart ? await this.options.checkRestart?.() : undefined;
-    return JSON.stringify({ ...(await this.own.take()), failedCalls });
+    return JSON.stringify({ ...(await this.sample(withHistory)), failedCalls });
   }
 
   /** The tail of this server's log, as JSON, for the dashboards of other servers. */
@@ -171,6 +160,11 @@ export class Dashboard implements Route {
     this.chaos.close();
     this.viewers.close();
     this.own.close();
+    this.recorder.close();
+  }
+
+  private async sample(withHistory: boolean): Promise<ServerSample> {
+    return { ...(await this.own.take()), history: withHistory ? this.recorder.history() : undefined };
   }
 
   private answer(call: HttpCall, path: string): Promise<void> | undefined {
@@ -184,7 +178,7 @@ export class Dashboard implements Route {
     const [, run] = /^chaos\/([a-z-]+)$/.exec(path) ?? [];
     if (run !== undefined) return this.unleash(call, run);
     const file = path === '' ? 'index.html' : path;
-    if (!parts.has(path) && !this.files.has(file)) {
+    if (!parts.has(path) && !this.data.has(path) && !this.files.has(file)) {
       call.text(404, 'There is no such part of the dashboard; the page is at /ui/.');
       return undefined;
     }
@@ -192,8 +186,7 @@ export class Dashboard implements Route {
       call.text(405, 'The dashboard is read with GET.', { Allow: 'GET, HEAD' });
       return undefined;
     }
-    if (path === 'names') return this.sendNames(call);
-    if (path === 'blocks') return this.sendBlocks(call);
+    if (this.data.has(path)) return this.data.send(call, path);
     if (path === 'logs') return this.sendLogs(call);
     if (path === 'chaos') return this.chaos.scenarios().then((scenarios) => sendJson(call, 200, scenarios));
     if (path === 'chaos.html' || path === 'replay.html') return this.sendRun(call, path);
@@ -213,35 +206,6 @@ export class Dashboard implements Route {
 
   private restIfIdle(): void {
     if (this.viewers.size === 0 && !this.logs.isInFlight) this.collector.stop();
-  }
-
-  private async sendNames(call: HttpCall): Promise<void> {
-    const query = queryOf(call);
-    const kind = query.get('kind') ?? 'files';
-    const text = query.get('text') ?? '';
-    const offset = wholeNumber(query.get('offset'), 0, Number.MAX_SAFE_INTEGER);
-    const limit = wholeNumber(query.get('limit'), 100, ROWS_MAX);
-    if ((kind !== 'files' && kind !== 'keys') || offset === undefined || limit === undefined) {
-      call.text(400, `kind is files or keys, offset a whole number, limit at most ${ROWS_MAX}.`);
-      return;
-    }
-    if (text.length > QUERY_CHARS_MAX) {
-      call.text(400, `text may have ${QUERY_CHARS_MAX} characters.`);
-      return;
-    }
-    try {
-      sendJson(call, 200, await this.names.find({ kind, text, offset, limit }));
-    } catch (error) {
-      if (!(error instanceof TooBusyError)) throw error;
-      call.text(503, `overloaded: ${error.message}`, { 'Retry-After': '1' });
-    }
-  }
-
-  private async sendBlocks(call: HttpCall): Promise<void> {
-    const { state, blocks } = this.options;
-    const found = await findFileBlocks(queryOf(call).get('name') ?? '', state.files, blocks);
-    if (found === undefined) call.text(404, 'This server has no such file.');
-    else sendJson(call, 200, found);
   }
 
   /**
@@ -299,10 +263,6 @@ export class Dashboard implements Route {
     else
       call.send(200, 'text/html; charset=utf-8', page, isReport ? reportHeaders(page) : replayHeaders(page));
   }
-}
-
-function queryOf(call: HttpCall): URLSearchParams {
-  return new URLSearchParams(call.request.url?.split('?', 2)[1] ?? '');
 }
 
 function wholeNumber(text: string | null, byDefault: number, most: number): number | undefined {

@@ -14,7 +14,7 @@ import type {
 const SPAN_MS_MAX = 15_000;
 
 /** Counters of one server, and when they were read, by its clock. */
-interface TimedReadings {
+export interface TimedReadings {
   readonly atMs: number;
   readonly uptimeSeconds: number;
   readonly readings: Readings;
@@ -187,7 +187,7 @@ export class KnownServer {
   }
 
   /** @param nowMs the time on a monotonic clock */
-  answered({ readings, elections, ...sample }: ServerSample, nowMs: number): void {
+  answered({ readings, elections, history, ...sample }: ServerSample, nowMs: number): void {
     this.elections = elections;
     this.triedAt = nowMs;
     this.sampledAt = nowMs;
@@ -199,8 +199,10 @@ export class KnownServer {
     if (this.base !== null && sample.atMs - this.base.atMs < RATE_MS) return;
     const { atMs, uptimeSeconds } = sample;
     const taken = { atMs, uptimeSeconds, readings };
-    this.rates = ratesBetween(this.base, taken);
-    this.latency = latencyBetween(this.base, taken);
+    // The first sample gives no rates, but its history does.
+    const newest = history?.at(-1);
+    this.rates = ratesBetween(this.base, taken) ?? newest?.rates ?? null;
+    this.latency = latencyBetween(this.base, taken) ?? newest?.latency ?? null;
     this.base = taken;
   }
 

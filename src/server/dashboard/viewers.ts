@@ -18,6 +18,8 @@ interface Viewer {
   readonly call: HttpCall;
   /** Since when the viewer has had unread output; null if it has none. */
   blockedSince: number | null;
+  /** An event that precedes the viewer's next one. */
+  queued?: string | undefined;
 }
 
 /**
@@ -77,6 +79,12 @@ export class Viewers {
     }
   }
 
+  /** Queues an event that no viewer may skip. It replaces a queued event that has not been sent yet. */
+  queue(name: string, data: unknown): void {
+    const event = eventText(name, data);
+    for (const viewer of this.viewers) viewer.queued = event;
+  }
+
   /** Ends all streams. */
   close(): void {
     for (const { call } of this.viewers) call.reply.end();
@@ -85,6 +93,8 @@ export class Viewers {
   }
 
   private write(viewer: Viewer, event: string | Buffer): void {
+    if (viewer.queued !== undefined) viewer.call.reply.write(viewer.queued);
+    viewer.queued = undefined;
     if (!viewer.call.reply.write(event)) viewer.blockedSince ??= this.clockMs();
   }
 

@@ -164,6 +164,8 @@ export interface ServerSample {
   readonly failedCalls?: readonly FailedCall[] | undefined;
   /** Set by the caller of a restart check that gave no result. */
   readonly checkFailure?: string;
+  /** Only on request, and absent in servers of earlier versions. The oldest first. */
+  readonly history?: readonly Measurement[] | undefined;
   readonly readings: Readings;
   /** The newest last. */
   readonly elections: readonly Election[];
@@ -180,6 +182,20 @@ export interface ServerRates {
 export interface Latency {
   readonly p50Ms: number;
   readonly p99Ms: number;
+}
+
+/** The charts get a point this often, and show this many. Each server keeps as many measurements. */
+export const POINT_MS = 1_000;
+export const POINTS_MAX = 300;
+
+/** What a server has measured of itself in the time since its previous measurement. */
+export interface Measurement {
+  readonly agoMs: number;
+  readonly rates: ServerRates | null;
+  readonly latency: Latency | null;
+  readonly waitingCalls: number;
+  /** The maximum event-loop lag. */
+  readonly eventLoopMs: number;
 }
 
 /** How far a server's state is behind what the cluster has committed. */
@@ -284,7 +300,7 @@ export interface ClusterSample {
   readonly point: Point | null;
 }
 
-/** The first event that a viewer receives: the history for the charts. */
+/** The history for the charts: the first event of a stream, repeated whenever a server's history has arrived. */
 export interface Hello {
   readonly points: readonly Point[];
 }
@@ -326,43 +342,6 @@ export interface ClusterLogs {
   readonly atMs: number;
   /** By id. */
   readonly servers: readonly ServerLog[];
-}
-
-/** A file or a key in the list. */
-export interface NameRow {
-  readonly name: string;
-  /** Of a file: its version. Of a key: null. */
-  readonly version: number | null;
-  /** In a few words: `3 blocks`, `deleted`, `list of 2: ["a","b"]`. */
-  readonly text: string;
-}
-
-/** One page of the files or keys whose names match a search. */
-export interface NamePage {
-  readonly kind: 'files' | 'keys';
-  readonly total: number;
-  readonly matches: number;
-  /** Whether the search ended early because too many match. */
-  readonly isCut: boolean;
-  readonly offset: number;
-  readonly rows: readonly NameRow[];
-}
-
-/** A file, its first blocks, and the servers that store them. */
-export interface FileBlocks {
-  readonly name: string;
-  readonly version: number;
-  /** The total number of blocks. At most a few hundred are listed. */
-  readonly count: number;
-  readonly blocks: readonly {
-    readonly hash: string;
-    /** The servers that store it. If empty, the block is lost or is on a server that does not answer. */
-    readonly servers: readonly number[];
-  }[];
-  /** The servers that did not answer. */
-  readonly silent: readonly number[];
-  /** Whether all servers share one block store, so that a stored block is available to all. */
-  readonly isShared: boolean;
 }
 
 /** The most requests per second that an idle server may receive from its peers: "O(10)" in the course assignment. */

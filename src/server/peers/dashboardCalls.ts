@@ -32,12 +32,12 @@ export class DashboardCalls {
   async call(
     server: number,
     method: string,
-    params: readonly (readonly number[])[] = [],
+    params: readonly (boolean | readonly number[])[] = [],
   ): Promise<ParsedValue> {
     try {
       return await this.clientOf(server).call(
         `surfstore.${method}`,
-        params.map((list) => [...list]),
+        params.map((param) => (typeof param === 'boolean' ? param : [...param])),
         { timeoutMs: ANSWER_MS },
       );
     } catch (error) {
@@ -46,8 +46,15 @@ export class DashboardCalls {
     }
   }
 
-  async sampleOf(server: number): Promise<ServerSample> {
-    return readSample(await this.call(server, 'sample'), server);
+  async sampleOf(server: number, withHistory = false): Promise<ServerSample> {
+    try {
+      return readSample(await this.call(server, 'sample', withHistory ? [false, true] : []), server);
+    } catch (error) {
+      // Earlier versions record no history, and refuse the parameter.
+      if (withHistory && error instanceof NoAnswerError && error.cause instanceof XmlRpcFault)
+        return this.sampleOf(server);
+      throw error;
+    }
   }
 
   async logOf(server: number): Promise<ShownLog> {

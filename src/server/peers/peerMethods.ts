@@ -9,7 +9,7 @@ import type { PeerResolver } from './peerResolver.js';
 
 /** The JSON that this server provides to the dashboards of other servers. */
 interface OwnDashboard {
-  sampleText(checksRestart: boolean): Promise<string>;
+  sampleText(checksRestart: boolean, withHistory: boolean): Promise<string>;
   logTailText(): string;
 }
 
@@ -30,11 +30,16 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tel
     method(
       'surfstore.sample',
       'read',
-      [{ ...flag('checkRestart'), isOptional: true }],
+      [
+        { ...flag('checkRestart'), isOptional: true },
+        { ...flag('withHistory'), isOptional: true },
+      ],
       'string',
       'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
-        'first reads its files, and calls its peers and its block store. Answers when crashed too.',
-      ([checksRestart = false]: readonly [boolean?]) => dashboard.sampleText(checksRestart),
+        'first reads its files, and calls its peers and its block store. With withHistory it adds its measurements of ' +
+        'the last minutes. Answers when crashed too.',
+      ([checksRestart = false, withHistory = false]: readonly [boolean?, boolean?]) =>
+        dashboard.sampleText(checksRestart, withHistory),
     ),
     method(
       'surfstore.logTail',

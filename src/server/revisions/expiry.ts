@@ -49,6 +49,12 @@ export class ExpiryTimer {
     this.schedule();
   }
 
+  /** The time until a key expires, by this server's count; undefined if the key does not expire. */
+  leftMsOf(key: string): number | undefined {
+    const deadline = this.deadlines.get(key);
+    return deadline && Math.max(0, Math.round(deadline.atMs - this.clock.now()));
+  }
+
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();

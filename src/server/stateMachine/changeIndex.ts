@@ -21,7 +21,9 @@ export interface Revised {
 export interface ChangeTracker {
   /** The revision for a record that is written now; undefined while revisions are not enabled. */
   readonly revision: number | undefined;
-  /** Called just before a name is written (`exists`) or removed, if {@link revision} is defined. */
+  /** Whether {@link changing} must be called. */
+  readonly isTracking: boolean;
+  /** Called just before a name is written (`exists`) or removed. */
   changing(name: string, before: Revised | undefined, exists: boolean): void;
 }
 
@@ -82,6 +84,11 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     return this.revisions.isEnabled ? this.revisions.current : undefined;
   }
 
+  /** The dashboard uses the order of names even while revisions are not enabled. */
+  get isTracking(): boolean {
+    return this.revisions.isEnabled || this.byName !== undefined;
+  }
+
   /** {@link changesAfter} is complete only for a revision that is not below this. */
   get horizon(): number {
     return this.removed.horizon;
@@ -93,8 +100,11 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   }
 
   changing(name: string, before: Revised | undefined, exists: boolean): void {
-    this.onChange?.(name);
     const { byName, byRevision, removed } = this;
+    if (!exists) byName?.names.delete(name);
+    else if (before === undefined) byName?.names.add(name);
+    if (!this.revisions.isEnabled) return;
+    this.onChange?.(name);
     const revision = this.revisions.current;
     if (before === undefined) removed.delete(name);
     if (!exists) {
@@ -103,8 +113,6 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     }
     if (before?.revision !== undefined) byRevision?.writes.delete({ name, revision: before.revision });
     if (exists) byRevision?.writes.add({ name, revision });
-    if (!exists) byName?.names.delete(name);
-    else if (before === undefined) byName?.names.add(name);
   }
 
   /** Whether {@link prepare} has no work left. */
@@ -171,7 +179,8 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     };
   }
 
-  private *sortedNames(): Sliced<SortedKeys> {
+  /** The existing names in order. The first call sorts them, in slices. */
+  *sortedNames(): Sliced<SortedKeys> {
     for (;;) {
       const order = (this.byName ??= { names: new SortedKeys(), pending: this.table().names() });
       if (order.pending === undefined || visitSome(order.pending, (name) => order.names.add(name))) {

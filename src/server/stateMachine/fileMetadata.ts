@@ -126,7 +126,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   }
 
   private track(name: string, exists: boolean): void {
-    if (this.tracker?.revision !== undefined) this.tracker.changing(name, this.files.get(name), exists);
+    if (this.tracker?.isTracking === true) this.tracker.changing(name, this.files.get(name), exists);
   }
 
   private updateList(name: string, record: FileRecord): void {

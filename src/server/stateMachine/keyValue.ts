@@ -149,7 +149,7 @@ export class KeyValue implements StatePart<KeyRecord> {
   }
 
   delete({ key }: { readonly key: string }): ChangeResult {
-    const before = this.tracker?.revision === undefined ? undefined : this.keys.get(key);
+    const before = this.tracker?.isTracking === true ? this.keys.get(key) : undefined;
     if (before !== undefined) this.tracker?.changing(key, before, false);
     return this.keys.delete(key) ? 'applied' : 'missing';
   }
@@ -168,7 +168,7 @@ export class KeyValue implements StatePart<KeyRecord> {
 
   private write(key: string, stored: StoredValue, expiry: Expiry | undefined): void {
     const revision = this.tracker?.revision;
-    if (revision !== undefined) this.tracker?.changing(key, this.keys.get(key), true);
+    if (this.tracker?.isTracking === true) this.tracker.changing(key, this.keys.get(key), true);
     this.keys.set(key, withMetadata(stored, revision, expiry));
   }
 

@@ -36,7 +36,7 @@ describe('api: introspection', () => {
       'surfstore.tester_getversion': [['int', 'string']],
       'surfstore.logTail': [['string']],
       'surfstore.reached': [['string', 'boolean']],
-      'surfstore.sample': [['string'], ['string', 'boolean']],
+      'surfstore.sample': [['string'], ['string', 'boolean'], ['string', 'boolean', 'boolean']],
       'surfstore.status': [['struct']],
       'surfstore.trace': [['array']],
       'surfstore.isLeader': [['boolean']],

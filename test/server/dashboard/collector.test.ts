@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { mock } from 'node:test';
 import { Collector, STEP_MS } from '../../../src/server/dashboard/collector.js';
 import { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js';
-import type { ClusterSample, ServerSample } from '../../../src/server/health/sample.js';
+import type { ClusterSample, Hello, Measurement, ServerSample } from '../../../src/server/health/sample.js';
 import { serverSample } from './samples.js';
 
 const START_MS = 1_800_000_000_000;
@@ -14,6 +14,8 @@ describe('dashboard: the collector', () => {
   let wanted: number[];
   let published: ClusterSample[];
   let answers: Record<number, ServerSample | Error>;
+  let histories: Record<number, Measurement[]>;
+  let hellos: Hello[];
   let collector: Collector;
 
   function collectorOf(size: number): void {
@@ -31,12 +33,16 @@ describe('dashboard: the collector', () => {
         looks += 1;
         return Promise.resolve(serverSample(0, { atMs: START_MS + clock }));
       },
-      ask: (server) => {
+      ask: (server, withHistory) => {
         asked.push(server);
         const answer = answers[server];
         return answer instanceof Error || answer === undefined
           ? Promise.reject(answer ?? new Error('nobody'))
-          : Promise.resolve({ ...answer, atMs: START_MS + clock });
+          : Promise.resolve({
+              ...answer,
+              atMs: START_MS + clock,
+              history: withHistory ? histories[server] : undefined,
+            });
       },
       logs: {
         get next() {
@@ -48,6 +54,7 @@ describe('dashboard: the collector', () => {
         },
       },
       publish: (sample) => published.push(sample),
+      publishHistory: (hello) => hellos.push(hello),
       viewers: () => 1,
       chaos: () => null,
       failed: (error) => {
@@ -84,6 +91,8 @@ describe('dashboard: the collector', () => {
     looks = 0;
     wanted = [];
     published = [];
+    histories = {};
+    hellos = [];
     mock.timers.enable({ apis: ['setInterval', 'setTimeout', 'Date'], now: START_MS });
     collectorOf(5);
   });
@@ -224,11 +233,52 @@ describe('dashboard: the collector', () => {
     collector.start();
     await settled();
     expect(published.at(-1)?.verdict.level).to.equal('healthy');
-    expect(collector.hello().points).not.to.be.empty;
     collector.stop();
     await pass(60);
     collector.start();
-    expect(collector.hello().points).to.deep.equal([]);
+    await settled();
+    expect(published.at(-1)?.servers[4]?.sample).to.equal(null);
+  });
+
+  /** A server's last seconds, in each of which it answered the given number of writes. */
+  function historyOf(writes: readonly number[]): Measurement[] {
+    return writes.map((count, at) => ({
+      agoMs: 1_000 * (writes.length - 1 - at),
+      rates: { writes: count, reads: 0, fromPeers: 0, fromClients: 0 },
+      latency: count === 0 ? null : { p50Ms: count, p99Ms: 2 * count },
+      waitingCalls: 0,
+      eventLoopMs: 1,
+    }));
+  }
+
+  it('begins the charts with what the servers have recorded, across a change of leader', async () => {
+    collectorOf(3);
+    histories = { 1: historyOf([7, 7, 0, 0, 0]), 2: historyOf([0, 9, 9]) };
+    collector.start();
+    await settled();
+    await pass(6);
+    expect(hellos, 'each history is fetched once').to.have.length(2);
+    const { points } = collector.hello();
+    expect(points.slice(0, 6).map(({ writes }) => writes)).to.deep.equal([7, 7, 0, 0, 9, 9]);
+    expect(points[0]).to.deep.include({ p50Ms: 7, p99Ms: 14, eventLoopMs: [null, 1, null] });
+    expect(points[0]?.atMs).to.be.within(START_MS - 5_000, START_MS - 4_000);
+  });
+
+  it('fills a time without viewers, and keeps the points from before it', async () => {
+    collector.start();
+    await pass(10);
+    collector.stop();
+    const before = collector.hello().points;
+    await pass(60);
+    histories = { 2: historyOf(Array.from({ length: 35 }, () => 5)) };
+    collector.start();
+    await pass(10);
+    const { points } = collector.hello();
+    expect(points).to.include.deep.members([...before]);
+    const gaps = points.slice(1).map(({ atMs }, at) => atMs - (points[at]?.atMs ?? 0));
+    expect(Math.min(...gaps)).to.be.above(0);
+    expect(Math.max(...gaps)).to.be.below(2_000);
+    expect(points.filter(({ writes }) => writes === 5).length).to.be.at.least(29);
   });
 
   it('keeps a bounded past for the charts, one moment a second', async () => {

@@ -8,14 +8,9 @@ import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { ClusterBlocks, type BlockPeer } from '../../../src/server/blocks/clusterBlocks.js';
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
 import { Dashboard } from '../../../src/server/dashboard/dashboard.js';
+import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/dashboard/dataTypes.js';
 import { ElectionLog } from '../../../src/server/health/electionLog.js';
-import type {
-  ChaosScenario,
-  ClusterLogs,
-  ClusterSample,
-  FileBlocks,
-  NamePage,
-} from '../../../src/server/health/sample.js';
+import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/server/health/sample.js';
 import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
 import { atLevelZero, Service } from '../api/service.js';
 import { serverSample } from './samples.js';
@@ -53,6 +48,7 @@ describe('dashboard: what is served under /ui/', () => {
       node: service.node,
       state: service.state,
       blocks: new ClusterBlocks(0, own, [silentPeer]),
+      expiry: { leftMsOf: (key) => (key === 'lock' ? 500 : undefined) },
       metrics: { readings: () => Promise.resolve(serverSample(0).readings) },
       elections: new ElectionLog(),
       leaderlessCalls: () => 3,
@@ -125,6 +121,7 @@ describe('dashboard: what is served under /ui/', () => {
   });
 
   it('says so when the page was not built, and knows no other files', async () => {
+    dashboard.close();
     await closeListeners();
     await serve(true, new URL('file:///nowhere/'));
     expect(await (await fetch(`${at}/ui/`)).text()).to.equal(
@@ -164,12 +161,50 @@ describe('dashboard: what is served under /ui/', () => {
     expect(await reply.text()).to.include('<title>Raft, seen</title>');
   });
 
-  it('finds names, and refuses questions that make no sense', async () => {
-    service.state.keys.put({ key: 'cat', value: [1] });
-    const page = (await (await fetch(`${at}/ui/names?kind=keys&text=A&limit=5`)).json()) as NamePage;
-    expect(page.rows).to.deep.equal([{ name: 'cat', version: null, text: '1 item: 1' }]);
-    for (const query of ['kind=dogs', 'offset=-1', 'limit=201', 'limit=x', `text=${'x'.repeat(201)}`])
-      expect((await fetch(`${at}/ui/names?${query}`)).status, query).to.equal(400);
+  const json = async <T>(path: string): Promise<T> => (await (await fetch(`${at}/ui/${path}`)).json()) as T;
+
+  it('lists a folder and follows its changes below feature level 2, also when crashed, and logs no entry', async () => {
+    const { files, revisions } = service.state;
+    const { lastIndex } = service.node.status.core;
+    const names = async (query = ''): Promise<string[]> =>
+      (await json<FolderPage>(`folder?of=files${query}`)).entries.map(({ name }) => name);
+    for (const name of ['b', 'a/1', 'a/2']) files.update({ name, version: 1, hashList: [1, 2, 3] });
+    expect(await json('folder?of=files')).to.deep.equal({
+      entries: [
+        { name: 'a/', isFolder: true },
+        { name: 'b', revision: 0, version: 1, summary: '3 hashes' },
+      ],
+      next: null,
+    });
+    files.update({ name: 'c', version: 1, hashList: [] });
+    files.update({ name: 'b', version: 2, hashList: ['0'] });
+    expect(await names()).to.deep.equal(['a/', 'c']);
+    expect(await names('&deleted=true')).to.deep.equal(['a/', 'b', 'c']);
+    expect(await names('&prefix=a/&after=1')).to.deep.equal(['a/2']);
+    expect([service.node.status.core.lastIndex, revisions.isEnabled]).to.deep.equal([lastIndex, false]);
+    await post('/ui/servers/0/crash');
+    expect(await names()).to.deep.equal(['a/', 'c']);
+    expect((await fetch(`${at}/ui/folder?of=dogs`)).status).to.equal(400);
+  });
+
+  it('lists the beginning of each value, and gives the whole value with the time that is left', async () => {
+    const { keys } = service.state;
+    const long = '🐈'.repeat(100_000);
+    keys.put({ key: 'a/gone', value: 1 });
+    expect((await json<FolderPage>('folder?of=keys')).entries).to.have.length(1);
+    keys.delete({ key: 'a/gone' });
+    keys.put({ key: 'long', value: long });
+    keys.put({ key: 'lock', value: { by: 'me' } });
+    expect((await json<FolderPage>('folder?of=keys')).entries).to.deep.equal([
+      { name: 'lock', revision: 0, summary: '{"by":"me"}', expiresInMs: 500 },
+      { name: 'long', revision: 0, summary: `"${'🐈'.repeat(59)}…` },
+    ]);
+    expect((await json<StoredRecord>('record?of=keys&name=long')).record).to.have.property('value', long);
+    expect(await json('record?of=keys&name=lock')).to.deep.equal({
+      record: { name: 'lock', revision: 0, value: { by: 'me' } },
+      expiresInMs: 500,
+    });
+    expect((await json<StoredRecord>('record?of=files&name=lock')).record).to.have.property('removed', true);
   });
 
   it('tells where the blocks of a file lie', async () => {
@@ -184,9 +219,6 @@ describe('dashboard: what is served under /ui/', () => {
     });
     const file = (await (await fetch(`${at}/ui/blocks?name=a%20%26%20b`)).json()) as FileBlocks;
     expect(file).to.deep.equal({
-      name: 'a & b',
-      version: 1,
-      count: 3,
       blocks: [
         { hash, servers: [0] },
         { hash: lost, servers: [] },
@@ -195,7 +227,7 @@ describe('dashboard: what is served under /ui/', () => {
       silent: [1],
       isShared: false,
     });
-    expect((await fetch(`${at}/ui/blocks?name=b`)).status).to.equal(404);
+    expect((await json<FileBlocks>('blocks?name=b')).blocks).to.deep.equal([]);
   });
 
   it('crashes and restores by buttons of its own page', async () => {

@@ -68,6 +68,25 @@ describe('dashboard: viewers', () => {
     ]);
   });
 
+  it('receive the newest queued event before their next sample, even if they had stopped reading', () => {
+    const client = add();
+    client.reads = false;
+    viewers.send('sample', 1);
+    viewers.queue('hello', 'older');
+    viewers.send('sample', 2);
+    viewers.queue('hello', 'newer');
+    client.reads = true;
+    client.emit('drain');
+    viewers.send('sample', 3);
+    viewers.send('sample', 4);
+    expect(client.written.slice(1).map((event) => /data: (.*)/.exec(event)?.[1])).to.deep.equal([
+      '1',
+      '"newer"',
+      '3',
+      '4',
+    ]);
+  });
+
   it('are counted as they come and go', () => {
     const client = add();
     add();

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { shownLog } from '../../../src/server/dashboard/logTails.js';
 import type { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js';
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
-import type { XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
+import { XmlRpcFault, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { closePeerClients, peerAt } from '../../support/peerClients.js';
 import { closeListeners, freePort, listenerOf, listen } from '../listener/listeners.js';
 import { Service } from '../api/service.js';
@@ -14,7 +14,9 @@ describe('dashboard: asking another server', () => {
     await closeListeners();
   });
 
-  async function serverThat(answer: () => XmlRpcValue | Promise<XmlRpcValue>): Promise<DashboardCalls> {
+  async function serverThat(
+    answer: (method: string, params: readonly unknown[]) => XmlRpcValue | Promise<XmlRpcValue>,
+  ): Promise<DashboardCalls> {
     return callerOf(await listen(listenerOf({ xmlrpc: { dispatch: answer } })));
   }
 
@@ -35,6 +37,18 @@ describe('dashboard: asking another server', () => {
     const sample = serverSample(1);
     const caller = await serverThat(() => JSON.stringify(sample));
     expect(await caller.sampleOf(1)).to.deep.equal(sample);
+  });
+
+  it('asks for its history, and does without it if an earlier version refuses that', async () => {
+    const sample = serverSample(1);
+    const asked: unknown[] = [];
+    const caller = await serverThat((_method, params) => {
+      asked.push(params);
+      if (params.length > 1) throw new XmlRpcFault(-32602, 'too many parameters');
+      return JSON.stringify(sample);
+    });
+    expect(await caller.sampleOf(1, true)).to.deep.equal(sample);
+    expect(asked).to.deep.equal([[false, true], []]);
   });
 
   it('gives the end of its log, and takes nothing else for one', async () => {

@@ -1,0 +1,36 @@
+import type { NamedRecord, NameSpace, Records, Step, TransactionOutcome } from '../../protocol/records.js';
+import { request } from '../request.js';
+
+/** Like {@link request}, but throws the server's explanation unless the response is a success. */
+export async function call(path: string, options?: RequestInit): Promise<Response> {
+  const reply = await request(path, options).catch(() => {
+    throw new Error('the server does not answer');
+  });
+  if (reply.ok) return reply;
+  // The error page of a proxy is HTML.
+  const isText = reply.headers.get('Content-Type')?.startsWith('text/plain') === true;
+  throw new Error(isText ? (await reply.text()).trim() : `HTTP status ${reply.status}`);
+}
+
+export async function postJson<Result>(path: string, body: object): Promise<Result> {
+  const headers = { 'Content-Type': 'application/json' };
+  return (await (await call(path, { method: 'POST', headers, body: JSON.stringify(body) })).json()) as Result;
+}
+
+/**
+ * A linearizable read, which gives the revision that a write can be conditional on. An in-memory cluster enables
+ * revisions at the first such read, so the page makes it only when the user wants to change something.
+ */
+export async function readRecord(of: NameSpace, name: string): Promise<NamedRecord> {
+  const [record] = (await postJson<Records>('../records', { [of]: [name] }))[of];
+  if (record === undefined) throw new Error('the server has sent no record');
+  return record;
+}
+
+/** Repeating a step whose outcome is unknown is safe: if the first attempt took effect, the condition fails. */
+export function transact(
+  step: Step & { readonly ifRevision: number },
+  epoch?: number,
+): Promise<TransactionOutcome> {
+  return postJson('../transactions', { steps: [step], epoch });
+}

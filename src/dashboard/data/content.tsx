@@ -1,0 +1,65 @@
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { FileRecord, NamedRecord, NameSpace } from '../../protocol/records.js';
+import { messageOf } from '../../util/errors.js';
+import { bytes } from '../format.js';
+import { blocksOf, exists, readText, TEXT_BYTES_MAX } from './fileContent.js';
+import { Problem, TextBox } from './parts.js';
+import { nouns } from './place.js';
+
+/** The whole value of a key, or the text of a file. */
+export function Content({
+  of,
+  record,
+}: {
+  readonly of: NameSpace;
+  readonly record: NamedRecord;
+}): JSX.Element {
+  const json = useMemo(() => 'value' in record && JSON.stringify(record.value, null, 2), [record]);
+  if ('removed' in record) return <p class="empty">{`There is no ${nouns[of]} with this name.`}</p>;
+  if ('hashlist' in record) return <FileContent key={record.version} record={record} />;
+  const isText = typeof record.value === 'string';
+  return (
+    <>
+      <h3>{isText ? 'Value (text)' : 'Value (JSON)'}</h3>
+      <TextBox label="Value" text={String(isText ? record.value : json)} />
+    </>
+  );
+}
+
+function FileContent({ record }: { readonly record: FileRecord }): JSX.Element {
+  const [hashes] = useState(() => blocksOf(record.hashlist));
+  const [read, setRead] = useState<{ readonly text?: string | null; readonly problem?: string }>({});
+  useEffect(() => {
+    if (hashes !== null)
+      readText(hashes).then(
+        (text) => setRead({ text }),
+        (error: unknown) => setRead({ problem: messageOf(error) }),
+      );
+  }, []);
+  if (!exists(record)) return <p class="empty">This file is deleted.</p>;
+  if (hashes === null)
+    return (
+      <>
+        <h3>Hash list</h3>
+        <p class="muted">
+          This hash list has items that are not SHA-256 hashes. They name no blocks, so there is no content to
+          show or download.
+        </p>
+        <TextBox label="Hash list" text={JSON.stringify(record.hashlist, null, 2)} />
+      </>
+    );
+  const { text, problem } = read;
+  return (
+    <>
+      <h3>Content</h3>
+      <Problem text={problem && `Cannot show the content: ${problem}`} />
+      {text === undefined && problem === undefined && <p class="muted">Loading…</p>}
+      {text === null && (
+        <p class="muted">{`No preview: the file is not UTF-8 text of at most ${bytes(TEXT_BYTES_MAX)}.`}</p>
+      )}
+      {text === '' && <p class="muted">This file is empty.</p>}
+      {typeof text === 'string' && text !== '' && <TextBox label="Content" text={text} />}
+    </>
+  );
+}

@@ -1,0 +1,91 @@
+import type { JSX } from 'preact';
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
+import type { Permissions } from '../../server/dashboard/dataTypes.js';
+import { health, ownSample, stream } from '../store.js';
+import { call } from './calls.js';
+import { draftAt, emptyDraft } from './drafts.js';
+import { Editor } from './editor.js';
+import { FolderView } from './folderView.js';
+import { focusTitle } from './parts.js';
+import { folderOf, hrefOf, notice, nouns, type Place } from './place.js';
+import { RecordView } from './recordView.js';
+
+const titles = { files: 'Files', keys: 'Keys' } as const;
+
+/** The page for files and keys. A folder, a record and the editor replace each other, so each begins at the top. */
+export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
+  const { of, view, path } = place;
+  const href = hrefOf(place);
+  const mayWrite = useMayWrite();
+  const draft = draftAt(place) ?? (view === 'new' ? emptyDraft(of, path) : undefined);
+  useLayoutEffect(() => {
+    scrollTo(0, 0);
+    if (draft === undefined) focusTitle();
+  }, [href]);
+  return (
+    <section class="card data" aria-labelledby="data-title">
+      <div class="data-head">
+        <Breadcrumbs place={place} />
+        {mayWrite === false && <span class="badge">Read-only token</span>}
+        {mayWrite === true && view === 'folder' && (
+          <a class="button primary" href={hrefOf({ ...place, view: 'new' })}>{`New ${nouns[of]}`}</a>
+        )}
+      </div>
+      <p class="notice" role="status">
+        {notice.value?.href === href && notice.value.text}
+      </p>
+      <StaleWarning />
+      {view === 'folder' && <FolderView key={href} place={place} />}
+      {view === 'name' && draft === undefined && (
+        <RecordView key={href} place={place} mayWrite={mayWrite === true} />
+      )}
+      {draft !== undefined && mayWrite === true && (
+        <Editor key={`edit ${href}`} place={place} draft={draft} />
+      )}
+    </section>
+  );
+}
+
+/** Undefined until the server has answered. */
+function useMayWrite(): boolean | undefined {
+  const [mayWrite, setMayWrite] = useState<boolean>();
+  useEffect(() => {
+    // A failure is shown as a lost stream, and the next connection repeats the request.
+    call('permissions')
+      .then(async (reply) => setMayWrite(((await reply.json()) as Permissions).mayWrite))
+      .catch(() => undefined);
+  }, [stream.value.kind]);
+  return mayWrite;
+}
+
+function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): JSX.Element {
+  const folder = folderOf(path);
+  const folders = ['', ...Array.from(folder.matchAll(/\//g), ({ index }) => folder.slice(0, index + 1))];
+  return (
+    <h2 id="data-title" class="crumbs" tabIndex={-1}>
+      {folders.map((each, at) => {
+        const text = at === 0 ? titles[of] : each.slice(folders[at - 1]?.length);
+        const isHere = view === 'folder' && each === folder;
+        return (
+          <bdi key={each} class={at === 0 ? 'root' : 'name'}>
+            {isHere ? text : <a href={hrefOf({ of, view: 'folder', path: each })}>{text}</a>}
+          </bdi>
+        );
+      })}
+      {view === 'name' && <bdi class="name">{path.slice(folder.length)}</bdi>}
+      {view === 'new' && <span>{` New ${nouns[of]}`}</span>}
+    </h2>
+  );
+}
+
+/** The browser reads the state of its own server, which does not advance while that server is cut off. */
+function StaleWarning(): JSX.Element | null {
+  const own = ownSample.value;
+  // The health banner already reports a lost stream.
+  if (own === null || stream.value.kind !== 'open') return null;
+  const hasLeader = own.role === 'leader' ? own.hasQuorum : own.role === 'follower' && own.leader !== null;
+  const isCurrent = own.lifecycle === 'running' && hasLeader && health.value.level !== 'down';
+  return isCurrent ? null : (
+    <p class="warning">{`Server ${own.id} is not in contact with a majority. Its data may be out of date, and changes may fail.`}</p>
+  );
+}

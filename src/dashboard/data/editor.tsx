@@ -1,0 +1,184 @@
+import type { JSX } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { NamedRecord, NameSpace } from '../../protocol/records.js';
+import { readRecord } from './calls.js';
+import { Content } from './content.js';
+import { draftAt, setDraft, writeDraft, type Draft } from './drafts.js';
+import { exists } from './fileContent.js';
+import { useAction } from './hooks.js';
+import { focusOnMount, focusTitle, Problem } from './parts.js';
+import { folderOf, goTo, hrefOf, nouns, type Place } from './place.js';
+
+const formats = { keys: ['json', 'text'], files: ['upload', 'text'] } as const;
+const formatNames = { json: 'JSON', text: 'Text', upload: 'Upload' } as const;
+
+/** The form that creates or changes a file or key. It never writes over a revision that the user has not seen. */
+export function Editor({ place, draft }: { readonly place: Place; readonly draft: Draft }): JSX.Element {
+  const { of } = place;
+  const { name, format, conflict } = draft;
+  const isNew = place.view === 'new';
+  const { isRunning, problem, run } = useAction();
+  const [progress, setProgress] = useState<number | null>(null);
+  const form = useRef<HTMLFormElement>(null);
+  useLayoutEffect(
+    () => form.current?.querySelector<HTMLElement>('textarea, input:not([type=radio])')?.focus(),
+    [],
+  );
+
+  const change = (changes: Partial<Draft>): void =>
+    setDraft(place, { ...(draftAt(place) ?? draft), isChanged: true, ...changes });
+  const save = (revision: number): void =>
+    run('Cannot save', async () => {
+      change({ conflict: undefined });
+      const outcome = await writeDraft(of, { ...draft, revision }, setProgress).finally(() =>
+        setProgress(null),
+      );
+      if (!outcome.applied) return change({ conflict: await readRecord(of, name) });
+      // After this read, the page's server has applied the write, and so shows it.
+      await readRecord(of, name).catch(() => undefined);
+      setDraft(place, undefined);
+      goTo({ of, view: 'name', path: name }, `Saved as revision ${outcome.revision}.`);
+      focusTitle();
+    });
+  const cancel = (): void => {
+    setDraft(place, undefined);
+    if (isNew) location.hash = hrefOf({ ...place, view: 'folder' });
+    focusTitle();
+  };
+
+  return (
+    <form
+      class="editor"
+      ref={form}
+      onSubmit={(event) => {
+        event.preventDefault();
+        save(draft.revision);
+      }}
+    >
+      {conflict !== undefined && (
+        <Conflict
+          key={conflict.revision}
+          of={of}
+          record={conflict}
+          isNew={isNew}
+          overwrite={() => save(conflict.revision)}
+        />
+      )}
+      {isNew && (
+        <label class="field">
+          Name
+          <input
+            type="text"
+            class="name"
+            autocapitalize="off"
+            spellcheck={false}
+            placeholder="folder/name"
+            readOnly={isRunning}
+            value={name}
+            onInput={({ currentTarget }) => change({ name: currentTarget.value, conflict: undefined })}
+          />
+        </label>
+      )}
+      <div class="toolbar" role="radiogroup" aria-label="Format">
+        {formats[of].map((each) => (
+          <label key={each}>
+            <input
+              type="radio"
+              name="format"
+              checked={format === each}
+              onChange={() => change({ format: each })}
+            />
+            {formatNames[each]}
+          </label>
+        ))}
+      </div>
+      {format === 'upload' ? (
+        <label class="field">
+          File to upload
+          <input
+            type="file"
+            onChange={({ currentTarget }) => {
+              const upload = currentTarget.files?.[0];
+              const needsName = isNew && folderOf(name) === name;
+              change({ upload, name: needsName ? name + (upload?.name ?? '') : name });
+            }}
+            ref={(input) => showUpload(input, draft.upload)}
+          />
+        </label>
+      ) : (
+        <label class="field">
+          {of === 'keys' ? 'Value' : 'Content'}
+          <textarea
+            rows={10}
+            autocapitalize="off"
+            spellcheck={false}
+            placeholder={format === 'json' ? '["cat", "dog"]' : ''}
+            readOnly={isRunning}
+            value={draft.text}
+            onInput={({ currentTarget }) => change({ text: currentTarget.value })}
+          />
+        </label>
+      )}
+      {of === 'keys' && (
+        <label class="field ttl">
+          Time to live, in seconds
+          <input
+            type="text"
+            inputMode="decimal"
+            placeholder="never expires"
+            value={draft.ttl}
+            onInput={({ currentTarget }) => change({ ttl: currentTarget.value })}
+          />
+        </label>
+      )}
+      <Problem text={problem} />
+      <div class="toolbar">
+        <button type="submit" class="primary" aria-disabled={isRunning}>
+          {isRunning ? 'Saving…' : 'Save'}
+        </button>
+        <button type="button" aria-disabled={isRunning} onClick={() => !isRunning && cancel()}>
+          Cancel
+        </button>
+        {progress !== null && <progress value={progress} aria-label="Upload" />}
+      </div>
+    </form>
+  );
+}
+
+/** Puts the draft's file back into an input that was created anew. */
+function showUpload(input: HTMLInputElement | null, upload: File | undefined): void {
+  if (upload === undefined || input?.files?.length !== 0) return;
+  const transfer = new DataTransfer();
+  transfer.items.add(upload);
+  input.files = transfer.files;
+}
+
+function Conflict({
+  of,
+  record,
+  isNew,
+  overwrite,
+}: {
+  readonly of: NameSpace;
+  readonly record: NamedRecord;
+  readonly isNew: boolean;
+  readonly overwrite: () => void;
+}): JSX.Element {
+  const noun = nouns[of];
+  const changed = isNew
+    ? `A ${noun} with this name already exists`
+    : `This ${noun} has changed since you began to edit it`;
+  return (
+    <div class="conflict" role="group" aria-label="Conflict">
+      <p role="alert" tabIndex={-1} ref={focusOnMount}>
+        <strong>Not saved.</strong> {exists(record) ? changed : `This ${noun} no longer exists`}. Your edit is
+        still in the form below.
+        {exists(record) && ` Revision ${record.revision} contains:`}
+      </p>
+      {exists(record) && <Content of={of} record={record} />}
+      <button type="button" class="harm" onClick={overwrite}>
+        {exists(record) ? `Overwrite revision ${record.revision}` : `Create the ${noun} again`}
+      </button>
+    </div>
+  );
+}

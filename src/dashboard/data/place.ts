@@ -1,0 +1,47 @@
+import { signal } from '@preact/signals';
+import type { NameSpace } from '../../protocol/records.js';
+
+/** What the data browser shows: a folder, the form for a new name in a folder, or one file or key. */
+export interface Place {
+  readonly of: NameSpace;
+  readonly view: 'folder' | 'new' | 'name';
+  /** A name, or a folder with its final slash. The root folder is empty. */
+  readonly path: string;
+}
+
+export const nouns = { files: 'file', keys: 'key' } as const;
+
+/** The place in the URL's fragment, so that links and the browser's history work; null for the cluster's page. */
+export const place = signal(placeIn(location.hash));
+
+/** The confirmation of the last write, and the link of the place that shows it. */
+export const notice = signal<{ readonly href: string; readonly text: string } | null>(null);
+
+addEventListener('hashchange', () => {
+  place.value = placeIn(location.hash);
+  if (place.value === null || notice.value?.href !== hrefOf(place.value)) notice.value = null;
+});
+
+export function hrefOf({ of, view, path }: Place): string {
+  if (view === 'folder' && path === '') return `#${of}`;
+  return `#${of}?${view}=${encodeURIComponent(path).replaceAll('%2F', '/')}`;
+}
+
+/** Goes to a place after a write, and confirms the write there. */
+export function goTo(next: Place, text: string): void {
+  notice.value = { href: hrefOf(next), text };
+  location.hash = hrefOf(next);
+}
+
+export function folderOf(name: string): string {
+  return name.slice(0, name.lastIndexOf('/') + 1);
+}
+
+function placeIn(fragment: string): Place | null {
+  const [, of, query] = /^#(files|keys)(?:\?(.*))?$/.exec(fragment) ?? [];
+  if (of !== 'files' && of !== 'keys') return null;
+  const parameters = new URLSearchParams(query);
+  const view = (['name', 'new'] as const).find((each) => parameters.has(each)) ?? 'folder';
+  const path = parameters.get(view) ?? '';
+  return { of, view, path: view === 'folder' && folderOf(path) !== path ? `${path}/` : path };
+}

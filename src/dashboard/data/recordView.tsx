@@ -1,0 +1,168 @@
+import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
+import type { NamedRecord } from '../../protocol/records.js';
+import type { StoredRecord } from '../../server/dashboard/dataTypes.js';
+import { duration, whole } from '../format.js';
+import { BlockLocations } from './blockLocations.js';
+import { readRecord, transact } from './calls.js';
+import { Content } from './content.js';
+import { draftOf, setDraft } from './drafts.js';
+import { blocksOf, exists, itemsOf, readContent } from './fileContent.js';
+import { useAction, useLive } from './hooks.js';
+import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
+import { folderOf, goTo, notice, nouns, type Place } from './place.js';
+
+/** How long the browser gets to begin saving a download. */
+const SAVE_MS = 60_000;
+
+/** One file or key, with the buttons that act on it. */
+export function RecordView({
+  place,
+  mayWrite,
+}: {
+  readonly place: Place;
+  readonly mayWrite: boolean;
+}): JSX.Element {
+  const { of, path: name } = place;
+  const query = new URLSearchParams({ of, name });
+  const { value: stored, atMs, problem } = useLive<StoredRecord>(`record?${query.toString()}`);
+  if (stored === undefined)
+    return problem === undefined ? (
+      <p class="empty">Loading…</p>
+    ) : (
+      <Problem text={`Cannot read the ${nouns[of]}: ${problem}`} />
+    );
+  const { record } = stored;
+  return (
+    <>
+      <Problem text={problem && `Cannot update this page: ${problem}`} />
+      <Facts stored={stored} atMs={atMs} />
+      <Actions place={place} record={record} mayWrite={mayWrite} />
+      <Content of={of} record={record} />
+      {'hashlist' in record && <BlockLocations key={record.version} record={record} />}
+    </>
+  );
+}
+
+function Facts({
+  stored: { record, expiresInMs },
+  atMs,
+}: {
+  readonly stored: StoredRecord;
+  readonly atMs: number | undefined;
+}): JSX.Element {
+  const facts: [string, JSX.Element | string | number][] = [];
+  if (record.revision > 0) facts.push(['Revision', record.revision]);
+  if ('version' in record) facts.push(['Version', record.version]);
+  if ('hashlist' in record && exists(record)) facts.push(['Hashes', whole(itemsOf(record.hashlist).length)]);
+  if ('ttl_ms' in record) facts.push(['Time to live', duration(record.ttl_ms)]);
+  if (expiresInMs !== undefined) facts.push(['Expires', <Countdown expiresInMs={expiresInMs} atMs={atMs} />]);
+  return (
+    <dl class="facts">
+      {facts.map(([term, value]) => (
+        <div key={term}>
+          <dt>{term}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function Actions({
+  place,
+  record,
+  mayWrite,
+}: {
+  readonly place: Place;
+  readonly record: NamedRecord;
+  readonly mayWrite: boolean;
+}): JSX.Element {
+  const { of, path: name } = place;
+  const { isRunning, problem, run } = useAction();
+  /** The revision whose deletion the user is asked to confirm. */
+  const [confirming, setConfirming] = useState<number | null>(null);
+  const [progress, setProgress] = useState<number | null>(null);
+  const hashes = 'hashlist' in record ? blocksOf(record.hashlist) : null;
+
+  const edit = async (): Promise<void> => {
+    setDraft(place, await draftOf(of, await readRecord(of, name)));
+    notice.value = null;
+  };
+  const askToDelete = async (): Promise<void> => {
+    setConfirming(record.revision > 0 ? record.revision : (await readRecord(of, name)).revision);
+  };
+  const stopAsking = (): void => {
+    setConfirming(null);
+    focusTitle();
+  };
+  const remove = async (ifRevision: number): Promise<void> => {
+    const named = of === 'files' ? { file: name } : { key: name };
+    const { applied } = await transact({ ...named, ifRevision, delete: true }).finally(stopAsking);
+    if (!applied)
+      throw new Error(`another client has changed this ${nouns[of]}. Review it before you delete it`);
+    goTo({ of, view: 'folder', path: folderOf(name) }, `Deleted ${name}.`);
+  };
+  const download = async (blocks: readonly string[]): Promise<void> => {
+    const link = document.createElement('a');
+    link.href = URL.createObjectURL(await readContent(blocks, setProgress).finally(() => setProgress(null)));
+    link.download = name.slice(folderOf(name).length);
+    link.click();
+    setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+  };
+
+  if (confirming !== null)
+    return (
+      <div
+        class="toolbar confirm"
+        role="group"
+        aria-labelledby="confirm"
+        onKeyDown={({ key }) => key === 'Escape' && stopAsking()}
+      >
+        <span id="confirm">{`Delete this ${nouns[of]}? This cannot be undone.`}</span>
+        <button
+          type="button"
+          class="asking"
+          aria-disabled={isRunning}
+          onClick={() => run('Cannot delete', () => remove(confirming))}
+        >
+          {`Delete ${nouns[of]}`}
+        </button>
+        <button type="button" ref={focusOnMount} onClick={stopAsking}>
+          Cancel
+        </button>
+      </div>
+    );
+  return (
+    <>
+      <div class="toolbar">
+        {hashes !== null && (
+          <button
+            type="button"
+            aria-disabled={isRunning}
+            onClick={() => run('Cannot download', () => download(hashes))}
+          >
+            Download
+          </button>
+        )}
+        {mayWrite && (
+          <button type="button" aria-disabled={isRunning} onClick={() => run('Cannot edit', edit)}>
+            {exists(record) ? 'Edit' : 'Create'}
+          </button>
+        )}
+        {mayWrite && exists(record) && (
+          <button
+            type="button"
+            class="harm"
+            aria-disabled={isRunning}
+            onClick={() => run('Cannot delete', askToDelete)}
+          >
+            Delete
+          </button>
+        )}
+        {progress !== null && <progress value={progress} aria-label="Download" />}
+      </div>
+      <Problem text={problem} />
+    </>
+  );
+}

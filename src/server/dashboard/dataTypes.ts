@@ -1,0 +1,55 @@
+// The JSON that the data browser reads. The page imports this module, so nothing here may depend on Node.js.
+import type { NamedRecord } from '../../protocol/records.js';
+
+/** A subfolder, whose name ends with a slash. */
+interface Subfolder {
+  readonly name: string;
+  readonly isFolder: true;
+}
+
+/** A file or a key in a folder. */
+export interface NameEntry {
+  readonly name: string;
+  /** 0 below feature level 2. */
+  readonly revision: number;
+  /** Only for a file. */
+  readonly version?: number;
+  /** The length of a hash list, such as `3 hashes`, or the beginning of a value. */
+  readonly summary: string;
+  /** Only for a key that expires: the time that is left, by this server's count. */
+  readonly expiresInMs?: number;
+}
+
+export type FolderEntry = Subfolder | NameEntry;
+
+/** One page of a folder, in the order of code points. */
+export interface FolderPage {
+  readonly entries: readonly FolderEntry[];
+  /** The `after` of the next page; null on the last page. */
+  readonly next: string | null;
+}
+
+/** A file or a key as this server has it. Its revision is 0 below feature level 2. */
+export interface StoredRecord {
+  readonly record: NamedRecord;
+  readonly expiresInMs?: number;
+}
+
+/** What the viewer's token allows. */
+export interface Permissions {
+  /** Also true without a token, because the browser asks for a token at the first write. */
+  readonly mayWrite: boolean;
+}
+
+/** The first blocks of a file, and the servers that store them. */
+export interface FileBlocks {
+  readonly blocks: readonly {
+    readonly hash: string;
+    /** The servers that store it. If empty, the block is lost or is on a server that does not answer. */
+    readonly servers: readonly number[];
+  }[];
+  /** The servers that did not answer. */
+  readonly silent: readonly number[];
+  /** Whether all servers share one block store, so that a stored block is available to all. */
+  readonly isShared: boolean;
+}

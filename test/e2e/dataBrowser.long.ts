@@ -1,0 +1,343 @@
+import { expect } from 'chai';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import type { Locator, Page } from 'playwright-core';
+import { closeBrowser, openProfile, requireBrowser } from '../../lab/cluster/browser.js';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { keyOf } from '../../src/protocol/blocks.js';
+import type { NamedRecord, NameSpace, Records, Step } from '../../src/protocol/records.js';
+import { axeProblems } from '../lab/playground/raftPage.js';
+
+const WRITER = 'writer-0123456789abcdef0123456789';
+const READER = 'reader-0123456789abcdef0123456789';
+const TOKENS = `peer peer-0123456789abcdef0123456789 servers\nwrite ${WRITER} editor\nread ${READER} viewer\n`;
+
+describe('the data browser of the dashboard', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+
+  let origin: string;
+  let page: Page;
+  const errors: string[] = [];
+
+  // A single server cannot lose its leadership when the machine stalls.
+  before(async function () {
+    requireBrowser(this);
+    const cluster = await Cluster.start(1, {
+      flags: ['--tokens', temporaryFile('tokens', TOKENS)],
+      startMs: LONG_TIMEOUT_MS,
+    });
+    await cluster.leader(LONG_TIMEOUT_MS);
+    origin = `http://localhost:${cluster.port(0)}`;
+    page = await openAs(WRITER);
+  });
+  after(async () => {
+    await closeBrowser();
+    await stopEverything();
+  });
+  afterEach(() => expect(errors.splice(0)).to.deep.equal([]));
+
+  async function openAs(password: string): Promise<Page> {
+    const profile = await openProfile({
+      httpCredentials: { username: 'me', password },
+      viewport: { width: 1280, height: 720 },
+    });
+    profile.setDefaultTimeout(LONG_TIMEOUT_MS);
+    profile.on('weberror', (error) => errors.push(error.error().message));
+    return profile.newPage();
+  }
+
+  async function send(method: string, path: string, body: object | null = null): Promise<string> {
+    const reply = await fetch(origin + path, {
+      method,
+      headers: { Authorization: `Bearer ${WRITER}`, 'Content-Type': 'application/json' },
+      body: body === null || body instanceof Buffer ? body : JSON.stringify(body),
+    });
+    const text = await reply.text();
+    expect(reply.ok, text).to.equal(true);
+    return text;
+  }
+  const write = (...steps: Step[]): Promise<string> => send('POST', '/transactions', { steps });
+  const stored = async (of: NameSpace, name: string): Promise<NamedRecord | undefined> =>
+    (JSON.parse(await send('POST', '/records', { [of]: [name] })) as Records)[of][0];
+
+  const open = (fragment: string, tab = page): Promise<unknown> => tab.goto(`${origin}/ui/#${fragment}`);
+  const button = (name: string | RegExp, tab = page): Locator =>
+    tab.getByRole('button', { name, exact: true });
+  const link = (name: string): Locator => page.getByRole('link', { name, exact: true });
+  const field = (name: string, tab = page): Locator => tab.getByRole('textbox', { name });
+  const sees = (text: string | RegExp, tab = page): Promise<void> => tab.getByText(text).first().waitFor();
+  const lists = (...names: string[]): Promise<boolean> =>
+    until(
+      `the page lists ${names.join(' ')}`,
+      async () => (await page.locator('.listing tbody th').allTextContents()).join() === names.join(),
+      LONG_TIMEOUT_MS,
+    );
+  async function download(): Promise<{ name: string; content: Buffer }> {
+    const [saved] = await Promise.all([page.waitForEvent('download'), button('Download').click()]);
+    return { name: saved.suggestedFilename(), content: readFileSync(await saved.path()) };
+  }
+
+  it('shows an in-memory cluster without adding to its log, and enables revisions for the first edit', async () => {
+    const put = (key: string): Promise<string> =>
+      send('POST', `/keys/${key}`, { type: 'PUT', value: ['cat'] });
+    const position = async (): Promise<unknown> =>
+      (await send('GET', '/metrics')).match(/^surfstore_(revision|\w*last_index) .*/gm);
+    await put('first/b');
+    await open('cluster');
+    await link('Keys').click();
+    await link('first/').click();
+    await lists('b');
+    await put('first/a');
+    const before = await position();
+    expect(before).to.have.length(2).and.include('surfstore_revision 0');
+    await lists('a', 'b');
+    await link('a').click();
+    await sees('"cat"');
+    await link('Files').click();
+    await sees('No files here.');
+    expect(await position()).to.deep.equal(before);
+
+    await page.goBack();
+    await button('Edit').click();
+    await field('Value').fill('["dog"]');
+    await button('Save').click();
+    await sees(/^Saved as revision \d+/);
+    expect(await stored('keys', 'first/a')).to.deep.include({ value: ['dog'] });
+  });
+
+  it('lists folders in sorted pages, filters by prefix, and follows changes', async () => {
+    const names = Array.from({ length: 102 }, (_, at) => `n${String(at).padStart(3, '0')}`);
+    await write(
+      ...['sub/x', 'sub/y', ...names.toReversed()].map((name) => ({ file: `many/${name}`, hashlist: [] })),
+    );
+    await open('files');
+    await link('many/').click();
+    await lists(...names.slice(0, 100));
+    await button('Next').click();
+    await lists('n100', 'n101', 'sub/');
+    await write({ file: 'many/n100', delete: true }, { file: 'many/z', hashlist: [] });
+    await lists('n101', 'sub/', 'z');
+    await page.getByLabel('Show deleted').check();
+    await lists('n100', 'n101', 'sub/', 'z');
+    await page.getByLabel('Show deleted').uncheck();
+    await lists('n101', 'sub/', 'z');
+    await button('Previous').click();
+    await lists(...names.slice(0, 100));
+    await link('n099').click();
+    await sees('This file is empty.');
+    expect((await page.locator('.facts').boundingBox())?.y, 'the details are in view').to.be.within(0, 600);
+    await link('many/').click();
+    await page.getByRole('searchbox').fill('s');
+    await lists('sub/');
+  });
+
+  it('creates a key that expires, refuses bad input, and keeps the time to live in an edit', async () => {
+    await open('keys?folder=locks/');
+    await link('New key').click();
+    await field('Name').fill('locks/report');
+    await field('Value').fill('{holder}');
+    await field('Time to live').fill('0');
+    await button('Save').click();
+    await sees('the value is not valid JSON');
+    await page.getByLabel('Text', { exact: true }).check();
+    await button('Save').click();
+    await sees('1 to 86400 seconds');
+    expect(await stored('keys', 'locks/report')).to.include({ removed: true });
+    await field('Time to live').fill('3600');
+    await button('Save').click();
+    await sees(/^in (60|5\d) min$/);
+    await button('Edit').click();
+    await field('Value').fill('x'.repeat(5_000));
+    await button('Save').click();
+    await page.getByRole('group', { name: 'Value' }).getByText('x'.repeat(5_000)).waitFor();
+    expect(await stored('keys', 'locks/report')).to.include({ value: 'x'.repeat(5_000), ttl_ms: 3_600_000 });
+  });
+
+  it('lets neither of two tabs overwrite the other, and keeps the text of the loser', async () => {
+    await write({ key: 'shared', value: 'old' });
+    const other = await page.context().newPage();
+    for (const [tab, text] of [
+      [other, 'theirs'],
+      [page, 'mine'],
+    ] as const) {
+      await open('keys?name=shared', tab);
+      await button('Edit', tab).click();
+      await field('Value', tab).fill(text);
+    }
+    await button('Save', other).click();
+    await sees('Saved as revision', other);
+    await button('Delete', other).click();
+    await button('Delete key', other).waitFor();
+
+    await button('Save').click();
+    await page.getByRole('group', { name: 'Conflict' }).getByText('theirs').waitFor();
+    expect(await stored('keys', 'shared')).to.include({ value: 'theirs' });
+    await link('Cluster').click();
+    await page.goBack();
+    expect(await field('Value').inputValue()).to.equal('mine');
+    await button(/^Overwrite revision \d+$/).click();
+    await sees('Saved as revision');
+
+    await button('Delete key', other).click();
+    await sees('another client has changed this key', other);
+    await other.close();
+    await open('keys?new=');
+    await field('Name').fill('shared');
+    await field('Value').fill('1');
+    await button('Save').click();
+    await sees('A key with this name already exists');
+    await button('Cancel').click();
+    expect(await stored('keys', 'shared')).to.include({ value: 'mine' });
+  });
+
+  it('uploads, downloads and deletes a file, also without crypto.subtle', async () => {
+    const content = randomBytes(300_000);
+    await open('files?new=films/');
+    await page.evaluate('delete Crypto.prototype.subtle');
+    await page
+      .getByLabel('File to upload')
+      .setInputFiles({ name: 'rome.mp4', mimeType: 'video/mp4', buffer: content });
+    await button('Save').click();
+    await sees('5 blocks.');
+    await sees('No preview');
+    expect(await download()).to.deep.equal({ name: 'rome.mp4', content });
+    await button('Delete').click();
+    await button('Delete file').click();
+    await sees('Deleted films/rome.mp4.');
+    await sees('No files here.');
+    expect(await stored('files', 'films/rome.mp4')).to.deep.include({ version: 2, hashlist: ['0'] });
+    await page.reload();
+  });
+
+  it('edits a text file and keeps its line ends, down to an empty file', async () => {
+    const block = Buffer.from('één\r\n');
+    await send('PUT', `/blocks/${keyOf(block)}`, block);
+    await write({ file: 'notes.txt', hashlist: [keyOf(block).toUpperCase()] });
+    await open('files?name=notes.txt');
+    for (const [before, typed, saved] of [
+      ['één\n', 'één\ntwee\n', 'één\r\ntwee\r\n'],
+      ['één\ntwee\n', '', ''],
+    ] as const) {
+      await button('Edit').click();
+      expect(await field('Content').inputValue()).to.equal(before);
+      await field('Content').fill(typed);
+      await button('Save').click();
+      await sees('Saved as revision');
+      expect(await stored('files', 'notes.txt')).to.deep.include({ hashlist: [keyOf(Buffer.from(saved))] });
+    }
+    await sees('This file is empty.');
+  });
+
+  it('explains why a file cannot be downloaded', async () => {
+    const hash = keyOf(Buffer.from('never stored'));
+    await write({ file: 'odd/numbers', hashlist: [1, 2, 3] }, { file: 'odd/lost', hashlist: [hash] });
+    await open('files?folder=odd/');
+    await sees('3 hashes');
+    await link('numbers').click();
+    await sees('there is no content to show or download');
+    expect(await button('Download').count()).to.equal(0);
+    await open('files?name=odd/lost');
+    await button('Download').click();
+    await sees(/^Cannot download: block 1 of 1 cannot be read \(blockNotFound/);
+    await page.route(`**/blocks/${hash}`, (route) => route.fulfill({ body: 'other bytes' }));
+    await button('Download').click();
+    await sees(/^Cannot download: .* do not match the hash/);
+    await page.unrouteAll();
+  });
+
+  it('shows HTML and the characters of URLs in names and values as text', async () => {
+    const [folder, name, value] = [
+      '<i>a & b+%20?#/',
+      '<img src=x onerror=alert(1)>',
+      '<script>alert(2)</script><b>x</b>',
+    ];
+    await write({ key: `html/${folder}${name}`, value });
+    await open('keys?folder=html/');
+    await link(folder).click();
+    await sees(value);
+    await link(name).click();
+    await page.reload();
+    expect(await page.getByRole('group', { name: 'Value' }).textContent()).to.equal(value);
+    expect(await page.locator('#data-title').textContent()).to.equal(`Keyshtml/${folder}${name}`);
+    expect(await page.locator('.data :is(i, img, script, b)').count()).to.equal(0);
+  });
+
+  it('offers a read-only token no changes', async () => {
+    await write({ file: 'readable', hashlist: [] });
+    const tab = await openAs(READER);
+    await open('files', tab);
+    await sees('Read-only token', tab);
+    expect(await tab.getByRole('link', { name: 'New file' }).count()).to.equal(0);
+    await tab.getByRole('link', { name: 'readable' }).click();
+    await sees('This file is empty.', tab);
+    expect(await tab.getByRole('button').allTextContents()).to.deep.equal(['Download']);
+    await tab.context().close();
+  });
+
+  it('creates, edits and deletes a key with the keyboard alone', async () => {
+    const hasFocus = async (target: Locator): Promise<boolean> =>
+      (await target.and(page.locator(':focus')).count()) === 1;
+    async function activate(target: Locator): Promise<void> {
+      await target.waitFor();
+      for (let presses = 0; !(await hasFocus(target)); presses += 1) {
+        expect(presses, 'presses of Tab').to.be.below(12);
+        await page.keyboard.press('Tab');
+      }
+      await page.keyboard.press('Enter');
+    }
+    async function typeInto(name: string, text: string): Promise<void> {
+      await until(`${name} has the focus`, () => hasFocus(field(name)), LONG_TIMEOUT_MS);
+      await page.keyboard.press('End');
+      await page.keyboard.type(text);
+    }
+    await open('keys?folder=typed/');
+    await activate(link('New key'));
+    await typeInto('Name', 'k');
+    await page.keyboard.press('Tab');
+    await page.keyboard.press('Tab');
+    await typeInto('Value', '4');
+    await activate(button('Save'));
+    await activate(button('Edit'));
+    await typeInto('Value', '2');
+    await activate(button('Save'));
+    await sees('Saved as revision');
+    expect(await stored('keys', 'typed/k')).to.include({ value: 42 });
+    await activate(button('Delete'));
+    await button('Delete key').waitFor();
+    await page.keyboard.press('Shift+Tab');
+    await page.keyboard.press('Enter');
+    await sees('Deleted typed/k.');
+    expect(await stored('keys', 'typed/k')).to.include({ removed: true });
+  });
+
+  it('has no axe violations and does not scroll sideways, in light mode on a desktop and dark mode on a phone', async () => {
+    const name = `axe/${'long'.repeat(40)}`;
+    await write({ key: name, value: [name], ttl_ms: 3_600_000 }, { file: name, hashlist: ['1'.repeat(64)] });
+    async function check(what: string): Promise<void> {
+      for (const [colorScheme, width] of [
+        ['dark', 390],
+        ['light', 1280],
+      ] as const) {
+        await page.emulateMedia({ colorScheme });
+        await page.setViewportSize({ width, height: 720 });
+        expect(await axeProblems(page), `${what}, ${colorScheme}`).to.deep.equal([]);
+        expect(await page.evaluate('document.documentElement.scrollWidth'), what).to.be.at.most(width);
+      }
+    }
+    await open('keys?folder=axe/');
+    await lists(name.slice(4));
+    await check('a folder');
+    await open(`files?name=${name}`);
+    await sees('1 not found on any server');
+    await button('Delete').click();
+    await check('a file');
+    await open(`keys?name=${name}`);
+    await button('Edit').click();
+    await field('Value').waitFor();
+    await write({ key: name, value: 1 });
+    await button('Save').click();
+    await sees('Not saved.');
+    await check('the editor');
+  });
+});
