@@ -215,6 +215,7 @@ describe('the dashboard in a browser', function () {
     await page.getByRole('link', { name: 'Files', exact: true }).click();
     await page.getByText(`Server ${own} is not in contact with a majority`).waitFor();
     await page.getByRole('link', { name: 'photos/' }).waitFor();
+    await page.getByRole('link', { name: 'Cluster', exact: true }).click();
     await cluster.kill(own);
     await reads(new RegExp(`^no response from server ${own}$`));
     expect(await page.locator('.others a').count()).to.equal(2);

@@ -33,7 +33,10 @@ export function Editor({ place, draft }: { readonly place: Place; readonly draft
       const outcome = await writeDraft(of, { ...draft, revision }, setProgress).finally(() =>
         setProgress(null),
       );
-      if (!outcome.applied) return change({ conflict: await readRecord(of, name) });
+      if (!outcome.applied) {
+        change({ conflict: await readRecord(of, name) });
+        return;
+      }
       // After this read, the page's server has applied the write, and so shows it.
       await readRecord(of, name).catch(() => undefined);
       setDraft(place, undefined);

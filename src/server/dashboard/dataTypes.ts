@@ -8,7 +8,7 @@ interface Subfolder {
 }
 
 /** A file or a key in a folder. */
-export interface NameEntry {
+interface NameEntry {
   readonly name: string;
   /** 0 below feature level 2. */
   readonly revision: number;
