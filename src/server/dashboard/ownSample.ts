@@ -85,15 +85,15 @@ export class OwnSample {
 }
 
 /** The sampling interval of the event loop delay. */
-export const LAG_RESOLUTION_MS = 20;
+const RESOLUTION_MS = 20;
 /** Measuring stops after this long without a reader. */
 const UNWATCHED_MS = 10_000;
 /** The histogram is reset at most this often, so that concurrent readers hardly affect each other. */
 const SPAN_MS = 1_000;
 
 /** The histogram includes the sampling interval, even when the loop is idle. */
-export function maximumLagMs({ count, max }: IntervalHistogram): number {
-  return count === 0 ? 0 : Math.max(0, max / 1e6 - LAG_RESOLUTION_MS);
+export function maximumLagMs({ count, max }: IntervalHistogram, resolutionMs: number): number {
+  return count === 0 ? 0 : Math.max(0, max / 1e6 - resolutionMs);
 }
 
 /** Measures the event loop delay while samples are being requested. */
@@ -108,13 +108,13 @@ class EventLoopWatch {
     clearTimeout(this.timer);
     this.timer = setTimeout(() => this.stop(), UNWATCHED_MS).unref();
     if (this.histogram === undefined) {
-      this.histogram = monitorEventLoopDelay({ resolution: LAG_RESOLUTION_MS });
+      this.histogram = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
       this.histogram.enable();
       this.since = performance.now();
       this.lastMs = 0;
       return null;
     }
-    const worstMs = maximumLagMs(this.histogram);
+    const worstMs = maximumLagMs(this.histogram, RESOLUTION_MS);
     if (performance.now() - this.since < SPAN_MS) return Math.max(worstMs, this.lastMs);
     this.histogram.reset();
     this.since = performance.now();

@@ -1,7 +1,10 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { POINT_MS, POINTS_MAX, type Measurement } from '../health/sample.js';
 import { latencyBetween, ratesBetween, type TimedReadings } from './knownServer.js';
-import { LAG_RESOLUTION_MS, maximumLagMs, type ReadingsSource } from './ownSample.js';
+import { maximumLagMs, type ReadingsSource } from './ownSample.js';
+
+/** Coarser than the live samples, because each wake-up of an idle server costs CPU time. */
+const LAG_RESOLUTION_MS = 100;
 
 interface RecorderOptions {
   readonly metrics: ReadingsSource;
@@ -42,7 +45,7 @@ export class Recorder {
     const atMs = this.clockMs();
     // The histogram misses a stall that begins right at its reset, but a long stall also delays this timer.
     const lateMs = previous === null ? 0 : atMs - previous.atMs - POINT_MS;
-    const eventLoopMs = Math.max(maximumLagMs(this.eventLoop), lateMs);
+    const eventLoopMs = Math.max(maximumLagMs(this.eventLoop, LAG_RESOLUTION_MS), lateMs);
     this.eventLoop.reset();
     const current = { atMs, uptimeSeconds: atMs / 1000, readings: await metrics.readings() };
     this.previous = current;
