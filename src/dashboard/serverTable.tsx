@@ -102,8 +102,13 @@ function Cell({
 
 type Told = NonNullable<ServerView['sample']>;
 
-function termText({ term, votedFor }: Told): string {
-  return votedFor === null ? `term ${term}, no vote` : `term ${term}, voted for ${votedFor}`;
+function termText({ term, votedFor }: Told): JSX.Element {
+  return (
+    <>
+      <span class="unbroken">{`term ${term},`}</span>{' '}
+      <span class="unbroken">{votedFor === null ? 'no vote' : `voted for ${votedFor}`}</span>
+    </>
+  );
 }
 
 function behindText({ lag, failure }: ServerView): string {
