@@ -34,6 +34,8 @@ const SILENCE_MS_MAX = 15_000;
 const PROBE_SILENCE_MS = 2_000;
 
 interface DiscoveryOptions extends CredentialOptions, OperationOptions {
+  /** A fixed delay between two rounds, instead of the exponential backoff. */
+  readonly pauseMs?: number;
   /** Addresses that are tried when none of the others answers. */
   readonly fallbacks?: readonly Endpoint[];
   /** Called with the reason after each round in which no server has answered. */
@@ -51,7 +53,10 @@ export async function discoverServers(
   options: DiscoveryOptions = {},
 ): Promise<readonly DiscoveredServer[]> {
   const discovery = new Discovery(addresses, credentialsOf(options), options);
-  const defaults = { deadlineMs: DEFAULT_DEADLINE_MS, backoff: DEFAULT_BACKOFF, servers: [] };
+  const { pauseMs } = options;
+  const backoff =
+    pauseMs === undefined ? DEFAULT_BACKOFF : { minMs: pauseMs, maxMs: pauseMs, random: () => 1 };
+  const defaults = { deadlineMs: DEFAULT_DEADLINE_MS, backoff, servers: [] };
   const operation = new ClientOperation('read', options, defaults);
   try {
     return await discovery.run(operation);

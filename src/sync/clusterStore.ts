@@ -384,6 +384,7 @@ export async function findServers(
   const servers = await discoverServers(parseServerAddresses(given) ?? [], {
     deadlineMs: Number.POSITIVE_INFINITY,
     signal,
+    pauseMs: STATUS_MS,
     fallbacks: remembered.flatMap((address) => parseServerAddress(address) ?? []),
     onFailure: (reason) => {
       const seconds = Math.round((performance.now() - startedAt) / 1_000);

@@ -2,7 +2,9 @@ import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { credentialsOf } from '../../src/client/credentials.js';
 import { SurfStoreClient } from '../../src/client/index.js';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import {
   atEnd,
   Cluster,
@@ -13,6 +15,7 @@ import {
 import { freePorts } from '../../lab/cluster/ports.js';
 import { Program, root, surfstoreCommand } from '../../lab/cluster/program.js';
 import { ClusterSecrets, newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
 
 /** What `jest.useFakeTimers()` does to the globals. Node's own modules keep the real `nextTick` there, as they do here. */
 const FAKE_TIMERS = `
@@ -54,6 +57,21 @@ describe('the packed library, on a cluster with TLS and tokens whose first serve
     [ca, urls] = [secrets.ca, [urlOf(0), urlOf(1), urlOf(2)]];
     const client = new SurfStoreClient(urls, { token, ca, deadlineMs: LONG_TIMEOUT_MS });
     atEnd(() => client.close());
+    // Until all servers are voters, the cluster may not survive a crash.
+    for (const id of cluster.ids) {
+      const credentials = credentialsOf({ token, ca });
+      const server = new XmlRpcClient({
+        host: 'localhost',
+        port: cluster.port(id),
+        credentials,
+        keepAlive: false,
+      });
+      const isVoter = async (): Promise<boolean> => {
+        const status = (await server.call('surfstore.status')) as Map<string, unknown>;
+        return status.get('standing') !== 'founder' && status.get('standing') !== 'learner';
+      };
+      await until(`server ${id} is a voter`, isVoter, LONG_TIMEOUT_MS);
+    }
     await client.updateFile('first', 1, []);
     await client.crash(0);
   });
