@@ -1,20 +1,23 @@
 import { expect } from 'chai';
+import type { Command } from 'commander';
 import { join } from 'node:path';
 import { createProgram } from '../../src/cli/program.js';
 import { pathOf } from '../../src/cli/surfstoreCommand.js';
+import { messageOf } from '../../src/util/errors.js';
 
 const FILE = join(import.meta.dirname, '..', '..', 'myconfig.txt');
 const DEFAULT = 'default:1';
 
-const commandsOf = (command) => [command, ...command.commands.flatMap(commandsOf)];
-const wordsOf = (line) => [...line.matchAll(/'([^']*)'|\S+/g)].map(([word, quoted]) => quoted ?? word);
+const commandsOf = (command: Command): Command[] => [command, ...command.commands.flatMap(commandsOf)];
+const wordsOf = (line: string) =>
+  [...line.matchAll(/'[^']*'|\S+/g)].map(([word]) => word.replaceAll("'", ''));
 
 /** The arguments that the command of this line would run with, or its error message. */
-function parsed(line, cluster = '') {
+function parsed(line: string, cluster = ''): { args?: string[]; flags?: object; error?: string } {
   const before = process.env.SURFSTORE_CLUSTER;
   process.env.SURFSTORE_CLUSTER = cluster;
   const program = createProgram();
-  let result;
+  let result = {};
   for (const command of commandsOf(program)) {
     command.configureOutput({ outputError: () => undefined });
     if (command.commands.length === 0)
@@ -24,14 +27,14 @@ function parsed(line, cluster = '') {
     program.parse(wordsOf(line), { from: 'user' });
     return result;
   } catch (error) {
-    return { error: error.message };
+    return { error: messageOf(error) };
   } finally {
     if (before === undefined) delete process.env.SURFSTORE_CLUSTER;
     else process.env.SURFSTORE_CLUSTER = before;
   }
 }
 
-function helpOf(command) {
+function helpOf(command: Command): string {
   let text = '';
   command.configureOutput({ writeOut: (part) => (text += part) }).outputHelp();
   return text;
@@ -69,7 +72,9 @@ describe('command line: help', () => {
     expect(formatted).to.have.length.above(5);
     for (const command of formatted) {
       const args = command.registeredArguments.map(() => FILE).join(' ');
-      expect(parsed(`${pathOf(command)} ${args} --json`).flags.output, pathOf(command)).to.equal('json');
+      expect(parsed(`${pathOf(command)} ${args} --json`).flags, pathOf(command)).to.include({
+        output: 'json',
+      });
     }
   });
 });
@@ -94,7 +99,7 @@ describe('command line: the default cluster', () => {
     [`lock ${FILE} deploy -- echo`, [FILE, 'deploy', 'echo']],
     ['sync folder 4096', [DEFAULT, 'folder', '4096']],
     ['transfer 2', [DEFAULT, '2']],
-  ])
+  ] as const)
     it(line.replace(FILE, 'FILE').replace(import.meta.filename, 'OTHER_FILE'), () => {
       expect(parsed(line, DEFAULT).args).to.deep.equal(args);
     });
@@ -125,6 +130,6 @@ describe('command line: mistakes', () => {
     ['kv get localhost:1', "missing required argument 'key': name of the key"],
     ['--json status', 'put flags after the name of the command'],
     ['version', 'use --version'],
-  ])
+  ] as const)
     it(line, () => expect(parsed(line).error).to.include(message));
 });

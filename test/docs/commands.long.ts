@@ -105,7 +105,7 @@ describe('documents: their commands', function () {
         try {
           // The reader gives the servers a terminal of their own, and waits until they have started.
           const [start, ...session] = blocks;
-          const servers = new Program(['bash', '-c', start.text], { cwd: own.folder });
+          const servers = new Program(['bash', '-c', start?.text ?? ''], { cwd: own.folder });
           await until('the table of servers', () => servers.stdout.includes('Dashboard'), PAGE_MS);
           await own.run(session, PAGE_MS);
           await servers.kill();

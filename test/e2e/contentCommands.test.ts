@@ -4,17 +4,19 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
+import type { Session } from '../../src/cli/command.js';
 import { FileContents } from '../../src/cli/fileContents.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { keyOf } from '../../src/protocol/blocks.js';
+import { messageOf } from '../../src/util/errors.js';
 
 describe('put, cat and rm, with the address of one server as the default cluster', function () {
   this.timeout(60_000);
 
-  let cluster;
-  let folder;
-  let session;
+  let cluster: Cluster;
+  let folder: string;
+  let session: Session<SurfStoreClient>;
 
   before(async () => {
     ({ cluster } = await Cluster.startWithLeader(3, { flags: slowElections }));
@@ -28,17 +30,17 @@ describe('put, cat and rm, with the address of one server as the default cluster
   });
 
   /** Runs a shell script in which `surfstore` is the product; `onTerminal` gives it a terminal. */
-  async function run(script, { onTerminal = false } = {}) {
+  async function run(script: string, { onTerminal = false } = {}) {
     const terminal = ['python3', '-B', join(import.meta.dirname, 'python', 'terminal.py')];
     const shell = ['bash', '-c', `main=("$@"); surfstore() { "\${main[@]}" "$@"; }; ${script}`, 'bash'];
     const program = new Program([...(onTerminal ? terminal : []), ...shell, ...surfstoreCommand], {
       cwd: folder,
-      env: { SURFSTORE_CLUSTER: cluster.addresses[1] },
+      env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` },
     });
     return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
   }
 
-  async function withContents(action) {
+  async function withContents<Result>(action: (contents: FileContents) => Promise<Result>) {
     const contents = new FileContents(session, 30_000);
     try {
       return await action(contents);
@@ -106,8 +108,8 @@ describe('put, cat and rm, with the address of one server as the default cluster
       expect((await run('surfstore blocks gc --grace 0')).stdout).not.to.include('\n0 copies');
       yield randomBytes(10);
     }
-    const error = await withContents((contents) => contents.write('collected', blocks())).catch((e) => e);
-    expect(error.message).to.include('blocks gc removed blocks during the upload');
+    const error = await withContents((contents) => contents.write('collected', blocks())).catch(messageOf);
+    expect(error).to.include('blocks gc removed blocks during the upload');
     expect((await session.client.getFileInfoMap()).has('collected')).to.equal(false);
   });
 });

@@ -126,20 +126,21 @@ describe('api: a connection of JSON lines', () => {
     });
 
     it('the pipelined messages of all clients within one time budget for each iteration of the event loop', async () => {
-      const answeredIn = [0];
+      let answered = 0;
+      let answeredMax = 0;
       // An answer takes at least 1 ms, so a slow machine can only lower the counts.
-      const slowEcho = (line) => {
+      const slowEcho = (line: string): Promise<string> => {
         for (const endsAt = performance.now() + 1; performance.now() < endsAt;);
-        if (line === '{pipelined}') answeredIn[answeredIn.length - 1] += 1;
+        if (line === '{pipelined}') answeredMax = Math.max(answeredMax, (answered += 1));
         return echo(line);
       };
       const port = await portOf(linesOf(slowEcho));
       const clients = Array.from({ length: 40 }, () => rawTo(port, `{}\n${'{pipelined}\n'.repeat(9)}`));
       while (clients.some((client) => client.received().split('\n').length <= 10)) {
         await new Promise(setImmediate);
-        answeredIn.push(0);
+        answered = 0;
       }
-      expect(Math.max(...answeredIn)).to.be.within(1, 20);
+      expect(answeredMax).to.be.within(1, 20);
     });
 
     it('a line that is not UTF-8 with a fail reply, and goes on', async () => {
