@@ -91,6 +91,11 @@ const UNWATCHED_MS = 10_000;
 /** The histogram is reset at most this often, so that concurrent readers hardly affect each other. */
 const SPAN_MS = 1_000;
 
+/** The histogram includes the sampling interval, even when the loop is idle. */
+export function maximumLagMs({ count, max }: IntervalHistogram, resolutionMs: number): number {
+  return count === 0 ? 0 : Math.max(0, max / 1e6 - resolutionMs);
+}
+
 /** Measures the event loop delay while samples are being requested. */
 class EventLoopWatch {
   private histogram: IntervalHistogram | undefined;
@@ -109,9 +114,7 @@ class EventLoopWatch {
       this.lastMs = 0;
       return null;
     }
-    // The histogram includes the sampling interval, even when the loop is idle.
-    const delayMs = this.histogram.count === 0 ? 0 : this.histogram.max / 1e6 - RESOLUTION_MS;
-    const worstMs = Math.max(0, delayMs);
+    const worstMs = maximumLagMs(this.histogram, RESOLUTION_MS);
     if (performance.now() - this.since < SPAN_MS) return Math.max(worstMs, this.lastMs);
     this.histogram.reset();
     this.since = performance.now();
