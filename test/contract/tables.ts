@@ -26,6 +26,7 @@ export function faultLines(): string[] {
 const exits = [
   ['surfstore', 'src/cli/command.ts', 'EXIT'],
   ['surfstore sync', 'src/cli/syncCommand.ts', 'SYNC_EXIT'],
+  ['surfstore check-history', 'chaos/history/main.ts', 'EXIT'],
   ['chaos', 'chaos/main.ts', 'EXIT'],
   ['grade', 'chaos/grade/main.ts', 'EXIT'],
 ] as const;

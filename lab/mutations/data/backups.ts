@@ -113,7 +113,7 @@ const rows: readonly Row[] = [
     "if (existing?.kind === 'directory') return;",
     'if (existing !== undefined) return;',
   ],
-  ['extract writes files with unsafe names', extract, 'forEachOf(trees.remote,', 'forEachOf(remote,'],
+  ['extract writes files with unsafe names', extract, '[...trees.remote],', '[...remote],'],
 ];
 
 /** Saving, checking and restoring backups. */
