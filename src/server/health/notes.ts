@@ -98,7 +98,7 @@ function notesOfResources(sample: Sample): string[] {
     notes.push(`server ${id} has a full disk, and will exit when a write fails: ${freeSpaceText(sample)}`);
   else if (isLow(sample)) notes.push(`server ${id} has ${freeSpaceText(sample)}`);
   if (eventLoopMs !== null && eventLoopMs >= STALL_MS)
-    notes.push(`server ${id} stalls: its event loop was late by ${Math.round(eventLoopMs)} ms`);
+    notes.push(`server ${id} stalls: its event-loop lag was ${Math.round(eventLoopMs)} ms`);
   if (stateBytes >= stateBytesMax * NEARLY_FULL)
     notes.push(`server ${id} is nearly full: files and keys take ${percent(stateBytes, stateBytesMax)}`);
   // Open connections outlive a certificate, so the cluster works until a server is restarted.

@@ -202,7 +202,7 @@ describe('the health status', () => {
     expect(told.notes).to.deep.equal([
       'server 0 is 12,345 entries behind (6 s)',
       'server 1 has 100 MiB left in /data',
-      'server 3 stalls: its event loop was late by 812 ms',
+      'server 3 stalls: its event-loop lag was 812 ms',
       'server 4 is nearly full: files and keys take 95 % of --state-bytes-max',
     ]);
     expect(told.warnings).to.deep.equal(['the servers run different versions: 1.0.0, 0.9.0']);
