@@ -66,9 +66,9 @@ export interface NamedUpdate {
  * import { hashesOf, SurfStoreClient } from 'surfstore';
  *
  * const client = new SurfStoreClient('localhost:9001');
- * console.log(await client.updateFile('report.txt', 1, ['9f86d081'])); // -> true
- * console.log(await client.updateFile('report.txt', 1, ['60303ae2'])); // -> false
- * const file = (await client.getFileInfoMap()).get('report.txt');
+ * console.log(await client.updateFile('budget.txt', 1, ['9f86d081'])); // -> true
+ * console.log(await client.updateFile('budget.txt', 1, ['60303ae2'])); // -> false
+ * const file = (await client.getFileInfoMap()).get('budget.txt');
  * if (file) console.log(file.version, hashesOf(file.hashList)); // -> 1 [ '9f86d081' ]
  * client.close();
  * ```
