@@ -23,9 +23,9 @@ export type ClientErrorCode = 'noLeader' | 'deadline' | 'refused' | 'denied' | '
  * import { ClientError, KeyValueClient } from 'surfstore';
  *
  * const client = new KeyValueClient('localhost:9001');
- * await client.put('color', 'red');
+ * await client.put('shade', 'red');
  * try {
- *   await client.append('color', 'blue'); // the value is not an array
+ *   await client.append('shade', 'blue'); // the value is not an array
  * } catch (error) {
  *   if (!(error instanceof ClientError)) throw error;
  *   console.log(error.code, error.outcome); // -> refused notDone
