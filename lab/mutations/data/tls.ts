@@ -31,12 +31,7 @@ const bugs: readonly (readonly [string, string, string, string])[] = [
     'rejectUnauthorized: true',
     'rejectUnauthorized: true, checkServerIdentity: () => undefined',
   ],
-  [
-    'a client keeps the first authority that it has trusted',
-    tlsClient,
-    'latest.ca !== ca',
-    'false',
-  ],
+  ['a client keeps the first authority that it has trusted', tlsClient, 'latest.ca !== ca', 'false'],
   [
     'a certificate that is not trusted is a reason for plain text',
     client,

@@ -28,7 +28,8 @@ describe('bugs that are planted in the servers', () => {
       bugDemoFor(id).play(new Script(correct));
       expect(correct.world.violation, 'the whole demo').to.equal(undefined);
       let sentences = 0;
-      for (again.seek(start); again.world.position < (film.captions.at(-2)?.position ?? 0); again.next())
+      again.seek(start);
+      for (; again.world.position < (film.captions.at(-2)?.position ?? 0); again.next())
         if (readingMs(again.world, true) > 0) sentences += 1;
       expect(sentences, 'sentences before the turn').to.be.at.most(12);
     });
