@@ -112,7 +112,7 @@ function isClusterFile(path: string): boolean {
     return (
       status.isFile() &&
       status.size <= CLUSTER_FILE_BYTES_MAX &&
-      /^\s*metadata\s*\d+\s*:/im.test(decodeText(readFileSync(path)))
+      /^\s*(?:m\s*:\s*\d|metadata\s*\d+\s*:)/im.test(decodeText(readFileSync(path)))
     );
   } catch {
     return false;

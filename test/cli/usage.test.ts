@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import type { Command } from 'commander';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createProgram } from '../../src/cli/program.js';
 import { pathOf } from '../../src/cli/surfstoreCommand.js';
@@ -107,6 +109,17 @@ describe('command line: the default cluster', () => {
   it('is not guessed when the first argument may be a server or a key', () => {
     for (const line of ['kv put user:42 alice', 'kv list https://example.org', 'watch db:9001'])
       expect(parsed(line, DEFAULT).error, line).to.include('may be a server or a name');
+  });
+
+  it('is not used beside a cluster file whose labels have no numbers', () => {
+    const folder = mkdtempSync(join(tmpdir(), 'surfstore-usage-'));
+    try {
+      const file = join(folder, 'cluster.txt');
+      writeFileSync(file, 'M: 1\nmetadata: localhost:9001\n');
+      expect(parsed(`kv put '${file}' pets cat`, DEFAULT).args).to.deep.equal([file, 'pets', 'cat']);
+    } finally {
+      rmSync(folder, { recursive: true });
+    }
   });
 
   it('is not used by commands that need a cluster file', () => {
