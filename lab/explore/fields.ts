@@ -4,7 +4,7 @@ import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';
 import type { Leader } from '../../src/raft/leader.js';
-import type { IdentityGuard } from '../../src/raft/identity/identityGuard.js';
+import type { Membership } from '../../src/raft/membership/membership.js';
 import type { Candidacy, Roles } from '../../src/raft/roles.js';
 import type { RaftState } from '../../src/raft/state.js';
 import type { NodeId } from '../../src/raft/types.js';
@@ -13,7 +13,7 @@ import type { Safety, WatchedServer } from '../sim/safety.js';
 /** The private parts of a core. */
 interface CoreParts {
   readonly state: RaftState;
-  readonly identityGuard: IdentityGuard;
+  readonly membership: Membership;
   readonly roles: Roles;
   readonly transfer: LeadershipTransfer | null;
 }
@@ -70,7 +70,7 @@ function byTerm(places: ReadonlyMap<number, number>): object {
 /** By class and field. */
 export const treatments: Readonly<Record<string, Readonly<Record<string, Treatment>>>> = {
   RaftCore: {
-    ...all('kept', 'state', 'identityGuard', 'follower', 'roles', 'election', 'transfer'),
+    ...all('kept', 'state', 'membership', 'follower', 'roles', 'election', 'transfer'),
     invariants: 'ignored',
   },
   RaftState: {
@@ -87,15 +87,15 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     isShortened: always(false),
     randomTicks: 'ignored',
   },
-  Elections: all('ignored', 'state', 'identityGuard', 'roles'),
+  Elections: all('ignored', 'state', 'membership', 'roles'),
   Roles: {
     ...all('kept', 'leader', 'preCandidacy'),
-    ...all('ignored', 'state', 'identityGuard', 'follower'),
+    ...all('ignored', 'state', 'membership', 'follower'),
     candidacy: { atRest: (candidacy: Candidacy | null) => candidacy && { ...candidacy, retryElapsed: 0 } },
   },
   Follower: {
     ...all('kept', 'conditionalCommit', 'incoming'),
-    ...all('ignored', 'state', 'identityGuard', 'catchUpTo'),
+    ...all('ignored', 'state', 'membership', 'catchUpTo'),
   },
   Leader: {
     ...all('kept', 'followers', 'reads', 'pacing', 'promotions'),
@@ -107,7 +107,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'uncommittedBytes',
       'successor',
     ),
-    ...all('ignored', 'state', 'identityGuard', 'hadQuorum'),
+    ...all('ignored', 'state', 'membership', 'hadQuorum'),
     isAppendDeferred: always(false),
     heartbeatElapsed: always(0),
     heartbeatLastIndex: { atRest: (_index, { state }) => state.log.lastIndex },
@@ -125,7 +125,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('ignored', 'state', 'followers'),
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
-  IdentityGuard: {
+  Membership: {
     ...all(
       'kept',
       'identity',
@@ -140,8 +140,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     identityBatch: { as: writesUntil },
     // Only the bootstrap entry reads it.
     sighted: {
-      as: (sighted: unknown, { identityGuard }) =>
-        identityGuard.identity?.standing === 'founder' ? sighted : null,
+      as: (sighted: unknown, { membership }) =>
+        membership.identity?.standing === 'founder' ? sighted : null,
     },
   },
   RaftLog: {
@@ -170,8 +170,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     // They are only compared, by reference, with the last known incarnations.
     ...all(
       {
-        as: (incarnations: object | null, { identityGuard }) =>
-          incarnations && incarnations === identityGuard.identity?.met,
+        as: (incarnations: object | null, { membership }) =>
+          incarnations && incarnations === membership.identity?.met,
       },
       'incarnationsInFlight',
       'ackedIncarnations',

@@ -1,6 +1,6 @@
 import { defaultRaftConfig } from '../../src/raft/config.js';
 import { Leader } from '../../src/raft/leader.js';
-import type { IdentityGuard } from '../../src/raft/identity/identityGuard.js';
+import type { Membership } from '../../src/raft/membership/membership.js';
 import type { RaftState } from '../../src/raft/state.js';
 import type { Entry, Identity, NodeId } from '../../src/raft/types.js';
 import type { Safety } from '../sim/safety.js';
@@ -127,7 +127,7 @@ function fillDisk(disk: SimDisk, id: NodeId, start: Start): void {
 /** Private parts of a core. */
 interface CoreParts {
   readonly state: RaftState;
-  readonly identityGuard: IdentityGuard;
+  readonly membership: Membership;
   readonly roles: { leader: Leader | null; enter(role: 'leader', leaderId: NodeId): void };
 }
 
@@ -136,10 +136,10 @@ interface CoreParts {
  * entry that opened the term.
  */
 function lead({ node }: SimProcess): void {
-  const { state, identityGuard, roles } = (node as unknown as { core: CoreParts }).core;
+  const { state, membership, roles } = (node as unknown as { core: CoreParts }).core;
   const own = state.log.slice(1, state.log.lastIndex).find((entry) => entry.term === state.term);
   roles.enter('leader', state.id);
-  roles.leader = new Leader(state, identityGuard, own?.index ?? 0);
+  roles.leader = new Leader(state, membership, own?.index ?? 0);
   // It contacts all others in its next tick.
   Object.assign(roles.leader, { heartbeatElapsed: state.config.heartbeatTicks });
   // This changes nothing in a leader, but ends a step, in which the role becomes known.

@@ -1,4 +1,4 @@
-import { readPromotion } from '../../src/raft/identity/promotions.js';
+import { readPromotion } from '../../src/raft/membership/legacy.js';
 import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';

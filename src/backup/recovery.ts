@@ -1,7 +1,8 @@
 import type { StoredState } from '../node/storage.js';
-import { bootstrapIdentityOf } from '../raft/identity/bootstrap.js';
+import { boundIdentity } from '../raft/membership/bootstrap.js';
+import { configurationEntry, recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { StorageBatch } from '../raft/output.js';
-import type { Entry } from '../raft/types.js';
+import type { NodeId } from '../raft/types.js';
 import { generateId } from '../server/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { beginHistory } from './newHistory.js';
@@ -13,34 +14,39 @@ interface Recovery {
 }
 
 /**
- * Rewrites the log for a cluster with a new id, which this directory will bootstrap. Identity entries of the old cluster
- * become no-ops, and a last entry begins a new history. Servers with empty directories vote for the longest log, so they
- * follow this server into the new cluster.
+ * Makes the directory the only voter of a cluster with a new id, and begins a new history. The other servers are
+ * learners, which the leader promotes as they catch up.
  *
+ * @param servers all servers of the new cluster, `server` included
  * @param firstRevision replaces the clock as the source of new revisions
  * @throws BackupError
  */
-export function recoveryOf(stored: StoredState, firstRevision?: number): Recovery {
-  const { entries, hardState } = stored;
-  const isAboutCluster = ({ kind }: Entry): boolean => kind === 'cluster' || kind === 'admit';
-  const first = entries.findIndex(isAboutCluster);
-  const rewritten = (first === -1 ? [] : entries.slice(first)).map((entry): Entry =>
-    isAboutCluster(entry) ? { ...entry, kind: 'noop', command: '' } : entry,
-  );
+export function recoveryOf(
+  stored: StoredState,
+  server: NodeId,
+  servers: readonly NodeId[],
+  firstRevision?: number,
+): Recovery {
+  const { hardState } = stored;
   const state = stateOf(stored);
   // A directory that has never taken part in an election has term 0, which no entry may have.
   const term = Math.max(1, hardState.term);
-  const last = beginHistory(state, { term, firstRevision });
+  const [cluster, directory] = [generateId(), generateId()];
+  const history = beginHistory(state, { term, firstRevision });
+  const last = { term, index: history.index + 1 };
   return {
     batch: {
       number: 1,
       hardState: { ...hardState, term },
-      identity: bootstrapIdentityOf(generateId(), generateId()),
+      identity: boundIdentity(directory, cluster),
       snapshot: null,
-      truncateFrom: rewritten[0]?.index ?? null,
+      truncateFrom: null,
       compactTo: null,
-      appended: [...rewritten, last],
-      last: { term, index: last.index },
+      appended: [
+        history,
+        configurationEntry(last, recoveredConfiguration(cluster, servers, server, directory)),
+      ],
+      last,
     },
     firstRevision: state.revisions.current,
   };

@@ -1,7 +1,13 @@
 import { randomInt } from 'node:crypto';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
-import { bootstrapIdentityOf } from '../raft/identity/bootstrap.js';
-import type { Snapshot } from '../raft/types.js';
+import { boundIdentity } from '../raft/membership/bootstrap.js';
+import {
+  configurationEntry,
+  firstConfiguration,
+  recoveredConfiguration,
+  type ConfigurationRecord,
+} from '../raft/membership/configuration.js';
+import type { Identity, NodeId, Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/clusterBlocks.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
@@ -70,10 +76,10 @@ export async function restoreBackup(
         `${await blocksText(state, count.lost)}: missing or damaged in ${saved.folder}; ` +
           'use another backup, or add --allow-missing-blocks to restore everything else',
       );
-    const snapshot = snapshotOf(backup);
-    const isWholeCluster = directories.size === cluster.servers.length;
+    const ids = new Map([...directories.keys()].map((server) => [server.id, generateId()]));
+    const snapshot = snapshotOf(backup, configurationOf(id, cluster, ids));
     for (const [server, { work }] of directories)
-      await writeLog({ cluster, server, path: work }, snapshot, id, isWholeCluster);
+      await writeLog({ cluster, server, path: work }, snapshot, boundIdentity(ids.get(server.id) ?? '', id));
     for (const directory of directories.values()) await directory.finish();
     return { ...count, cluster: id, firstRevision: state.revisions.current };
   } finally {
@@ -121,24 +127,39 @@ async function fillBucket(backup: Backup, saved: SavedBlocks, bucket: BlockStore
   return { ...count, lost };
 }
 
-function snapshotOf({ header: { term }, state }: Backup): Snapshot {
+/**
+ * Directories that are restored together are the voters of the new cluster. A single restored directory is its only
+ * voter, as after a recovery.
+ */
+function configurationOf(
+  id: string,
+  cluster: ClusterConfig,
+  directories: ReadonlyMap<NodeId, string>,
+): ConfigurationRecord {
+  const servers = cluster.servers.map((server) => server.id);
+  const [first] = directories;
+  return first !== undefined && directories.size < servers.length
+    ? recoveredConfiguration(id, servers, ...first)
+    : firstConfiguration(id, servers, (server) => directories.get(server) ?? null);
+}
+
+function snapshotOf({ header: { term }, state }: Backup, configuration: ConfigurationRecord): Snapshot {
   const epoch = state.epoch.load();
   epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
   epoch.install();
   const reader = state.snapshot(CHUNK_CHARS);
-  return { last: { term, index: state.lastApplied }, chunks: [...{ [Symbol.iterator]: () => reader }] };
+  const last = { term, index: state.lastApplied };
+  return {
+    last,
+    chunks: [...{ [Symbol.iterator]: () => reader }],
+    configuration: configurationEntry(last, configuration),
+  };
 }
 
-/**
- * Writes the log of a restored directory. Directories that are restored together are the voters of the new cluster. A
- * single restored directory bootstraps the cluster, as a recovered directory does: servers with empty directories vote
- * for it and follow it.
- */
 async function writeLog(
   { cluster, server, path }: { cluster: ClusterConfig; server: ServerAddress; path: string },
   snapshot: Snapshot,
-  clusterId: string,
-  isWholeCluster: boolean,
+  identity: Identity,
 ): Promise<void> {
   const { last } = snapshot;
   const { storage } = await openDirectory(cluster, server, path);
@@ -147,10 +168,7 @@ async function writeLog(
     await persist(storage, {
       number: 1,
       hardState: { term: last.term, votedFor: null },
-      identity: {
-        ...bootstrapIdentityOf(generateId(), clusterId),
-        standing: isWholeCluster ? 'voter' : 'founder',
-      },
+      identity,
       snapshot: last,
       truncateFrom: null,
       compactTo: last,

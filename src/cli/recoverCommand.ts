@@ -58,7 +58,12 @@ async function run(
       print('Nothing was changed; to recover, run it again with --accept-loss.');
       return;
     }
-    const recovery = recoveryOf(stored, firstRevision);
+    const recovery = recoveryOf(
+      stored,
+      server.id,
+      cluster.servers.map(({ id }) => id),
+      firstRevision,
+    );
     await persist(storage, recovery.batch);
     print(historyText(recovery.firstRevision));
     print(whatToDo(server.id, cluster.servers.length));

@@ -202,6 +202,7 @@ function remedyFor(kind: ErrorKind): Remedy {
     case 'cursorRefused':
     case 'blockUnavailable':
     case 'notHandedOver':
+    case 'notChanged':
     case 'notAllowed':
       return 'none';
   }

@@ -5,13 +5,15 @@ import { ServiceError, shuttingDown } from '../protocol/errors.js';
  * - `starting` until its storage is loaded, then `running`
  * - `crashed` by the crash hook, then `restoring` until its storage is loaded again
  * - `failed` after a storage error or an invariant violation
- * - `replaced` when another process with a different data directory has taken its place
+ * - `replaced` when its data directory was replaced, or the server was removed from the cluster
  * - `stopped` after shutdown
  */
 export type LifecycleState =
   'starting' | 'running' | 'crashed' | 'restoring' | 'failed' | 'replaced' | 'stopped';
 
-export const REPLACED = 'this server runs with another directory now; stop this process';
+export const REPLACED =
+  'this data directory was replaced, or its server was removed from the cluster; stop this process, and remove ' +
+  'everything in the directory except the folder blocks before you use it again';
 
 /** The states in which a server does not participate in the cluster, and which it does not leave by itself. */
 export type DownState = Exclude<LifecycleState, 'starting' | 'running' | 'restoring'>;

@@ -1,3 +1,4 @@
+import type { Configuration } from '../raft/membership/configuration.js';
 import type { PeerMismatch, RoleChange, TraceRecord } from '../raft/output.js';
 import type { EntryId, Identity, NodeId, RequestMessage } from '../raft/types.js';
 import type { LifecycleState } from './lifecycle.js';
@@ -45,6 +46,8 @@ export interface NodeListener {
   peerReachable?(peer: NodeId): void;
   /** A peer mismatch was detected or resolved. */
   peerMismatchChanged?(peerMismatch: PeerMismatch): void;
+  /** The configuration that counts; reported at each start and each change, before any message is sent under it. */
+  configurationChanged?(configuration: Configuration): void;
   /** The identity of this server's directory has changed. */
   identityChanged?(identity: Identity): void;
   /** A disk write has been in flight for this many ticks. Reported once per stall. */
@@ -98,6 +101,7 @@ export function listeners(
     peerUnreachable: toAll('peerUnreachable'),
     peerReachable: toAll('peerReachable'),
     peerMismatchChanged: toAll('peerMismatchChanged'),
+    configurationChanged: toAll('configurationChanged'),
     identityChanged: toAll('identityChanged'),
     diskSlow: toAll('diskSlow'),
     snapshotTaken: toAll('snapshotTaken'),

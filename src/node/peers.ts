@@ -14,22 +14,33 @@ interface PeerEvents {
 /** The channels to all peers. */
 export class Peers {
   private readonly health: PeerHealth;
-  private readonly channels: ReadonlyMap<NodeId, PeerChannel>;
+  private readonly channels = new Map<NodeId, PeerChannel>();
 
   constructor(
-    ids: readonly NodeId[],
-    transport: Transport,
+    private readonly transport: Transport,
     private readonly cutLinks: CutLinks,
     private readonly news: PeerEvents,
-    listener: NodeListener,
+    private readonly listener: NodeListener,
   ) {
     this.health = new PeerHealth(listener);
-    this.channels = new Map(ids.map((id) => [id, new PeerChannel(transport, this.reportsOf(id), listener)]));
+  }
+
+  /** Opens a channel to each new peer, and abandons the requests to servers that are no longer members. */
+  follow(peers: readonly NodeId[]): void {
+    const { channels, transport, listener } = this;
+    for (const [id, channel] of channels) {
+      if (peers.includes(id)) continue;
+      channel.reset();
+      channels.delete(id);
+      this.health.forget(id);
+    }
+    for (const id of peers)
+      if (!channels.has(id)) channels.set(id, new PeerChannel(transport, this.reportsOf(id), listener));
   }
 
   /** The peers that answered the last request, or called before any was sent; in ascending order. */
   get reachable(): readonly NodeId[] {
-    return [...this.channels.keys()].filter((peer) => this.health.isReachable(peer));
+    return [...this.channels.keys()].filter((peer) => this.health.isReachable(peer)).sort((a, b) => a - b);
   }
 
   /** Records that a request from this peer has arrived. */
@@ -203,6 +214,10 @@ export class PeerHealth {
 
   isReachable(peer: NodeId): boolean {
     return this.reachable.get(peer) === true;
+  }
+
+  forget(peer: NodeId): void {
+    this.reachable.delete(peer);
   }
 
   failed(peer: NodeId, reason: string): void {

@@ -2,6 +2,7 @@ import { SlotMap } from '../util/slotMap.js';
 import type { RaftConfig } from '../raft/config.js';
 import { RaftCore } from '../raft/core.js';
 import type { LogTail } from '../raft/log.js';
+import { votersOf, type Configuration, type RequestedChange } from '../raft/membership/configuration.js';
 import {
   answersRequest,
   NOTHING,
@@ -78,7 +79,6 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.reads = new GroupCommit(options, (reads) => this.post({ type: 'read', reads }));
     this.pending = new PendingRequests(options.waitingCallsMax, listener);
     this.peers = new Peers(
-      raft.servers.filter((id) => id !== raft.id),
       transport,
       cutLinks,
       {
@@ -103,7 +103,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
         failed: (error) => this.fail(error),
       },
     );
-    this.lastStatus = initialStatus(raft.id);
+    this.lastStatus = initialStatus(raft.id, raft.servers);
     this.voteDelayTicks = raft.voteDelayTicks;
   }
 
@@ -173,6 +173,23 @@ export class RaftNode<Result> implements PeerRequestHandler {
       this.proposals.add({ request: call.request, command, replyAfter });
       return call;
     });
+  }
+
+  /**
+   * Adds, moves or removes a server. Resolves when the change is committed, or if it had been made already.
+   * @param index the index of the configuration that the caller has seen
+   * @throws ServiceError at once or as a rejection: `notChanged` with the reason, or as for {@link propose}
+   */
+  changeMembers(change: RequestedChange, index: number): PendingCall<unknown> {
+    this.requireOpen();
+    const call = this.pending.openWrite('commit');
+    this.post({ type: 'changeMembers', request: call.request, change, index });
+    return call;
+  }
+
+  /** Lets this leader give the cluster its first configuration. Call only when all servers can read one. */
+  upgradeMembership(): void {
+    if (this.isLeader) this.post({ type: 'upgradeMembership' });
   }
 
   /**
@@ -344,12 +361,19 @@ export class RaftNode<Result> implements PeerRequestHandler {
     } catch (error) {
       return errorOf(error);
     }
+    const { configuration } = this.core.status;
+    this.followConfiguration(configuration);
     this.lifecycle.enter('running');
     this.listener.lifecycleChanged?.('running');
     ticker.start(() => this.tick());
-    // The only server of a cluster does not wait: no other leader can be alive, and no vote can be split.
-    if (raft.servers.length === 1) this.post({ type: 'campaign' });
+    // The only voter of a cluster does not wait: no other leader can be alive, and no vote can be split.
+    if (votersOf(configuration).length === 1) this.post({ type: 'campaign' });
     return null;
+  }
+
+  protected followConfiguration(configuration: Configuration): void {
+    this.peers.follow(configuration.members.map(({ id }) => id).filter((id) => id !== this.options.raft.id));
+    this.listener.configurationChanged?.(configuration);
   }
 
   private tick(): void {
@@ -380,6 +404,7 @@ export class RaftNode<Result> implements PeerRequestHandler {
     const output = this.core.step(input);
     if (this.core.isReplaced && this.takeDown('replaced', 'stoppedWhileWaiting', REPLACED)) return;
     if (output === NOTHING) return;
+    if (output.configuration !== null) this.followConfiguration(output.configuration);
     const deliver = (message: Message): void => {
       if (isRequest(message)) this.peers.send(message);
       else this.answer(reply, message);

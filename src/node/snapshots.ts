@@ -140,6 +140,8 @@ export class SnapshotTaker {
   private entries = 0;
   private bytes = 0;
   private lastSize = 0;
+  /** The last configuration entry that was applied. */
+  private configuration: Entry | undefined;
   private giveUp: (() => void) | undefined;
 
   constructor(
@@ -155,6 +157,7 @@ export class SnapshotTaker {
     this.entries = 0;
     this.bytes = 0;
     this.lastSize = snapshot === null ? 0 : sizeOf(snapshot.chunks);
+    this.configuration = snapshot?.configuration;
     applied.forEach((entry) => this.note(entry));
   }
 
@@ -162,6 +165,7 @@ export class SnapshotTaker {
   note(entry: Entry): void {
     this.entries += 1;
     this.bytes += entryBytes(entry);
+    if (entry.kind === 'configuration') this.configuration = entry;
   }
 
   /** Starts a snapshot up to `last`, the last applied entry, if one is due and none is in progress. */
@@ -181,6 +185,7 @@ export class SnapshotTaker {
 
   private take(last: EntryId): void {
     const reader: SnapshotReader = this.stateMachine.snapshot(this.policy.chunkChars);
+    const { configuration } = this;
     const chunks = new ReencodedChunks();
     let reading: Sliced<string | undefined> | undefined;
     const stop = inPieces(this.defer, () => {
@@ -196,7 +201,11 @@ export class SnapshotTaker {
       }
       this.giveUp = undefined;
       this.lastSize = chunks.chars;
-      this.onTaken({ last: { term: last.term, index: last.index }, chunks });
+      this.onTaken({
+        last: { term: last.term, index: last.index },
+        chunks,
+        ...(configuration && { configuration }),
+      });
       return false;
     });
     this.giveUp = () => {

@@ -7,6 +7,9 @@
  */
 export const LEVEL = 2;
 
+/** The feature level of `configuration` entries, and so of membership changes. */
+export const MEMBERSHIP_LEVEL = 2;
+
 /** A `raiseLevel` command, or the first chunk of a snapshot, whose first record names its level. */
 const NAMES_LEVEL = /^(?:\{"type":"raiseLevel",|\[\{)"level":(\d+)[,}]/;
 

@@ -1,4 +1,5 @@
 import { addressOf } from '../wire/net/connections.js';
+import type { ChangeRefusal, DropReason } from '../raft/output.js';
 import type { NodeId } from '../raft/types.js';
 
 /**
@@ -36,6 +37,7 @@ export const errorTable = {
   notAllowed: { word: 'notAllowed', code: 25, outcome: 'notDone' },
   levelTooLow: { word: 'levelTooLow', code: 26, outcome: 'notDone' },
   cursorRefused: { word: 'cursorRefused', code: 27, outcome: 'notDone' },
+  notChanged: { word: 'notChanged', code: 28, outcome: 'notDone' },
 } as const satisfies Record<string, { word: string; code: number; outcome: FailureOutcome }>;
 
 export type ErrorKind = keyof typeof errorTable;
@@ -72,12 +74,25 @@ export class ServiceError extends Error {
   }
 }
 
+/** What stands in the way of a membership change, and what to do about it. */
+export const changeRefusals: Readonly<Record<ChangeRefusal, string>> = {
+  inMemory:
+    'the leader keeps its state in memory, and would forget the change at a restart; only a cluster whose servers all have --data-dir can change its members',
+  notUpgraded:
+    'the cluster has no configuration yet, and gets one only when all of its servers are up, are voters, and run this version with --data-dir',
+  staleConfiguration: 'the members have changed since you listed them; list them again',
+  changeInProgress: 'another membership change or a leadership transfer is in progress; try again',
+  noMajority:
+    'a majority of the voters, as they would be after the change, does not answer; start the servers that are down, or remove those first',
+  isMember: 'a server with this number is a member already; move that server, or choose another number',
+  notMember: 'no member has this number; add the server instead',
+  isLeader: 'a leader does not remove itself; transfer leadership to another voter first',
+};
+
 /** The error of a call that this server's core did not accept. */
-export function notTaken(
-  reason: 'notLeader' | 'overloaded',
-  server: number,
-  leader: number | null,
-): ServiceError {
+export function notTaken(reason: DropReason, server: number, leader: number | null): ServiceError {
+  if (reason !== 'notLeader' && reason !== 'overloaded')
+    return new ServiceError('notChanged', changeRefusals[reason]);
   const explanation =
     reason === 'notLeader'
       ? `server ${server} does not lead`

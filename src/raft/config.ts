@@ -3,19 +3,21 @@ import type { NodeId } from './types.js';
 /** Everything that shapes a core's behaviour. Times are counted in ticks of the driver's clock. */
 export interface RaftConfig {
   readonly id: NodeId;
-  /** All servers of the cluster, this one included. */
+  /** The servers of the cluster file, this one included. They are the members until the log holds a configuration. */
   readonly servers: readonly NodeId[];
   /**
    * The peer-list hash. Peers that were started with a different list are rejected, unless they have this cluster's id.
    * If empty, lists are not compared.
    */
   readonly roster: string;
+  /** A digest of the user-assigned cluster name, if there is one. It must match regardless of cluster ids. */
+  readonly nameHash?: string;
   /**
-   * Whether `roster` is the hash of a user-assigned cluster name. If so, it must match regardless of cluster ids.
+   * Use only the identity protocol of releases up to 0.3, so that the simulator can run mixed clusters.
    *
    * @default false
    */
-  readonly isNamed?: boolean;
+  readonly isLegacyRelease?: boolean;
   /** The feature level of this binary, which is sent with every message. Raft itself does not use it. */
   readonly level?: number;
   /** Whether the storage outlives the process, so that the server has an identity which can be lost. */
@@ -140,10 +142,11 @@ export function majorityOf(serverCount: number): number {
  * The largest value that a majority has reached.
  *
  * @param values one per server of the cluster, the asking server's own included; in any order, not changed
+ * @param majority the quorum size, if not all servers are voters; the value of the others must be 0
  */
-export function majorityReached(values: readonly number[]): number {
+export function majorityReached(values: readonly number[], majority = majorityOf(values.length)): number {
   const descending = [...values].sort((a, b) => b - a);
-  return descending[majorityOf(values.length) - 1] ?? 0;
+  return descending[majority - 1] ?? 0;
 }
 
 /** Whether `server` comes after `first` and not after `last` in the cyclic order of ids. */

@@ -4,7 +4,7 @@ import { Follower } from './follower.js';
 import { LeadershipTransfer } from './leadershipTransfer.js';
 import { Invariants } from './invariants.js';
 import { RaftLog, type LogTail } from './log.js';
-import { IdentityGuard } from './identity/identityGuard.js';
+import { Membership } from './membership/membership.js';
 import { NOTHING, type Input, type Output, type RequestNumber } from './output.js';
 import { Roles } from './roles.js';
 import { adoptSnapshot, diskShort, installSnapshot } from './snapshot.js';
@@ -61,12 +61,12 @@ const LAST_TICKS = 5;
  *     Candidates            roles.ts        becomeCandidate; election.ts: startElection, count
  *     Leaders               leader.ts       contactAll, propose, sendAppends, handleResponse, committedWith
  *
- * The larger additions to the paper are identity/ (bootstrap, incarnations and learner promotion: which data directory
- * may vote), pacing.ts (which appends may be delayed) and leadershipTransfer.ts. The first two only answer queries.
+ * Membership changes (dissertation, chapter 4) are in membership/, whose rules membership.ts lists. The other large
+ * additions to the paper are pacing.ts (which appends may be delayed) and leadershipTransfer.ts.
  */
 export class RaftCore {
   private readonly state: RaftState;
-  private readonly identityGuard: IdentityGuard;
+  private readonly membership: Membership;
   private readonly follower: Follower;
   private readonly roles: Roles;
   private readonly election: Elections;
@@ -91,16 +91,16 @@ export class RaftCore {
     const { hardState, identity = null, snapshot = null, applied } = recovered;
     this.state = new RaftState(config, log, hardState, snapshot, applied, randomElectionTicks);
     if (recovered.presumeLeader === true) this.state.leaderContactTicks = 0;
-    this.identityGuard = new IdentityGuard(this.state, identity, generateId);
-    this.follower = new Follower(this.state, this.identityGuard);
-    this.roles = new Roles(this.state, this.identityGuard, this.follower);
-    this.election = new Elections(this.state, this.identityGuard, this.roles);
+    this.membership = new Membership(this.state, identity, generateId);
+    this.follower = new Follower(this.state, this.membership);
+    this.roles = new Roles(this.state, this.membership, this.follower);
+    this.election = new Elections(this.state, this.membership, this.roles);
     this.invariants = new Invariants(this.state);
   }
 
   /** The status for operators and monitoring, computed on demand. */
   get status(): CoreStatus {
-    return statusOf(this.state, this.identityGuard, this.follower, this.roles.leader);
+    return statusOf(this.state, this.membership, this.follower, this.roles.leader);
   }
 
   /** The number of ticks during which this server still neither votes nor campaigns. */
@@ -114,7 +114,7 @@ export class RaftCore {
    */
   get quietTicks(): number {
     const { config, role, electionTimer } = this.state;
-    if (this.identityGuard.isChanged || config.checkQuorum) return 0;
+    if (this.membership.stored.isChanged || config.checkQuorum) return 0;
     if (this.transfer !== null) return 0;
     if (role === 'follower') return Math.max(0, electionTimer.ticksLeft - LAST_TICKS);
     return this.roles.leader?.quietTicks ?? 0;
@@ -130,9 +130,9 @@ export class RaftCore {
     return this.state.log.entryAt(index);
   }
 
-  /** Whether a process with a different data directory has replaced this one in the cluster. */
+  /** Whether this server's data directory was replaced, or the server was removed from the cluster. */
   get isReplaced(): boolean {
-    return this.identityGuard.isReplaced;
+    return this.membership.isReplaced;
   }
 
   get logTail(): LogTail {
@@ -141,13 +141,13 @@ export class RaftCore {
 
   /** @throws InvariantViolation when a rule of Raft is broken: the caller must stop this server */
   step(input: Input): Output {
-    const { state, identityGuard, follower, roles, election } = this;
+    const { state, membership, follower, roles, election } = this;
     const { leader } = roles;
     switch (input.type) {
       case 'tick':
         this.transfer?.tick();
         // A new incarnation is persisted immediately, so that it is durable before it is needed.
-        if (!this.tick() && !identityGuard.isChanged && this.transfer === null) return NOTHING;
+        if (!this.tick() && !membership.stored.isChanged && this.transfer === null) return NOTHING;
         break;
       case 'receive':
         this.receive(input.message);
@@ -166,10 +166,17 @@ export class RaftCore {
         if (leader === null) this.redirect(input.reads);
         else for (const read of input.reads) leader.read(read);
         break;
+      case 'changeMembers':
+        if (leader === null) this.redirect([input]);
+        else leader.changes.ask(input);
+        break;
+      case 'upgradeMembership':
+        leader?.changes.upgrade();
+        break;
       case 'persisted':
         state.persistedBatch = input.batch;
         state.log.persisted(input.batch, input.last);
-        identityGuard.persisted(input.batch);
+        membership.stored.persisted(input.batch);
         follower.commitConditional();
         election.persisted();
         leader?.persisted();
@@ -191,7 +198,7 @@ export class RaftCore {
         break;
       case 'diskStuck':
         // This leader's heartbeats would keep the other servers from electing a leader that can commit.
-        if (leader !== null && state.peers.length > 0) roles.stepDown();
+        if (leader !== null && state.majority > 1) roles.stepDown();
         break;
       case 'diskShort':
         diskShort(state);
@@ -201,17 +208,21 @@ export class RaftCore {
   }
 
   private endStep(): Output {
-    const { state, identityGuard, roles } = this;
+    const { state, membership, roles } = this;
     const { draft } = state;
-    roles.leader?.advance();
-    identityGuard.followCommitted();
-    if (!identityGuard.isMember) roles.stepDown();
+    roles.leader?.advance(this.transfer !== null);
+    membership.followCommitted();
+    if (!membership.isVoter) roles.stepDown();
     this.transfer?.advance();
+    if (draft.configuration !== null) {
+      roles.abandonCampaign();
+      membership.rollback.forgetAcknowledgements();
+    }
     if (this.transfer?.isOver === true) this.transfer = null;
     if (draft.messages.length > 0) this.attachMetadata(draft.messages);
     if (draft.messagesAfterPersist.length > 0) this.attachMetadata(draft.messagesAfterPersist);
-    draft.identity = identityGuard.takeChange(state.nextBatch);
-    draft.mismatches = identityGuard.takeMismatches();
+    draft.identity = membership.stored.takeChange(state.nextBatch);
+    draft.mismatches = membership.takeMismatches();
     const output = state.takeOutput();
     this.invariants.check(roles.leader?.followers);
     return output;
@@ -219,8 +230,8 @@ export class RaftCore {
 
   /** Attaches the sender metadata as of the end of the step, and the metadata that the recipient may have lost. */
   private attachMetadata(messages: Message[]): void {
-    const { identityGuard } = this;
-    const { sender } = identityGuard;
+    const { membership } = this;
+    const { sender } = membership;
     const { leader } = this.roles;
     if (sender === undefined) return;
     messages.forEach((message, position) => {
@@ -230,8 +241,8 @@ export class RaftCore {
       // rollback.
       const isLean = hasEntries && leader?.followers.get(to)?.isProbing !== true;
       const metadata = isLean
-        ? {}
-        : identityGuard.metadataFor(to, (leader ?? identityGuard).acknowledgedBy(to));
+        ? membership.addresseeOf(to)
+        : membership.metadataFor(to, (leader ?? membership.rollback).acknowledgedBy(to));
       // An object spread that adds properties takes twice as long here, including encoding.
       messages[position] = Object.assign({}, message, { sender }, metadata);
     });
@@ -281,7 +292,7 @@ export class RaftCore {
   /** Validates sender and term once, before any role handles the message. */
   private receive(message: Message): void {
     const { state } = this;
-    if (message.to !== state.id || !state.peers.includes(message.from)) return;
+    if (message.to !== state.id || !this.membership.isPeer(message)) return;
     if (!this.acceptsSender(message)) return;
     if (message.term > state.term + TERM_JUMP_MAX) return;
     if (message.term < state.term) {
@@ -304,14 +315,14 @@ export class RaftCore {
   }
 
   private acceptsSender(message: Message): boolean {
-    const { identityGuard, roles } = this;
+    const { membership, roles } = this;
     const { from, sender } = message;
-    const refusal = identityGuard.validate(message);
-    if (!identityGuard.isMember) roles.stepDown();
+    const refusal = membership.validate(message);
+    if (!membership.isVoter) roles.stepDown();
     if (isRequest(message)) {
       if (refusal !== null) this.refuse(message, refusal);
     } else if (refusal !== null) roles.leader?.followers.get(from)?.unreachable();
-    else if (sender !== undefined) roles.leader?.noteSender(from, sender);
+    else roles.leader?.noteSender(from, sender);
     return refusal === null;
   }
 
@@ -352,7 +363,7 @@ export class RaftCore {
         if (leader === null) this.follow(message);
         break;
       case 'appendEntriesResponse':
-        if (leader !== null && message.success) this.identityGuard.reconcile(message.from);
+        if (leader !== null && message.success) this.membership.reconcile(message.from);
         leader?.handleResponse(message);
         break;
       case 'heartbeatResponse':
@@ -366,13 +377,13 @@ export class RaftCore {
   }
 
   private follow(request: LeaderRequest): void {
-    const refusal = request.type === 'appendEntries' ? this.identityGuard.validateHistory(request) : null;
+    const refusal = request.type === 'appendEntries' ? this.membership.validateHistory(request) : null;
     if (refusal !== null) {
       this.refuse(request, refusal);
       return;
     }
     const hasQuorum = this.roles.heardFromLeader(request);
-    this.identityGuard.learnFrom(request, hasQuorum);
+    this.membership.follow(request, hasQuorum);
     const takesOver = request.type === 'heartbeat' && this.election.mayTakeOver(request.handOver);
     this.follower.handle(request, takesOver);
     if (takesOver) this.election.takeOver();

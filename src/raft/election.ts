@@ -1,5 +1,6 @@
 import { isBetween } from './config.js';
-import type { IdentityGuard } from './identity/identityGuard.js';
+import { votersOf } from './membership/configuration.js';
+import type { Membership } from './membership/membership.js';
 import type { CampaignCause, VoteRefusal } from './output.js';
 import type { Candidacy, Roles } from './roles.js';
 import type { RaftState } from './state.js';
@@ -9,7 +10,10 @@ import type { EntryId, NodeId, PreVote, PreVoteResponse, RequestVote, RequestVot
 export class Elections {
   constructor(
     private readonly state: RaftState,
-    private readonly identityGuard: Pick<IdentityGuard, 'isVoter' | 'isAnnounced' | 'isWaiting' | 'mayElect'>,
+    private readonly membership: Pick<
+      Membership,
+      'isVoter' | 'isAnnounced' | 'isWaiting' | 'isAddressee' | 'counts'
+    >,
     private readonly roles: Roles,
   ) {}
 
@@ -48,7 +52,7 @@ export class Elections {
   private whyNoVote(request: RequestVote): VoteRefusal | null {
     const { state } = this;
     if (this.isStickyAgainst(request)) return 'leaderAlive';
-    if (!this.identityGuard.isVoter) return 'learner';
+    if (!this.membership.isAddressee(request)) return 'learner';
     if (state.votedFor !== null && state.votedFor !== request.from) return 'votedForOther';
     return this.commonVoteRefusal(request);
   }
@@ -92,7 +96,7 @@ export class Elections {
     const { state } = this;
     if (request.term <= state.term) return 'olderTerm';
     if (this.isStickyAgainst(request)) return 'leaderAlive';
-    if (!this.identityGuard.isVoter) return 'learner';
+    if (!this.membership.isAddressee(request)) return 'learner';
     // A higher term would waste the vote that a slow disk is still writing, and the same would happen to the next vote.
     if (state.isVoting) return 'voteBeingWritten';
     return this.commonVoteRefusal(request);
@@ -100,7 +104,6 @@ export class Elections {
 
   /** The reasons that hold for votes and pre-votes alike. */
   private commonVoteRefusal(request: PreVote | RequestVote): VoteRefusal | null {
-    if (!this.identityGuard.mayElect(request)) return 'learner';
     if (this.mayHaveForgottenVote) return 'startedRecently';
     return this.state.log.isUpToDate(request.lastLogTerm, request.lastLogIndex) ? null : 'olderLog';
   }
@@ -124,25 +127,25 @@ export class Elections {
    * @returns whether a timer has fired
    */
   tick(): boolean {
-    const { state, identityGuard } = this;
+    const { state, membership } = this;
     const hasAskedAgain = this.askAgain();
     // While its vote is being written the election cannot be decided: another campaign would only waste the term.
-    if (this.mayHaveForgottenVote || state.isVoting || !identityGuard.isVoter) return hasAskedAgain;
+    if (this.mayHaveForgottenVote || state.isVoting || !membership.isVoter) return hasAskedAgain;
     state.electionTimer.elapsed += 1;
-    if (state.electionTimer.ticksLeft > 0 || !identityGuard.isAnnounced) return hasAskedAgain;
+    if (state.electionTimer.ticksLeft > 0 || !membership.isAnnounced) return hasAskedAgain;
     this.campaign(state.electionTimer.isShortened ? 'leaderLost' : 'electionTimeout');
     return true;
   }
 
   /** Campaigns without waiting for the election timeout. */
   campaignNow(): void {
-    if (this.state.role !== 'leader' && this.identityGuard.isVoter && !this.mayHaveForgottenVote)
+    if (this.state.role !== 'leader' && this.membership.isVoter && !this.mayHaveForgottenVote)
       this.campaign('requested');
   }
 
   /** @param offered the leader's last entry, if the leader is transferring leadership to this server */
   mayTakeOver(offered: EntryId | undefined): boolean {
-    if (offered === undefined || !this.identityGuard.isVoter || this.mayHaveForgottenVote) return false;
+    if (offered === undefined || !this.membership.isVoter || this.mayHaveForgottenVote) return false;
     const { lastIndex, lastTerm, stableIndex } = this.state.log;
     return offered.term === lastTerm && offered.index === lastIndex && stableIndex === lastIndex;
   }
@@ -169,19 +172,19 @@ export class Elections {
     if (config.paperElections === true) return;
     state.trace({ kind: 'leaderLost', term: state.term, leader });
     state.leaderContactTicks = Number.POSITIVE_INFINITY;
-    const turn = config.servers.filter((server) => isBetween(leader, server, id)).length;
+    const turn = votersOf(state.configuration).filter((server) => isBetween(leader, server, id)).length;
     state.electionTimer.shorten(turn * config.turnTicks);
   }
 
-  /** Asks for pre-votes; the only server of a cluster becomes a candidate directly. */
+  /** Asks for pre-votes; the only voter of a cluster becomes a candidate directly. */
   private campaign(cause: CampaignCause): void {
-    if (this.identityGuard.isWaiting) return;
+    if (this.membership.isWaiting) return;
     const { state } = this;
     const silentTicks = state.leaderHeardAt === null ? null : state.ticksSinceStart - state.leaderHeardAt;
     state.trace({ kind: 'campaign', term: state.term, cause, silentTicks });
     const { preVotes } = this.roles.becomePreCandidate(state.electionTimer.isShortened, cause === 'handOver');
     if (state.config.paperElections === true || preVotes.size >= state.majority) this.startElection();
-    else for (const to of state.peers) this.ask('preVote', to, state.term + 1);
+    else for (const to of this.otherVoters) this.ask('preVote', to, state.term + 1);
   }
 
   /** A refusal of a higher term has been adopted before this is called, and has ended the pre-candidacy. */
@@ -189,8 +192,9 @@ export class Elections {
     const { state } = this;
     const { preCandidacy } = this.roles;
     if (preCandidacy === null || !response.granted || response.term !== state.term + 1) return;
+    if (!this.membership.counts(response.from, response.sender)) return;
     preCandidacy.preVotes.add(response.from);
-    if (preCandidacy.preVotes.size >= state.majority && this.identityGuard.isVoter) this.startElection();
+    if (preCandidacy.preVotes.size >= state.majority && this.membership.isVoter) this.startElection();
   }
 
   /**
@@ -199,7 +203,11 @@ export class Elections {
    */
   private startElection(): void {
     this.roles.becomeCandidate();
-    for (const to of this.state.peers) this.ask('requestVote', to, this.state.term);
+    for (const to of this.otherVoters) this.ask('requestVote', to, this.state.term);
+  }
+
+  private get otherVoters(): NodeId[] {
+    return votersOf(this.state.configuration).filter((id) => id !== this.state.id);
   }
 
   private ask(type: 'preVote' | 'requestVote', to: NodeId, term: number): void {
@@ -218,7 +226,7 @@ export class Elections {
   }
 
   handleRequestVoteResponse(response: RequestVoteResponse): void {
-    if (response.granted) this.count(response.from);
+    if (response.granted && this.membership.counts(response.from, response.sender)) this.count(response.from);
   }
 
   /**
@@ -234,7 +242,7 @@ export class Elections {
     const { state, candidacy } = this;
     if (candidacy === null) return;
     const votes = candidacy.votes.add(voter);
-    if (!votes.has(state.id) || votes.size < state.majority || !this.identityGuard.isVoter) return;
+    if (!votes.has(state.id) || votes.size < state.majority || !this.membership.isVoter) return;
     state.trace({ kind: 'elected', term: state.term, votes: [...votes].sort((a, b) => a - b) });
     this.roles.becomeLeader();
   }

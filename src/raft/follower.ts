@@ -1,4 +1,4 @@
-import type { IdentityGuard } from './identity/identityGuard.js';
+import type { Membership } from './membership/membership.js';
 import type { RaftState } from './state.js';
 import type {
   AppendEntries,
@@ -40,7 +40,7 @@ export class Follower {
 
   constructor(
     private readonly state: RaftState,
-    private readonly identityGuard: Pick<IdentityGuard, 'isVoter' | 'mayBeRolledBack'>,
+    private readonly membership: Pick<Membership, 'isAddressee' | 'rollback'>,
   ) {}
 
   /** Figure 2, AppendEntries 1: "Reply false if term < currentTerm". The answer confirms no read. */
@@ -74,7 +74,7 @@ export class Follower {
     const matchIndex = prevLogIndex + entries.length;
     // Figure 2, AppendEntries 5: entries beyond this append may still differ from the leader's.
     state.commitTo(Math.min(request.leaderCommit, matchIndex));
-    this.acceptsConditionalCommit(Math.min(request.commitOnceStored ?? 0, matchIndex));
+    this.acceptsConditionalCommit(request, Math.min(request.commitOnceStored ?? 0, matchIndex));
     if (this.incoming !== null && this.incoming.last.index <= state.commitIndex) this.forgetPartialSnapshot();
     this.answerAppend(request, true, matchIndex, null);
   }
@@ -102,15 +102,8 @@ export class Follower {
     const firstNew = entries.findIndex((entry) => state.log.termAt(entry.index) !== entry.term);
     const first = entries[firstNew];
     if (first === undefined) return;
-    const { lastIndex } = state.log;
-    if (first.index <= lastIndex) {
-      state.trace({ kind: 'truncated', term: state.term, from: first.index, lastIndex });
-      state.log.truncateFrom(first.index, state.nextBatch);
-      state.changes.truncateFrom = first.index;
-    }
-    const added = entries.slice(firstNew);
-    state.log.append(added);
-    state.changes.appended.push(...added);
+    if (first.index <= state.log.lastIndex) state.truncateFrom(first.index);
+    state.append(entries.slice(firstNew));
   }
 
   private answerAppend(
@@ -140,7 +133,10 @@ export class Follower {
     this.noteLeaderCommit(request.commit.index);
     state.commitToEntry(request.commit);
     const { commitOnceStored = 0 } = request;
-    if (state.log.termAt(commitOnceStored) === state.term && this.acceptsConditionalCommit(commitOnceStored))
+    if (
+      state.log.termAt(commitOnceStored) === state.term &&
+      this.acceptsConditionalCommit(request, commitOnceStored)
+    )
       state.sendAfterPersist(this.heartbeatResponse(request, this.commitIndexOnceStable));
     else this.answerHeartbeat(request, takesOver);
   }
@@ -166,12 +162,12 @@ export class Follower {
   }
 
   /**
-   * Accepts the leader's conditional commit: `index` is on a majority once it is durable here. That is true only for a
-   * voter, and not for a rolled-back directory, which may have lost a vote for the next leader.
+   * Accepts the leader's conditional commit: `index` is on a majority once it is durable here. That is true only for the
+   * directory that the leader counts, and not if it was rolled back, because it may have lost a vote for the next leader.
    */
-  private acceptsConditionalCommit(index: number): boolean {
-    if (this.identityGuard.mayBeRolledBack) return false;
-    if (index <= this.state.commitIndex || !this.identityGuard.isVoter) return false;
+  private acceptsConditionalCommit(request: LeaderRequest, index: number): boolean {
+    if (index <= this.state.commitIndex || this.membership.rollback.mayBeRolledBack) return false;
+    if (!this.membership.isAddressee(request)) return false;
     this.conditionalCommit = { term: this.state.term, index };
     this.commitConditional();
     return true;
@@ -196,7 +192,7 @@ export class Follower {
   /** Figure 13, InstallSnapshot RPC. The driver prepares a complete snapshot, and `snapshot.ts` installs it. */
   private handleInstallSnapshot(request: InstallSnapshot): void {
     const { state } = this;
-    const { from, term, last, chunkCount } = request;
+    const { from, term, last, chunkCount, configuration } = request;
     this.noteLeaderCommit(last.index);
     state.commitToEntry(last);
     if (last.index <= state.commitIndex) {
@@ -217,7 +213,8 @@ export class Follower {
     // A duplicate or an early chunk changes nothing.
     if (request.chunk === incoming.chunks.length && request.chunk < chunkCount)
       incoming.chunks.push(request.data);
-    if (isComplete(incoming)) state.draft.received = { last, chunks: [...incoming.chunks] };
+    if (isComplete(incoming))
+      state.draft.received = { last, chunks: [...incoming.chunks], ...(configuration && { configuration }) };
     this.answerChunk(request, 0, incoming.chunks.length);
   }
 

@@ -1,14 +1,14 @@
-import { writePromotion } from './identity/promotions.js';
 import { majorityReached } from './config.js';
 import { entryBytes } from './log.js';
-import type { IdentityGuard } from './identity/identityGuard.js';
+import { MembershipChanges } from './membership/changes.js';
+import { memberOf, names } from './membership/configuration.js';
+import type { Membership } from './membership/membership.js';
 import type { Proposal, ReadRequest, ReplyAfter } from './output.js';
 import { Pacing } from './pacing.js';
 import { Progress } from './progress.js';
 import { ReadIndex } from './readIndex.js';
 import type { RaftState } from './state.js';
 import type {
-  Promotion,
   AppendEntries,
   AppendEntriesResponse,
   ConflictHint,
@@ -28,6 +28,7 @@ export class Leader {
   readonly followers = new Map<NodeId, Progress>();
   /** Reads that wait for this leadership to be confirmed. */
   readonly reads = new ReadIndex();
+  readonly changes: MembershipChanges;
   /** The quorum commit index: the highest index that a majority knows to be committed. */
   acknowledged = 0;
   uncommittedBytes = 0;
@@ -35,8 +36,8 @@ export class Leader {
   successor: NodeId | null = null;
   /** The highest commit index that a follower may have learned from this leader, including conditional commits. */
   private conditionalCommitIndex: number;
-  /** The learner promotions that this leader has proposed, by server. */
-  private readonly promotions = new Map<NodeId, Promotion>();
+  /** Whether the followers' progress includes acknowledgements from before this server's directory was bound. */
+  private isBootstrapping = false;
   private readonly pacing: Pacing;
   /** Whether an append waits for the next tick. */
   private isAppendDeferred = false;
@@ -48,14 +49,31 @@ export class Leader {
   /** @param termStartIndex the index of the entry that opens this term; reads wait for its commit */
   constructor(
     private readonly state: RaftState,
-    private readonly identityGuard: Pick<IdentityGuard, 'identity' | 'acknowledgedBy'>,
-    private readonly termStartIndex: number,
+    private readonly membership: Membership,
+    readonly termStartIndex: number,
   ) {
     const { log, commitIndex } = state;
-    for (const peer of state.peers) this.followers.set(peer, new Progress(log.lastIndex + 1));
+    this.followConfiguration(log.lastIndex + 1);
     for (const entry of log.slice(commitIndex + 1, log.lastIndex)) this.uncommittedBytes += entryBytes(entry);
     this.conditionalCommitIndex = commitIndex;
     this.pacing = new Pacing(state, this.followers, termStartIndex);
+    this.changes = new MembershipChanges(state, membership, this);
+  }
+
+  /** Makes the followers those of the configuration. A removed server is sent nothing more. */
+  private followConfiguration(nextIndex: number): void {
+    const { followers, membership } = this;
+    const { peers, configuration } = this.state;
+    for (const peer of followers.keys()) if (!peers.includes(peer)) followers.delete(peer);
+    for (const peer of peers) {
+      const progress = followers.get(peer) ?? new Progress(nextIndex);
+      followers.set(peer, progress);
+      if (!membership.isConfigured) continue;
+      const named = memberOf(configuration, peer)?.directory ?? null;
+      progress.isUnnamed = named === null;
+      progress.setVoter(names(configuration, peer, progress.directory ?? named));
+    }
+    this.isBootstrapping = membership.isBootstrapping;
   }
 
   /** Whether a majority, this leader included, has answered it within the last `ticks`. */
@@ -80,13 +98,13 @@ export class Leader {
   /** The number of coming ticks in which no timer fires. */
   get quietTicks(): number {
     const { log, config } = this.state;
-    if (log.stableIndex < log.lastIndex || this.isAppendDeferred) return 0;
+    if (log.stableIndex < log.lastIndex || this.isAppendDeferred || this.changes.isWaiting) return 0;
     return config.heartbeatTicks - this.heartbeatElapsed - 1;
   }
 
   /** The highest committed index that `server` is known to have acknowledged, to this leader or an earlier one. */
   acknowledgedBy(server: NodeId): number {
-    const reported = this.identityGuard.acknowledgedBy(server);
+    const reported = this.membership.rollback.acknowledgedBy(server);
     const progress = this.followers.get(server);
     if (!progress?.isVoter) return reported;
     return Math.max(reported, Math.min(progress.matchIndex, this.state.commitIndex));
@@ -107,8 +125,8 @@ export class Leader {
   append(kind: Entry['kind'], command: string, replyAfter: ReplyAfter = 'majority'): Entry {
     const { state } = this;
     const entry: Entry = { term: state.term, index: state.log.lastIndex + 1, kind, command };
-    state.log.append([entry]);
-    state.changes.appended.push(entry);
+    state.append([entry]);
+    if (kind === 'configuration') this.followConfiguration(entry.index);
     this.uncommittedBytes += entryBytes(entry);
     if (replyAfter === 'majority') this.pacing.awaitedIndex = entry.index;
     return entry;
@@ -124,18 +142,24 @@ export class Leader {
     if (follower !== undefined) this.followers.get(follower)?.awaited();
   }
 
-  /** Records the data directory that a response came from, and whether it belongs to a voter. */
-  noteSender(from: NodeId, sender: Sender): void {
+  /** Rule C1: records which data directory a response came from. Another one may lack what the previous one stored. */
+  noteSender(from: NodeId, sender: Sender | undefined): void {
+    this.endBootstrap();
     const progress = this.followers.get(from);
-    if (progress === undefined || sender.directory === '') return;
-    if (progress.directory !== null && progress.directory !== sender.directory)
-      progress.startOver(sender.directory);
-    progress.directory = sender.directory;
-    const isVoter = sender.standing !== 'learner';
-    // Under load a learner never holds every committed entry at any instant, so it only has to reach the commit index
-    // at the time it joined.
-    if (!isVoter && progress.isVoter) progress.catchUpIndex = this.state.commitIndex;
-    progress.isVoter = isVoter;
+    const directory = sender?.directory ?? '';
+    if (progress === undefined || (directory === '' && !this.membership.isConfigured)) return;
+    if (progress.directory !== null && progress.directory !== directory) progress.startOver();
+    progress.directory = directory;
+    progress.knowsConfigurations = sender?.configuration !== undefined;
+    progress.setVoter(this.membership.counts(from, sender));
+  }
+
+  /** Rule F5: once its directory is bound, the leader forgets what unbound directories have acknowledged. */
+  private endBootstrap(): void {
+    if (!this.isBootstrapping || this.membership.isBootstrapping) return;
+    this.isBootstrapping = false;
+    for (const progress of this.followers.values()) progress.startOver();
+    this.contactAll();
   }
 
   /** Any response of this term shows that the follower is alive and follows this leader, which confirms reads. */
@@ -157,6 +181,7 @@ export class Leader {
         this.handleChunkResponse(progress, response, inFlight !== null);
         break;
     }
+    if (!progress.isVoter) progress.catchUp(this.state.commitIndex, this.state.config.electionMaxTicks);
   }
 
   /**
@@ -231,7 +256,8 @@ export class Leader {
   tick(): boolean {
     const { config } = this.state;
     for (const progress of this.followers.values()) progress.tick(config.inFlightTicksMax);
-    const isAppendDue = this.pacing.tick() || this.isAppendDeferred;
+    this.changes.tick();
+    const isAppendDue = this.pacing.tick() || this.isAppendDeferred || this.changes.isWaiting;
     this.isAppendDeferred = false;
     this.heartbeatElapsed += 1;
     if (this.heartbeatElapsed < config.heartbeatTicks) return isAppendDue;
@@ -268,9 +294,11 @@ export class Leader {
   }
 
   /** Runs after each step: commits, answers reads and sends whatever the step made possible. */
-  advance(): void {
+  advance(isTransferring = false): void {
     this.advanceCommit();
-    if (this.successor === null) this.promoteLearners();
+    this.membership.followCommitted();
+    this.endBootstrap();
+    this.changes.advance(isTransferring);
     this.sendAppends();
     this.advanceAcknowledged();
     this.releaseReads();
@@ -294,43 +322,19 @@ export class Leader {
    */
   private committedWith(follower?: Progress, lastIndex = 0): number {
     const { state } = this;
-    const matched = [state.log.stableIndex];
+    const { stableIndex } = state.log;
+    // Rule F5 holds for the leader's own directory too, until its binding is durable.
+    const isBindingPending = !this.isBootstrapping && this.membership.mayRestartUnbound;
+    const matched = [isBindingPending ? 0 : stableIndex];
     for (const progress of this.followers.values()) {
       const matchIndex = progress === follower ? lastIndex : progress.matchIndex;
       matched.push(progress.isVoter ? matchIndex : 0);
     }
-    const index = majorityReached(matched);
-    return index > state.commitIndex && state.log.termAt(index) === state.term ? index : state.commitIndex;
-  }
-
-  /**
-   * Proposes to promote each learner that has caught up; again if it has committed the entry but is still a learner.
-   */
-  private promoteLearners(): void {
-    if (this.identityGuard.identity === null || this.state.commitIndex < this.termStartIndex) return;
-    for (const [peer, progress] of this.followers) {
-      const { directory, isVoter, matchIndex } = progress;
-      if (isVoter || directory === null || matchIndex < progress.catchUpIndex) continue;
-      const proposed = this.promotions.get(peer);
-      if (proposed?.directory === directory && progress.commitIndex < proposed.index) continue;
-      if (!this.canCommitPromotion) return;
-      const { index } = this.append('admit', writePromotion(peer, directory));
-      this.promotions.set(peer, { directory, index });
-    }
-  }
-
-  /**
-   * A promotion revokes the vote of the server's previous directory immediately, but grants the new directory a vote
-   * only on commit. It is therefore postponed while the reachable voters could not commit it, since the previous
-   * directory may still be needed. A follower whose append has failed is being probed, and is not reachable until it
-   * responds.
-   */
-  private get canCommitPromotion(): boolean {
-    const { electionMinTicks } = this.state.config;
-    const reached = [...this.followers.values()].filter(
-      ({ isVoter, isProbing, silentTicks }) => isVoter && !isProbing && silentTicks < electionMinTicks,
-    );
-    return reached.length + 1 >= this.state.majority;
+    const index = majorityReached(matched, state.majority);
+    if (index <= state.commitIndex || state.log.termAt(index) !== state.term) return state.commitIndex;
+    if (!this.isBootstrapping) return index;
+    // Rule F5: directories that are not bound commit only the first configuration, and never conditionally.
+    return follower === undefined ? state.configuration.index : state.commitIndex;
   }
 
   /** `updatefile` replies, by the assignment's rule, once a majority knows of the commit. */
@@ -339,7 +343,7 @@ export class Leader {
     if (this.acknowledged === state.commitIndex) return;
     const known = [state.commitIndex];
     for (const { isVoter, commitIndex } of this.followers.values()) known.push(isVoter ? commitIndex : 0);
-    const index = Math.min(majorityReached(known), state.commitIndex);
+    const index = Math.min(majorityReached(known, state.majority), state.commitIndex);
     if (index <= this.acknowledged) return;
     this.acknowledged = index;
     state.draft.acknowledged = index;
@@ -350,7 +354,7 @@ export class Leader {
     if (!reads.isWaiting) return;
     const echoed = [reads.round];
     for (const { isVoter, ackedRound } of this.followers.values()) echoed.push(isVoter ? ackedRound : 0);
-    state.draft.readable.push(...reads.takeReady(majorityReached(echoed), state.commitIndex));
+    state.draft.readable.push(...reads.takeReady(majorityReached(echoed, state.majority), state.commitIndex));
   }
 
   /**
@@ -373,9 +377,17 @@ export class Leader {
   private hasWork(progress: Progress): boolean {
     return (
       progress.transfer !== null ||
-      progress.nextIndex <= this.pacing.sendableIndex ||
+      progress.nextIndex <= this.sendableTo(progress) ||
       (this.reads.isWaiting && progress.sentRound < this.reads.round)
     );
+  }
+
+  /**
+   * Rule C8: learners and vacant slots are sent only committed entries. Otherwise the newest log could lie only with a
+   * server that may not campaign, and that refuses its vote to all others.
+   */
+  private sendableTo({ isUnnamed }: Progress): number {
+    return isUnnamed ? this.state.commitIndex : this.pacing.sendableIndex;
   }
 
   /** Sends the follower what it needs next: entries, none, or a chunk of the snapshot. */
@@ -389,7 +401,7 @@ export class Leader {
       return;
     }
     const entriesMax = progress.isProbing ? PROBE_ENTRIES_MAX : config.appendEntriesMax;
-    const sendable = this.pacing.sendableIndex;
+    const sendable = this.sendableTo(progress);
     const entries = log.batch(progress.nextIndex, sendable, entriesMax, config.appendBytesMax);
     const known = this.metadataForNextLeader(progress, entries);
     const lastIndex = prevLogIndex + entries.length;
@@ -415,21 +427,20 @@ export class Leader {
   }
 
   /**
-   * Metadata about all servers that the next leader may need: the acknowledged indexes, sent in empty appends, and any
-   * incarnations that the follower has not received yet, sent immediately. Without this metadata, a bootstrap member
-   * that no append has reached would not count as a voter.
+   * What the next leader needs to detect a rollback: the acknowledged indexes, sent in empty appends, and any
+   * incarnations that the follower has not received yet, sent immediately.
    */
   private metadataForNextLeader(
     progress: Progress,
     entries: readonly Entry[],
   ): Pick<AppendEntries, 'acknowledgements' | 'lives'> {
     const { state } = this;
-    const { identity } = this.identityGuard;
+    const { identity } = this.membership;
     if (identity === null) return {};
     const news = progress.offerIncarnations(identity.met) ? { lives: identity.met } : {};
     if (entries.length > 0) return news;
     const own = Math.min(state.log.stableIndex, state.commitIndex);
-    const acknowledgements = state.config.servers.map((id) =>
+    const acknowledgements = Array.from({ length: Math.max(state.id, ...state.peers) + 1 }, (_, id) =>
       id === state.id ? own : this.acknowledgedBy(id),
     );
     return { acknowledgements, ...news };
@@ -471,7 +482,8 @@ export class Leader {
       transfer = progress.beginTransfer(state.snapshot);
     }
     const { snapshot, nextChunk } = transfer;
-    const admissions = this.identityGuard.identity?.admitted;
+    const { configuration } = snapshot;
+    const admissions = configuration === undefined ? this.membership.identity?.admitted : undefined;
     state.send({
       type: 'installSnapshot',
       from: state.id,
@@ -481,6 +493,7 @@ export class Leader {
       chunk: nextChunk,
       chunkCount: snapshot.chunks.length,
       data: snapshot.chunks.at(nextChunk) ?? '',
+      ...(configuration && { configuration }),
       ...(admissions === undefined ? {} : { admissions }),
       hasQuorum: this.hasQuorum,
       sequence: progress.sentChunk(this.reads.round),

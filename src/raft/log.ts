@@ -21,10 +21,8 @@ export interface LogTail {
  */
 export class RaftLog {
   private readonly entries: Entry[] = [];
-  /** The identity entries (`cluster` and `admit`), which say which data directories belong to the cluster. */
-  identityEntries: readonly Entry[] = [];
-  /** Incremented whenever `identityEntries` changes. */
-  identityEntriesVersion = 0;
+  /** The entries that say who the members are. The array is replaced whenever they change. */
+  membershipEntries: readonly Entry[] = [];
   private stable: number;
   /**
    * Batch `batch` truncates the log after `index`. Until it completes, completions of earlier batches must not mark
@@ -118,15 +116,13 @@ export class RaftLog {
         );
       }
       this.entries.push(entry);
-      if (entry.kind === 'admit' || entry.kind === 'cluster')
-        this.setIdentityEntries([...this.identityEntries, entry]);
+      if (entry.kind !== 'command' && entry.kind !== 'noop')
+        this.setMembershipEntries([...this.membershipEntries, entry]);
     }
   }
 
-  private setIdentityEntries(identityEntries: readonly Entry[]): void {
-    if (identityEntries.length === this.identityEntries.length) return;
-    this.identityEntries = identityEntries;
-    this.identityEntriesVersion += 1;
+  private setMembershipEntries(entries: readonly Entry[]): void {
+    if (entries.length !== this.membershipEntries.length) this.membershipEntries = entries;
   }
 
   /**
@@ -137,7 +133,7 @@ export class RaftLog {
   truncateFrom(index: number, batch: number): void {
     if (index < this.firstIndex) throw new InvariantViolation(`truncation at ${index}, before the log`);
     this.entries.length = index - this.firstIndex;
-    this.setIdentityEntries(this.identityEntries.filter((entry) => entry.index < index));
+    this.setMembershipEntries(this.membershipEntries.filter((entry) => entry.index < index));
     this.stable = Math.min(this.stable, index - 1);
     const isOpen = this.completedBatch < this.barrier.batch;
     this.barrier = { batch, index: isOpen ? Math.min(this.barrier.index, index - 1) : index - 1 };
@@ -151,7 +147,7 @@ export class RaftLog {
     if (term === undefined)
       throw new InvariantViolation(`compaction to ${index}, which the log does not hold`);
     this.entries.splice(0, index - this.base.index);
-    this.setIdentityEntries(this.identityEntries.filter((entry) => entry.index > index));
+    this.setMembershipEntries(this.membershipEntries.filter((entry) => entry.index > index));
     this.base = { term, index };
   }
 
@@ -162,7 +158,7 @@ export class RaftLog {
    */
   resetTo(last: EntryId, batch: number): void {
     this.entries.length = 0;
-    this.setIdentityEntries([]);
+    this.setMembershipEntries([]);
     this.base = last;
     this.stable = 0;
     this.barrier = { batch, index: 0 };

@@ -1,3 +1,4 @@
+import type { Configuration, RequestedChange } from './membership/configuration.js';
 import {
   type Entry,
   type EntryId,
@@ -35,6 +36,25 @@ export interface ReadRequest {
   readonly follower?: NodeId | undefined;
 }
 
+/** An operator's request for a membership change. It is answered like a proposal. */
+export interface ChangeRequest {
+  readonly request: RequestNumber;
+  readonly change: RequestedChange;
+  /** The index of the configuration that the operator has seen, so that a late retry cannot undo a newer change. */
+  readonly index: number;
+}
+
+/** Why a leader refused a membership change. */
+export type ChangeRefusal =
+  | 'inMemory'
+  | 'notUpgraded'
+  | 'staleConfiguration'
+  | 'changeInProgress'
+  | 'noMajority'
+  | 'isMember'
+  | 'notMember'
+  | 'isLeader';
+
 /** Everything that can happen to a core. */
 export type Input =
   | { readonly type: 'tick' }
@@ -47,6 +67,9 @@ export type Input =
    */
   | { readonly type: 'propose'; readonly proposals: readonly Proposal[]; readonly isDiskSlow?: boolean }
   | { readonly type: 'read'; readonly reads: readonly ReadRequest[] }
+  /** In a cluster without a configuration, both of these need feature level 2, and give the cluster its first one. */
+  | ({ readonly type: 'changeMembers' } & ChangeRequest)
+  | { readonly type: 'upgradeMembership' }
   /** Storage batch `batch`, with the log's last entry then, is durable; so are all batches before it. */
   | { readonly type: 'persisted'; readonly batch: number; readonly last: EntryId }
   /**
@@ -68,7 +91,7 @@ export type Input =
   | { readonly type: 'diskShort' };
 
 /** Why a request ended without a result. */
-type DropReason = 'notLeader' | 'overloaded';
+export type DropReason = 'notLeader' | 'overloaded' | ChangeRefusal;
 
 /** Changes that become durable atomically; batches are written in the order of `number`. */
 export interface StorageBatch {
@@ -119,6 +142,8 @@ export interface LeadershipTransferResult {
 
 /** The work that one step asks of the driver, which handles the fields in this order. */
 export interface Output {
+  /** The configuration that counts from now on; null: unchanged. */
+  readonly configuration: Configuration | null;
   /** Null when nothing needs to be stored. */
   readonly batch: StorageBatch | null;
   /** May be sent immediately. */
@@ -179,6 +204,7 @@ export function noChanges(): DurableChanges {
 
 export function emptyDraft(): OutputDraft {
   return {
+    configuration: null,
     batch: null,
     messages: [],
     messagesAfterPersist: [],

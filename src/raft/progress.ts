@@ -47,11 +47,17 @@ export class Progress {
   /** Highest read rounds that the follower has echoed and has been sent. */
   ackedRound = 0;
   sentRound = 0;
-  /** Whether the follower reports that it is a voter, and its directory id once known. */
+  /** Whether the follower counts towards a quorum. */
   isVoter = true;
+  /** Whether the configuration names no directory for the follower, which is then sent only committed entries. */
+  isUnnamed = false;
+  /** The directory that last answered, '' for a process in memory, and whether it could be a voter of a configuration. */
   directory: string | null = null;
-  /** A learner is proposed for promotion once its log reaches this index. */
-  catchUpIndex = 0;
+  knowsConfigurations = false;
+  /** For a follower that does not count: whether its last round of catching up took less than an election timeout. */
+  isCaughtUp = false;
+  /** The commit index when the current round began, and the ticks that the round may still take. */
+  private catchUpRound: { readonly index: number; ticksLeft: number } | null = null;
   /** Ticks since the follower's last response, or since this leader was elected. */
   silentTicks = 0;
   /** The incarnations in the append in flight, and those that the follower has acknowledged. */
@@ -186,6 +192,7 @@ export class Progress {
 
   /** A tick passes. An append without a response after `inFlightTicksMax` ticks is presumed lost. */
   tick(inFlightTicksMax: number): void {
+    if (this.catchUpRound !== null && (this.catchUpRound.ticksLeft -= 1) <= 0) this.isCaughtUp = false;
     this.silentTicks += 1;
     this.wasInUse = this.isInUse;
     this.isInUse = false;
@@ -193,6 +200,24 @@ export class Progress {
     if (this.inFlight === null) return;
     this.inFlight.ticks += 1;
     if (this.inFlight.ticks >= inFlightTicksMax) this.unreachable();
+  }
+
+  /**
+   * Dissertation, section 4.2.1: under load a new server never holds all committed entries at any instant, so it catches
+   * up in rounds. Call after each of its responses.
+   */
+  catchUp(commitIndex: number, roundTicksMax: number): void {
+    const next = { index: commitIndex, ticksLeft: roundTicksMax };
+    const round = (this.catchUpRound ??= next);
+    if (this.isProbing || this.matchIndex < round.index) return;
+    this.isCaughtUp = round.ticksLeft > 0;
+    this.catchUpRound = next;
+  }
+
+  /** Records whether the follower counts towards a quorum. */
+  setVoter(isVoter: boolean): void {
+    this.isVoter = isVoter;
+    if (isVoter) [this.isCaughtUp, this.catchUpRound] = [false, null];
   }
 
   /** At a heartbeat a follower that could not be reached is tried again. */
@@ -254,9 +279,10 @@ export class Progress {
     this.replication = { mode: 'probe', isPaused: false };
   }
 
-  /** The server answers from another directory, which may lack everything that the previous one acknowledged. */
-  startOver(directory: string): void {
-    this.directory = directory;
+  /** Forgets all acknowledgements, for example because the server answers from another directory. */
+  startOver(): void {
+    this.isCaughtUp = false;
+    this.catchUpRound = null;
     this.ackedIncarnations = null;
     this.matchIndex = 0;
     this.reportedCommit = 0;

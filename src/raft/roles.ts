@@ -1,6 +1,6 @@
 import type { Follower } from './follower.js';
 import { Leader } from './leader.js';
-import type { IdentityGuard } from './identity/identityGuard.js';
+import type { Membership } from './membership/membership.js';
 import type { RaftState } from './state.js';
 import { InvariantViolation, type LeaderRequest, type NodeId, type Role } from './types.js';
 
@@ -36,7 +36,7 @@ export class Roles {
 
   constructor(
     private readonly state: RaftState,
-    private readonly identityGuard: IdentityGuard,
+    private readonly membership: Membership,
     private readonly follower: Follower,
   ) {}
 
@@ -60,6 +60,12 @@ export class Roles {
   /** Gives up leading or campaigning within the current term. */
   stepDown(): void {
     if (this.state.role !== 'follower') this.becomeFollower(this.state.term, null);
+  }
+
+  /** Votes that were requested under one configuration must not be counted under another. */
+  abandonCampaign(): void {
+    this.candidacy = null;
+    if (this.leader === null) this.stepDown();
   }
 
   /**
@@ -118,21 +124,24 @@ export class Roles {
    * trustworthy for reads (section 8).
    */
   becomeLeader(): void {
-    const { state, identityGuard } = this;
+    const { state, membership } = this;
     // A vote may come so late that its candidate is already asking for pre-votes for the next term.
     this.require('leader', ['candidate', 'preCandidate']);
     this.enter('leader', state.id);
     // A server leads each term at most once; otherwise late responses from the first time could confirm later reads.
     this.candidacy = null;
     this.follower.forgetPartialSnapshot();
-    identityGuard.recognise();
-    this.leader = new Leader(state, identityGuard, state.log.lastIndex + 1);
-    this.leader.append(...identityGuard.openingEntry());
+    membership.rollback.isRecognised = true;
+    this.leader = new Leader(state, membership, state.log.lastIndex + 1);
+    this.leader.append(...membership.openingEntry());
   }
 
   private enter(role: Role, leaderId: NodeId | null): void {
     const { state } = this;
-    for (const request of this.leader?.reads.takeAll() ?? [])
+    const { leader } = this;
+    for (const request of leader === null
+      ? []
+      : [...leader.reads.takeAll(), ...leader.changes.takeRequests()])
       state.draft.dropped.push({ request, reason: 'notLeader', leader: leaderId });
     this.leader = null;
     this.preCandidacy = null;

@@ -24,6 +24,7 @@ export function installSnapshot(state: RaftState, snapshot: Snapshot): void {
   state.snapshot = snapshot;
   if (state.log.lastIndex >= state.log.firstIndex) state.changes.truncateFrom = state.log.firstIndex;
   state.log.resetTo(last, state.nextBatch);
+  state.refreshConfiguration();
   state.commitTo(last.index);
   state.applyingIndex = last.index;
   state.changes.snapshot = last;

@@ -1,6 +1,12 @@
-import { majorityOf, type RaftConfig } from './config.js';
+import type { RaftConfig } from './config.js';
 import { ElectionTimer } from './electionTimer.js';
 import type { RaftLog } from './log.js';
+import {
+  configurationOfFile,
+  quorumOf,
+  readConfiguration,
+  type Configuration,
+} from './membership/configuration.js';
 import {
   emptyDraft,
   noChanges,
@@ -12,6 +18,7 @@ import {
 } from './output.js';
 import {
   InvariantViolation,
+  type Entry,
   type EntryId,
   type HardState,
   type Identity,
@@ -53,8 +60,15 @@ export class RaftState {
   draft: OutputDraft = emptyDraft();
   changes: DurableChanges = noChanges();
 
-  readonly peers: readonly NodeId[];
-  readonly majority: number;
+  /**
+   * Rule C4: the newest configuration in the log, committed or not, or else that of the snapshot. A truncation brings
+   * back the previous one.
+   */
+  configuration: Configuration;
+  /** The other members of that configuration, learners included, and its quorum size. */
+  peers: readonly NodeId[] = [];
+  majority = 0;
+  private configurationEntry: Entry | undefined;
 
   constructor(
     readonly config: RaftConfig,
@@ -69,8 +83,7 @@ export class RaftState {
     this.votedFor = hardState.votedFor;
     this.commitIndex = applied;
     this.applyingIndex = applied;
-    this.peers = config.servers.filter((server) => server !== config.id);
-    this.majority = majorityOf(config.servers.length);
+    this.configuration = this.adopt(this.newestConfigurationEntry);
     this.electionTimer = new ElectionTimer(randomElectionTicks);
   }
 
@@ -94,6 +107,44 @@ export class RaftState {
     this.votedFor = votedFor;
     if (votedFor !== null) this.voteBatch = this.nextBatch;
     this.changes.hardStateChanged = true;
+  }
+
+  /** Appends entries that continue the log. */
+  append(entries: readonly Entry[]): void {
+    const { membershipEntries } = this.log;
+    this.log.append(entries);
+    for (const entry of entries) this.changes.appended.push(entry);
+    if (this.log.membershipEntries !== membershipEntries) this.refreshConfiguration();
+  }
+
+  /** Drops `index` and everything after it. */
+  truncateFrom(index: number): void {
+    this.trace({ kind: 'truncated', term: this.term, from: index, lastIndex: this.log.lastIndex });
+    this.log.truncateFrom(index, this.nextBatch);
+    this.changes.truncateFrom = index;
+    this.refreshConfiguration();
+  }
+
+  /** Call when the log or the snapshot may have gained or lost a configuration. */
+  refreshConfiguration(): void {
+    const entry = this.newestConfigurationEntry;
+    if (entry !== this.configurationEntry) this.draft.configuration = this.configuration = this.adopt(entry);
+  }
+
+  private get newestConfigurationEntry(): Entry | undefined {
+    return (
+      this.log.membershipEntries.findLast(({ kind }) => kind === 'configuration') ??
+      this.snapshot?.configuration
+    );
+  }
+
+  private adopt(entry: Entry | undefined): Configuration {
+    const configuration =
+      entry === undefined ? configurationOfFile(this.config.servers) : readConfiguration(entry);
+    this.configurationEntry = entry;
+    this.peers = configuration.members.map(({ id }) => id).filter((id) => id !== this.id);
+    this.majority = quorumOf(configuration);
+    return configuration;
   }
 
   /**

@@ -1,6 +1,7 @@
 import type { Follower } from './follower.js';
 import type { Leader } from './leader.js';
-import type { IdentityGuard } from './identity/identityGuard.js';
+import { configurationOfFile, type Configuration } from './membership/configuration.js';
+import type { Membership } from './membership/membership.js';
 import type { RaftState } from './state.js';
 import type { NodeId, MismatchReason, Role, MemberStatus } from './types.js';
 
@@ -10,6 +11,8 @@ export interface PeerStatus {
   readonly matchIndex: number;
   readonly nextIndex: number;
   readonly contactTicks: number | undefined;
+  /** Whether the peer has answered without a data directory, in a cluster that has a configuration. */
+  readonly isDiskless: boolean;
 }
 
 /** A core's state for operators and monitoring. `peers` is empty unless the server is the leader. */
@@ -42,24 +45,27 @@ export interface CoreStatus {
   readonly cluster: string | null;
   /** The peers that this server rejects, and why. */
   readonly mismatches: ReadonlyMap<NodeId, MismatchReason>;
-  /** The learners that have not been promoted yet; known only to the leader. */
+  /** The configuration that counts here, committed or not. */
+  readonly configuration: Configuration;
+  /** The peers that have answered and do not count towards a quorum; known only to the leader. */
   readonly learners: readonly NodeId[];
   readonly peers: readonly PeerStatus[];
 }
 
 export function statusOf(
   state: RaftState,
-  { identity, isWaiting, rejectedPeers }: IdentityGuard,
+  { identity, standing, isWaiting, rejectedPeers }: Membership,
   follower: Follower,
   leader: Leader | null,
 ): CoreStatus {
   const { id, role, term, votedFor, log, commitIndex } = state;
   const followers = [...(leader?.followers ?? [])];
-  const peers = followers.map(([peer, { matchIndex, nextIndex, contactTicks }]) => ({
+  const peers = followers.map(([peer, { matchIndex, nextIndex, contactTicks, directory }]) => ({
     id: peer,
     matchIndex,
     nextIndex,
     contactTicks,
+    isDiskless: directory === '',
   }));
   return {
     id,
@@ -78,17 +84,20 @@ export function statusOf(
     uncommittedBytes: leader?.uncommittedBytes ?? 0,
     electionTimeoutTicks: state.electionTimer.timeout,
     electionElapsedTicks: state.electionTimer.elapsed,
-    standing: identity?.standing ?? null,
+    standing,
     isWaiting,
     cluster: identity?.cluster ?? null,
     mismatches: rejectedPeers.present(state.ticksSinceStart),
-    learners: followers.filter(([, { isVoter }]) => !isVoter).map(([peer]) => peer),
+    configuration: state.configuration,
+    learners: followers
+      .filter(([, { isVoter, directory }]) => !isVoter && directory !== null)
+      .map(([peer]) => peer),
     peers,
   };
 }
 
 /** The status of a core before its start. */
-export function initialStatus(id: NodeId): CoreStatus {
+export function initialStatus(id: NodeId, servers: readonly NodeId[] = [id]): CoreStatus {
   return {
     id,
     role: 'follower',
@@ -110,6 +119,7 @@ export function initialStatus(id: NodeId): CoreStatus {
     isWaiting: false,
     cluster: null,
     mismatches: new Map(),
+    configuration: configurationOfFile(servers),
     learners: [],
     peers: [],
   };

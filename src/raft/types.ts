@@ -1,4 +1,4 @@
-/** A server's zero-based position in the cluster file. */
+/** A server's number, from its line in the cluster file. After a removal, the members' numbers have gaps. */
 export type NodeId = number;
 
 /** Uniquely identifies a log entry: no two entries share both term and index (Log Matching, paper section 5.3). */
@@ -10,14 +10,12 @@ export interface EntryId {
 /**
  * One entry of the replicated log.
  * - `noop` is appended by a leader when it is elected (section 8), and when it aborts a leadership transfer.
- * - `cluster` bootstraps the cluster. Its command holds the cluster id and the data directory ids of the servers that
- *   the first leader has seen so far: `ID SERVER:DIRECTORY SERVER:DIRECTORY ...`. That leader appends it instead of a
- *   no-op.
- * - `admit` promotes a learner (a server with a new data directory) to voter. Its command is `SERVER DIRECTORY`.
+ * - `configuration` lists the members (membership/configuration.ts). The first leader appends one instead of a no-op.
+ * - `cluster` and `admit` bootstrap a cluster without a configuration, and promote its learners (membership/legacy.ts).
  * - `command` holds text that only the state machine interprets.
  */
 export interface Entry extends EntryId {
-  readonly kind: 'noop' | 'cluster' | 'admit' | 'command';
+  readonly kind: 'noop' | 'configuration' | 'cluster' | 'admit' | 'command';
   readonly command: string;
 }
 
@@ -50,14 +48,22 @@ export interface Identity {
   readonly cluster: string | null;
   /** The id of this data directory. A wiped directory gets a new id. */
   readonly directory: string;
+  /**
+   * `founder` until the directory is bound to its cluster. The other two values matter only while the log holds no
+   * configuration; a directory that joins a cluster with a configuration stores `learner`.
+   */
   readonly standing: MemberStatus;
+  /** Whether the cluster had a configuration when this directory joined it. */
+  readonly isConfigured?: true;
+  /** Whether this directory has lost its voter slot, and must never be used again. */
+  readonly isRetired?: true;
   readonly starts: number;
   readonly run: string;
   /** The last known incarnation of each peer, by server id, either seen directly or reported by the leader. */
   readonly met: Readonly<Record<NodeId, Incarnation>>;
-  /** The data directory of each server at bootstrap, as far as this server knows. */
+  /** The directories that the `cluster` entry names. */
   readonly founders: Readonly<Record<NodeId, string>>;
-  /** The latest committed promotion of each server; omitted for servers whose directory was never replaced. */
+  /** The latest committed `admit` entry of each server that has one. */
   readonly admitted?: Readonly<Record<NodeId, Promotion>>;
 }
 
@@ -67,6 +73,15 @@ export interface Sender extends Incarnation {
   readonly roster: string;
   /** Whether `roster` is the hash of a user-assigned cluster name; omitted if not, and by in-memory servers. */
   readonly isNamed?: boolean;
+  /** A digest of the cluster name alone; omitted if there is none, and by releases up to 0.3. */
+  readonly nameHash?: string;
+  /**
+   * The index of the newest configuration in the sender's log, or 0 if there is none. Omitted by in-memory servers and
+   * by releases up to 0.3, which cannot be voters of a configuration.
+   */
+  readonly configuration?: number;
+  /** As in that configuration. */
+  readonly isReconfigured?: true;
   /** The id of the sender's cluster, or of the cluster it is bootstrapping; otherwise, and in memory, null. */
   readonly cluster: string | null;
   /** The sender's member status. An in-memory server reports `voter`, with an empty directory id. */
@@ -95,6 +110,8 @@ export interface SnapshotChunks extends Iterable<string> {
 export interface Snapshot {
   readonly last: EntryId;
   readonly chunks: SnapshotChunks;
+  /** The newest `configuration` entry up to `last`, if there is one. */
+  readonly configuration?: Entry;
 }
 
 /** Term and vote, which must survive a crash like the log (figure 2, "Persistent state"); written as one record. */
@@ -112,6 +129,13 @@ interface Envelope {
   readonly term: number;
   /** Omitted by servers that have neither a peer-list hash nor a data directory, as in tests. */
   readonly sender?: Sender;
+  /**
+   * The directory that the sender's configuration names for the recipient, or '' if it names none. Omitted if the sender
+   * has no configuration.
+   */
+  readonly addressee?: string;
+  /** A retired directory from which the sender has had a message in the recipient's name. */
+  readonly retired?: string;
   /** The last committed index that the sender knows the recipient to have acknowledged; omitted when 0. */
   readonly acknowledged?: number;
   /**
@@ -119,11 +143,9 @@ interface Envelope {
    * entries, unless they are probes.
    */
   readonly met?: Incarnation;
-  /** The recipient's data directory at bootstrap; omitted once the sender has seen it with a different directory. */
-  readonly founder?: string;
   /**
-   * The recipient's latest promotion in the sender's log; `acknowledged` refers to this directory. Omitted if there is
-   * none, and from appends that carry entries, unless they are probes.
+   * Without a configuration: the recipient's latest `admit` entry in the sender's log. Omitted if there is none, and
+   * from appends that carry entries, unless they are probes.
    */
   readonly admitted?: Promotion & { readonly isCommitted: boolean };
 }
@@ -252,7 +274,9 @@ export interface InstallSnapshot extends Envelope {
   readonly chunk: number;
   readonly chunkCount: number;
   readonly data: string;
-  /** The promotions that the leader knows to be committed; the receiver will never see their log entries. */
+  /** As in the `Snapshot`. */
+  readonly configuration?: Entry;
+  /** The `admit` entries that the leader knows to be committed; the receiver will never see them in its log. */
   readonly admissions?: Identity['admitted'];
   readonly hasQuorum: boolean;
   readonly sequence: number;

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { rosterOf } from '../config/clusterFile.js';
+import { nameHashOf, rosterOf } from '../config/clusterFile.js';
 import { GridTicker, systemClock, systemDefer } from '../node/clock.js';
 import { misconfiguredPeerText } from '../node/peerProblems.js';
 import { LeaderRouter } from '../node/leaderRouter.js';
@@ -11,7 +11,7 @@ import type { PeerNetwork } from './peers/peerNetwork.js';
 import { PeerReports } from './peers/peerReports.js';
 import { RaftReceiver } from './peers/raftReceiver.js';
 import { defaultRaftConfig, type RaftConfig } from '../raft/config.js';
-import { haveSameClusterId } from '../raft/identity/bootstrap.js';
+import { haveSameClusterId } from '../raft/membership/clusterCheck.js';
 import type { StatusSource } from './api/adminStatus.js';
 import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
@@ -234,7 +234,7 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
     id: server.id,
     servers: cluster.servers.map(({ id }) => id),
     roster: rosterOf(cluster, options.clusterName),
-    isNamed: options.clusterName !== undefined,
+    ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
     hasDirectory: options.dataDir !== undefined,
     joins: options.join,
     heartbeatTicks: ticks(options.heartbeatMs),

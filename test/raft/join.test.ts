@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { bootstrapIdentityOf } from '../../src/raft/identity/bootstrap.js';
+import { newIdentity } from '../../src/raft/membership/bootstrap.js';
 import type { Identity, Message } from '../../src/raft/types.js';
 import { append, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
 import { from, member, Server } from '../support/directories.js';
@@ -72,7 +72,7 @@ describe('a server that may only join a cluster', () => {
   });
 
   it('campaigns as ever with the directory of a cluster, or a recovered one', () => {
-    for (const identity of [member('X', 'mine'), bootstrapIdentityOf('mine', 'R')])
+    for (const identity of [member('X', 'mine'), newIdentity('mine', 'R')])
       expect(sentAlone(joining(1, identity))[0]).to.include({ type: 'preVote' });
   });
 });

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { RaftConfig } from '../../src/raft/config.js';
-import { MIGRATED } from '../../src/raft/identity/bootstrap.js';
+import { MIGRATED } from '../../src/raft/membership/clusterCheck.js';
 import type { Identity, Sender } from '../../src/raft/types.js';
 import { heartbeat } from '../support/coreHarness.js';
 import { from, member, Server } from '../support/directories.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RejectedPeers } from '../../src/raft/identity/rejectedPeers.js';
+import { RejectedPeers } from '../../src/raft/membership/rejectedPeers.js';
 
 const HOUR = 360_000;
 

@@ -147,7 +147,8 @@ interface Address {
   readonly sender?: Sender;
   readonly acknowledged?: number;
   readonly met?: Incarnation;
-  readonly founder?: string;
+  readonly addressee?: string;
+  readonly retired?: string;
   readonly admitted?: Promotion & { readonly isCommitted: boolean };
   readonly report?: PeerReport;
 }
@@ -157,8 +158,10 @@ function address(fields: Fields): Address {
   const acknowledged =
     fields['acknowledged'] === undefined ? {} : { acknowledged: count(fields, 'acknowledged') };
   const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
+  // A server records its peers' incarnations, and a sender with a configuration need not be one of its members.
+  if (from >= SERVERS_MAX && (sender.sender?.configuration ?? 0) > 0)
+    throw new MessageError('from is no server number');
   const met = fields['met'] === undefined ? {} : { met: incarnationOf(fieldsOf(fields['met'], 'met')) };
-  const founder = isId(fields['founder']) ? { founder: fields['founder'] } : {};
   return {
     from,
     to,
@@ -166,10 +169,18 @@ function address(fields: Fields): Address {
     ...sender,
     ...acknowledged,
     ...met,
-    ...founder,
+    ...optionalId(fields, 'addressee'),
+    ...optionalId(fields, 'retired'),
     ...admitted(fields),
     ...report(fields),
   };
+}
+
+function optionalId<Name extends string>(fields: Fields, name: Name): Partial<Record<Name, string>> {
+  const value = fields[name];
+  if (value === undefined) return {};
+  if (!isId(value)) throw new MessageError(`${name} is not an id`);
+  return { [name]: value } as Record<Name, string>;
 }
 
 /** Monitoring data that a server sends to its peers: see `peerReports.ts`. */
@@ -206,7 +217,24 @@ function senderOf(value: unknown): Sender {
   if (cluster !== null && !isId(cluster)) throw new MessageError('cluster of sender is not an id');
   if (!isId(roster)) throw new MessageError('sender has no roster');
   const named = fields['isNamed'] === true ? { isNamed: true } : {};
-  return { roster, cluster, standing: known, ...incarnationOf(fields), ...named, ...levelOf(fields) };
+  return {
+    roster,
+    cluster,
+    standing: known,
+    ...incarnationOf(fields),
+    ...named,
+    ...levelOf(fields),
+    ...configurationOf(fields),
+  };
+}
+
+function configurationOf(fields: Fields): Pick<Sender, 'configuration' | 'nameHash' | 'isReconfigured'> {
+  if (fields['configuration'] === undefined) return {};
+  return {
+    configuration: count(fields, 'configuration'),
+    ...optionalId(fields, 'nameHash'),
+    ...(isSet(fields, 'isReconfigured') && { isReconfigured: true }),
+  };
 }
 
 function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
@@ -289,7 +317,37 @@ function byServer<T>(value: unknown, what: string, read: (fields: Fields) => T):
 const SERVERS_MAX = 1000;
 
 function isEntryKind(value: unknown): value is Entry['kind'] {
-  return value === 'noop' || value === 'cluster' || value === 'admit' || value === 'command';
+  return value === 'command' || ['noop', 'configuration', 'cluster', 'admit'].includes(value as string);
+}
+
+/** The core acts on a configuration as soon as the entry is in the log, so the entry must be valid. */
+function requireConfiguration(command: string): void {
+  const { cluster, members, retired } = parseFields(command);
+  const isMember = (value: unknown, position: number, all: unknown[]): boolean => {
+    const { id, isVoter, directory, address = '' } = fieldsOf(value, 'a member');
+    const previous = position === 0 ? -1 : count(fieldsOf(all[position - 1], 'a member'), 'id');
+    const hasSlot = isVoter === true && (directory === null || (isId(directory) && directory !== ''));
+    const isLearner = isVoter === false && directory === null;
+    return (
+      isCount(id) &&
+      id > previous &&
+      id < SERVERS_MAX &&
+      (hasSlot || isLearner) &&
+      typeof address === 'string'
+    );
+  };
+  const hasMembers = Array.isArray(members) && members.length > 0 && members.every(isMember);
+  if (!isId(cluster) || !hasMembers || !Array.isArray(retired) || !retired.every(isId))
+    throw new MessageError('a configuration is not valid');
+}
+
+function snapshotConfiguration(fields: Fields, last: EntryId): Pick<InstallSnapshot, 'configuration'> {
+  if (fields['configuration'] === undefined) return {};
+  const { index } = entryId(fields, 'configuration');
+  const [configuration] = entriesAfter([fields['configuration']], index - 1, 0, last.term);
+  if (configuration?.kind !== 'configuration' || index === 0 || index > last.index)
+    throw new MessageError('configuration is not that of the snapshot');
+  return { configuration };
 }
 
 /** Entries must continue the log: indexes are consecutive, and terms never decrease or exceed the sender's term. */
@@ -307,6 +365,7 @@ function entriesAfter(value: unknown, prevIndex: number, prevTerm: number, termM
       throw new MessageError('the terms of the entries are out of order');
     if (!isEntryKind(kind)) throw new MessageError('kind of entry is unknown');
     if (typeof command !== 'string') throw new MessageError('command is not a string');
+    if (kind === 'configuration') requireConfiguration(command);
     lastTerm = term;
     return { term, index, kind, command };
   });
@@ -329,6 +388,7 @@ function installSnapshot(fields: Fields): InstallSnapshot {
     chunk,
     chunkCount,
     data,
+    ...snapshotConfiguration(fields, last),
     ...admissions(fields),
     hasQuorum: flag(fields, 'hasQuorum'),
     sequence: count(fields, 'sequence'),

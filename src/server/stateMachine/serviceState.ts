@@ -1,3 +1,4 @@
+import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
@@ -95,6 +96,9 @@ export class ServiceState implements StateMachine<CommandResult> {
   }
 
   private effectOf(entry: Entry): CommandResult {
+    // A removed server may have the only copy of a block that a client is about to refer to, so clients must check again.
+    if (entry.kind === 'configuration' && readConfiguration(entry).change?.kind === 'remove')
+      this.epoch.raise(this.epoch.current + 1);
     if (entry.kind !== 'command') return 'none';
     const { command, print } = this.decoded.take(entry.command, entry.index);
     if (command === undefined) {

@@ -31,7 +31,7 @@ const KINDS = {
   compact: 6,
   entry: 7,
 } as const;
-const ENTRY_KINDS = ['noop', 'cluster', 'admit', 'command'] as const;
+const ENTRY_KINDS = ['noop', 'cluster', 'admit', 'command', 'configuration'] as const;
 const UTF8 = 0;
 const UTF16 = 1;
 

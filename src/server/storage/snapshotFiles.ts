@@ -2,7 +2,7 @@ import { closeSync, constants, openSync, readSync } from 'node:fs';
 import { open, readdir, unlink, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
+import type { Entry, EntryId, Snapshot, SnapshotChunks } from '../../raft/types.js';
 import { codeOf } from '../../util/errors.js';
 import { snapshotNameOf, snapshotsAmong } from './fileNames.js';
 import { PRIVATE_FILE, syncDirectory } from './fileSystem.js';
@@ -28,6 +28,7 @@ export interface SnapshotRecord {
   readonly chars: number;
   readonly bytes: number;
   readonly digest: number;
+  readonly configuration?: Entry;
 }
 
 /** The chunks of a snapshot, read from its file on demand. */
@@ -60,8 +61,12 @@ export class SnapshotFile {
     private readonly offsets: readonly number[],
   ) {
     this.fd = openSync(path, 'r');
-    const { last, chunkCount, chars } = record;
-    this.snapshot = { last, chunks: new StoredChunks(this, chunkCount, chars) };
+    const { last, chunkCount, chars, configuration } = record;
+    this.snapshot = {
+      last,
+      chunks: new StoredChunks(this, chunkCount, chars),
+      ...(configuration && { configuration }),
+    };
   }
 
   read(index: number): string {
@@ -100,7 +105,7 @@ export async function writeSnapshot(
     const { offsets, chars, bytes, digest } = await writeChunks(handle, id, snapshot.chunks);
     if (!isDsyncDurable()) await handle.datasync();
     await syncDirectory(directory);
-    const { last } = snapshot;
+    const { last, configuration } = snapshot;
     const record = {
       last: { term: last.term, index: last.index },
       id,
@@ -108,6 +113,7 @@ export async function writeSnapshot(
       chars,
       bytes,
       digest,
+      ...(configuration && { configuration }),
     };
     return new SnapshotFile(path, record, offsets);
   } finally {

@@ -1,4 +1,5 @@
 import { access, constants } from 'node:fs/promises';
+import { MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
 import {
@@ -255,7 +256,10 @@ export class WriteAheadLog implements Storage {
 
   private async writeChanges(changes: readonly LogChange[]): Promise<void> {
     for (const { batch } of changes)
-      for (const { command } of batch.appended) if (this.levelIn(command) > 0) await this.makeFitFor(command);
+      for (const { kind, command } of batch.appended) {
+        const level = kind === 'configuration' ? MEMBERSHIP_LEVEL : this.levelIn(command);
+        if (level > 0) await this.makeFitFor(level);
+      }
     const number = this.groups + 1;
     let bytes = this.encode(changes, number);
     if (!this.writer.hasRoomFor(bytes.length)) {
@@ -269,9 +273,8 @@ export class WriteAheadLog implements Storage {
     this.noteEntries(changes);
   }
 
-  /** Raises the data format before writing a command or snapshot that an older version must not read. */
-  private makeFitFor(text: string): Promise<void> {
-    const level = this.levelIn(text);
+  /** Raises the data format before writing an entry or snapshot that an older version must not read. */
+  private makeFitFor(level: number): Promise<void> {
     if (level > 0) this.raising = this.raising.then(() => raiseFormat(this.directory, level));
     return this.raising;
   }
@@ -329,7 +332,8 @@ export class WriteAheadLog implements Storage {
     let staged = snapshot;
     if (this.failure === null)
       await this.attempt('write to', async () => {
-        await this.makeFitFor(snapshot.chunks.at(0) ?? '');
+        await this.makeFitFor(this.levelIn(snapshot.chunks.at(0) ?? ''));
+        if (snapshot.configuration !== undefined) await this.makeFitFor(MEMBERSHIP_LEVEL);
         const file = await writeSnapshot(this.directory, id, snapshot);
         this.snapshots.set(id, file);
         this.tracker.addStaged(file.record);

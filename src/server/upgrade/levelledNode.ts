@@ -1,9 +1,10 @@
 import type { RaftNodeOptions } from '../../node/nodeOptions.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { RaftNode } from '../../node/raftNode.js';
+import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
-import { openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import { MEMBERSHIP_LEVEL, openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
 import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
@@ -28,6 +29,7 @@ export function needsRevisions(command: string): boolean {
  */
 export class LevelledNode extends RaftNode<CommandResult> {
   private isRaising = false;
+  private readonly hasDirectory: boolean;
 
   /** @param raised called when an entry proposed by this server has raised the feature level */
   constructor(
@@ -35,13 +37,12 @@ export class LevelledNode extends RaftNode<CommandResult> {
     private readonly levels: Levels,
     private readonly raised: (level: number) => void = () => undefined,
   ) {
-    const { generateId } = options;
     super({
       ...options,
       raft: { ...options.raft, level: levels.supported },
       transport: levels.watching(options.transport),
-      ...(generateId === undefined ? {} : { generateId: () => levels.markedId(generateId()) }),
     });
+    this.hasDirectory = options.raft.hasDirectory;
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
@@ -69,6 +70,30 @@ export class LevelledNode extends RaftNode<CommandResult> {
     return super.propose(command, replyAfter);
   }
 
+  /** In a durable cluster below the level of membership changes, raises the level first, or fails with `levelTooLow`. */
+  override changeMembers(change: RequestedChange, index: number): PendingCall<unknown> {
+    const { levels } = this;
+    if (levels.current >= MEMBERSHIP_LEVEL || !this.hasDirectory) return super.changeMembers(change, index);
+    // A new leader may not have applied the level in its log yet.
+    let call: PendingCall<unknown> = this.read();
+    const promise = call.promise.then(async () => {
+      if (levels.current < MEMBERSHIP_LEVEL) {
+        const refusal = levels.refusalOfChange(change.kind === 'add' ? undefined : change.id);
+        if (refusal !== undefined) throw refusal;
+        await super.propose(encodeCommand({ type: 'raiseLevel', level: MEMBERSHIP_LEVEL }), 'commit').promise;
+        this.raised(MEMBERSHIP_LEVEL);
+      }
+      call = super.changeMembers(change, index);
+      return call.promise;
+    });
+    return { promise, cancel: () => call.cancel() };
+  }
+
+  protected override followConfiguration(configuration: Configuration): void {
+    this.levels.follow(configuration);
+    super.followConfiguration(configuration);
+  }
+
   /**
    * Raises the feature level if this server has just bootstrapped the cluster, so that the entry precedes those of all
    * clients. Call when the role has changed.
@@ -77,8 +102,17 @@ export class LevelledNode extends RaftNode<CommandResult> {
     if (this.isLeader && this.status.core.cluster === null) this.raiseIfDue();
   }
 
-  /** Raises the feature level if this server is the leader and a higher level is due. Call about once a second. */
+  /**
+   * If this server is the leader, raises the feature level when a higher one is due, and gives an upgraded cluster its
+   * first configuration. Call about once a second.
+   */
   raiseIfDue(): void {
+    if (
+      this.hasDirectory &&
+      this.levels.current >= MEMBERSHIP_LEVEL &&
+      this.status.core.configuration.index === 0
+    )
+      this.upgradeMembership();
     const level = this.isLeader && !this.isRaising ? this.levels.dueIn(this.status.core) : undefined;
     if (level === undefined) return;
     this.isRaising = true;

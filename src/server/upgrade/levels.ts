@@ -1,15 +1,13 @@
 import type { Transport } from '../../node/transport.js';
 import type { RaftConfig } from '../../raft/config.js';
+import type { Configuration } from '../../raft/membership/configuration.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
-import { LEVEL } from '../../protocol/command.js';
+import { LEVEL, MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import type { ClusterLevel } from '../stateMachine/level.js';
 import { PeerLevels } from './peerLevels.js';
-
-/** Ends the id of a cluster that was bootstrapped at this level. Earlier versions generate no id with a dot. */
-const NEW_CLUSTER_MARK = `.L${REVISIONS_LEVEL}`;
 
 /** The highest level to which the timer raises an in-memory cluster that has never included an older version. */
 const IN_MEMORY_LEVEL = 1;
@@ -88,22 +86,35 @@ export class Levels {
     return this.current < this.goal && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
   }
 
-  /** On a leader with this status: the level to propose now, if any. A new durable cluster does not wait. */
-  dueIn({ cluster, lastIndex }: Pick<CoreStatus, 'cluster' | 'lastIndex'>): number | undefined {
+  /**
+   * On a leader with this status: the level to propose now, if any. A new durable cluster does not wait, and neither does
+   * a cluster with a configuration, which older versions cannot read anyway.
+   */
+  dueIn({
+    cluster,
+    lastIndex,
+    configuration,
+  }: Pick<CoreStatus, 'cluster' | 'lastIndex' | 'configuration'>): number | undefined {
     // The cluster id is null until the bootstrap entry is committed. If that is its only entry, this leader wrote it.
-    const isNew = cluster === null ? lastIndex === 1 : cluster.endsWith(NEW_CLUSTER_MARK);
-    if (isNew && this.beginsWithRevisions && this.current < REVISIONS_LEVEL) return REVISIONS_LEVEL;
+    const isNew = cluster === null && lastIndex === 1 && this.beginsWithRevisions;
+    if ((isNew || configuration.index > 0) && this.current < REVISIONS_LEVEL) return REVISIONS_LEVEL;
     const next = this.nextRaise;
     return next?.inMs === 0 ? next.level : undefined;
   }
 
+  follow({ members }: Configuration): void {
+    this.peers.follow(members.map(({ id }) => id).filter((id) => id !== this.options.raft.id));
+  }
+
   /**
-   * Marks an id that the core generates, which may become the cluster id. The mark is committed with the bootstrap
-   * entry, so a later leader can tell a new cluster, whose first leader failed before it raised the level, from a
-   * cluster that an older version has bootstrapped.
+   * On a leader: the error for a membership change, unless all servers but `excused` support it, so that the level may be
+   * raised at once.
    */
-  markedId(id: string): string {
-    return this.beginsWithRevisions ? id + NEW_CLUSTER_MARK : id;
+  refusalOfChange(excused?: NodeId): ServiceError | undefined {
+    const isHeldBack = this.peers
+      .holdingBack(MEMBERSHIP_LEVEL, this.options.nowMs())
+      .some((peer) => peer !== excused);
+    return isHeldBack ? this.tooLow('a membership change', MEMBERSHIP_LEVEL) : undefined;
   }
 
   /** On a leader: the error for a feature that needs a higher level. It says what the cluster is waiting for. */

@@ -16,9 +16,15 @@ export class PeerLevels {
 
   /** @param silenceMs a peer that is silent for longer may have run another version in the meantime */
   constructor(
-    private readonly peers: readonly NodeId[],
+    private peers: readonly NodeId[],
     private readonly silenceMs: number,
   ) {}
+
+  /** The members have changed. */
+  follow(peers: readonly NodeId[]): void {
+    this.peers = peers;
+    for (const peer of this.known.keys()) if (!peers.includes(peer)) this.known.delete(peer);
+  }
 
   answered(peer: NodeId, level: number, nowMs: number): void {
     const known = this.known.get(peer);

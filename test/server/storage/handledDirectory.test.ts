@@ -4,7 +4,7 @@ import { Server } from 'node:net';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { mock } from 'node:test';
-import { bootstrapIdentityOf } from '../../../src/raft/identity/bootstrap.js';
+import { newIdentity } from '../../../src/raft/membership/bootstrap.js';
 import type { StorageBatch } from '../../../src/raft/output.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { entriesOf } from '../../support/coreHarness.js';
@@ -157,13 +157,13 @@ describe('a data directory in the hands of people', () => {
       (await refusalOf(await written(batch), 'unusable', own)).message;
 
     it('says to empty a directory that never joined a cluster', async () => {
-      expect(await adviceFor({ identity: bootstrapIdentityOf('mine') }))
+      expect(await adviceFor({ identity: newIdentity('mine') }))
         .to.match(/it never joined a cluster, .* remove everything in the directory but the folder blocks/)
         .and.not.include('the cluster file it was made with');
     });
 
     it('never says so of one that has a cluster, or an entry', async () => {
-      for (const batch of [{ identity: bootstrapIdentityOf('mine', 'cluster') }, { appended: ENTRIES }])
+      for (const batch of [{ identity: newIdentity('mine', 'cluster') }, { appended: ENTRIES }])
         expect(await adviceFor(batch))
           .to.include('--cluster-name')
           .and.not.include('remove');

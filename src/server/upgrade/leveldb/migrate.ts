@@ -1,6 +1,7 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { bootstrapIdentityOf, MIGRATED } from '../../../raft/identity/bootstrap.js';
+import { newIdentity } from '../../../raft/membership/bootstrap.js';
+import { MIGRATED } from '../../../raft/membership/clusterCheck.js';
 import type { Entry, Identity } from '../../../raft/types.js';
 import { decodeCommand } from '../../stateMachine/commandText.js';
 import { requireOwner, type DirectoryOwner } from '../../storage/directory.js';
@@ -138,7 +139,7 @@ const nothingNew = {
  */
 function identityOf(server: number, serverCount: number): Identity {
   const cluster = `${MIGRATED}${serverCount}`;
-  return { ...bootstrapIdentityOf(`${cluster}-${server}`, cluster), standing: 'voter' };
+  return { ...newIdentity(`${cluster}-${server}`), cluster, standing: 'voter' };
 }
 
 /**
