@@ -72,7 +72,13 @@ export function isIntegerIn(value: unknown, least = 0, most = Number.MAX_SAFE_IN
 }
 
 const conditions = ['running', 'crashed', 'stopped'] as const satisfies readonly StartServer['condition'][];
-const kinds = ['command', 'noop', 'cluster', 'admit'] as const satisfies readonly Entry['kind'][];
+const kinds = [
+  'command',
+  'noop',
+  'cluster',
+  'admit',
+  'configuration',
+] as const satisfies readonly Entry['kind'][];
 const LEADS = 4;
 const LEARNS = 8;
 /** More entries than any server exposes; a link with more is invalid. */
