@@ -9,7 +9,7 @@ import {
 } from '../raft/membership/configuration.js';
 import type { Identity, NodeId, Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
-import { homesOf } from '../server/blocks/clusterBlocks.js';
+import { homesOf } from '../server/blocks/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { generateId, openDirectory } from '../server/dataDirectory.js';
 import { close, persist, stage } from '../server/storage/promised.js';

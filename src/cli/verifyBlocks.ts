@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { keyOf, keysIn } from '../protocol/blocks.js';
-import { homesOf } from '../server/blocks/clusterBlocks.js';
+import { homesOf } from '../server/blocks/placement.js';
 import { Failures } from '../server/blocks/failures.js';
 import type { FileInfo } from '../client/index.js';
 import type { ServerAddress } from '../config/clusterFile.js';

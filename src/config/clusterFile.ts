@@ -15,10 +15,10 @@
  */
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { isIPv6 } from 'node:net';
 import { shareAcrossBuilds } from '../util/errors.js';
 import { addressOf } from '../wire/net/connections.js';
 import { redactUrls } from '../wire/net/credentials.js';
+import { AddressError, parseAddress } from './address.js';
 import { decodeText, shown } from './savedText.js';
 
 export { addressOf };
@@ -59,8 +59,6 @@ export interface ClusterConfig {
 
 /** The largest number of servers in a cluster file. A larger M is a typo: each server talks to every other one. */
 export const clusterSizeMax = 100;
-
-const portMax = 65_535;
 
 /** Invisible characters that come along when text is pasted from a page or a chat, and the DOS end-of-file mark. */
 const UNSEEN = /\p{Default_Ignorable_Code_Point}|\cZ/gu;
@@ -128,7 +126,7 @@ function parseLines(text: string, name: string): ClusterConfig {
   const whereFirst = new Map<string, string>();
   const used = metadataLines.slice(0, count);
   const servers = used.map((line, id) => {
-    const server: ServerAddress = { id, label: line.label, ...parseAddress(line) };
+    const server: ServerAddress = { id, label: line.label, ...addressIn(line) };
     const address = addressOf(server).toLowerCase();
     const first = whereFirst.get(address);
     if (first !== undefined) {
@@ -270,41 +268,12 @@ function parseSize({ where, value }: Line): number {
   return size;
 }
 
-function parseAddress({ where, value }: Line): { readonly host: string; readonly port: number } {
-  const colon = value.lastIndexOf(':');
-  if (colon === -1) {
-    throw new ConfigError(
-      `${where}: expected host:port, found ${shown(value)}: add the port, as in localhost:9001`,
-    );
+function addressIn({ where, value }: Line): Pick<ServerAddress, 'host' | 'port'> {
+  try {
+    return parseAddress(value);
+  } catch (error) {
+    throw error instanceof AddressError ? new ConfigError(`${where}: ${error.message}`) : error;
   }
-  return {
-    host: parseHost(where, value.slice(0, colon).trim()),
-    port: parsePort(where, value.slice(colon + 1).trim()),
-  };
-}
-
-function parseHost(where: string, text: string): string {
-  if (text === '') {
-    throw new ConfigError(`${where}: the host is empty: write host:port, as in localhost:9001`);
-  }
-  if (text.startsWith('[') && text.endsWith(']') && isIPv6(text.slice(1, -1))) return text.slice(1, -1);
-  if (isIPv6(text)) {
-    throw new ConfigError(`${where}: write the IPv6 address ${text} in brackets, as in [${text}]:9001`);
-  }
-  if (!/^[\p{L}\p{N}._-]+$/u.test(text)) {
-    throw new ConfigError(
-      `${where}: ${shown(text)} is not a host: write a name, an IPv4 address or an IPv6 address in brackets`,
-    );
-  }
-  return text;
-}
-
-function parsePort(where: string, text: string): number {
-  const port = /^\d+$/.test(text) ? Number(text) : NaN;
-  if (Number.isNaN(port) || port < 1 || port > portMax) {
-    throw new ConfigError(`${where}: the port must be a number from 1 to ${portMax}, found ${shown(text)}`);
-  }
-  return port;
 }
 
 function unreadable(path: string, cause: unknown): ConfigError {

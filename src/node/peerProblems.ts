@@ -3,6 +3,11 @@ import type { NodeId, MismatchReason } from '../raft/types.js';
 
 const DISKLESS_FIX = 'restart it with --data-dir (to move a cluster into memory, stop all its servers first)';
 
+/** Completes a sentence about an in-memory server in a cluster that has a configuration. */
+export const WITHOUT_DIRECTORY =
+  'runs without --data-dir in a cluster of data directories, so it follows the log and serves clients, but never ' +
+  'votes or counts towards a quorum: restart it with --data-dir';
+
 const OTHER_SERVERS =
   'was started with another list of servers: give all servers the same cluster file, or the same --cluster-name where ' +
   'the files must differ';

@@ -1,5 +1,7 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { whyNotReady } from '../node/readiness.js';
 import { codeOf } from '../util/errors.js';
@@ -12,6 +14,7 @@ import { MemoryBlockStore, type BlockStore } from './blocks/blockStore.js';
 import { ClusterBlocks, type BlockPeer } from './blocks/clusterBlocks.js';
 import { CollectedStore } from './blocks/collectedStore.js';
 import { DirectoryBlockStore } from './blocks/directoryBlockStore.js';
+import { placementIn } from './blocks/placement.js';
 import { S3BlockStore } from './blocks/s3BlockStore.js';
 import type { AlertConditions } from './health/sample.js';
 import { RetriedCheck } from './health/retriedCheck.js';
@@ -24,6 +27,9 @@ import { storageErrorOf } from './storage/storage.js';
 /** Timeout of the linearizable read that precedes a backfill of missing blocks. */
 const BACKFILL_MS = 10_000;
 
+/** How long a caller waits for a new backfill pass. If the pass takes longer, the result of the last one counts. */
+const REFRESH_MS = 2_000;
+
 /** The name of the block folder inside the data directory. */
 const BLOCKS = 'blocks';
 
@@ -32,6 +38,8 @@ export interface BlockService {
   readonly blocks: ClusterBlocks;
   readonly routes: readonly Route[];
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
+  /** See `Backfill.hasAllBlocks`; true with an object store. `refresh` starts a new pass first. Never rejects. */
+  readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
   /** Probes the block store and updates `blockStoreProblem`. Never rejects. */
   checkStore(): Promise<void>;
   close(): void;
@@ -41,7 +49,7 @@ export interface BlockService {
 export async function openBlockService(
   setup: ServerSetup,
   replica: Replica,
-  peers: readonly BlockPeer[],
+  peers: () => readonly BlockPeer[],
   metrics: BlockMetrics,
   waiters: ChangeWaiters,
 ): Promise<BlockService> {
@@ -59,7 +67,7 @@ export async function openBlockService(
   });
   const { store, probe } = await openStore(setup, check.suspect);
   const own = new CollectedStore(store);
-  const blocks = new ClusterBlocks(server.id, own, peers, {
+  const blocks = new ClusterBlocks(server.id, own, [], {
     stored: metrics.stored,
     read: metrics.read,
     repaired: (hash, to) => {
@@ -85,6 +93,15 @@ export async function openBlockService(
   });
   own.onStored = (hash) => backfill.arrived(hash);
   if (!own.isShared) backfill.start();
+  const { members } = replica.status;
+  let placement = placementIn(members.configuration);
+  blocks.follow(placement, peers());
+  members.onChange(() => {
+    const before = placement;
+    placement = placementIn(members.configuration);
+    blocks.follow(placement, peers());
+    if (!own.isShared && !isDeepStrictEqual(before, placement)) backfill.reset();
+  });
   const changes = new Changes(
     state,
     waiters,
@@ -109,6 +126,11 @@ export async function openBlockService(
       blocksMissing: backfill.missing ?? 0,
       blockStoreProblem: check.problem ?? null,
     }),
+    hasAllBlocks: async (refresh) => {
+      if (own.isShared) return true;
+      if (refresh) await Promise.race([backfill.runPass(), sleep(REFRESH_MS, undefined, { ref: false })]);
+      return backfill.hasAllBlocks;
+    },
     checkStore: () => check.run(),
     close: () => {
       check.close();

@@ -11,7 +11,6 @@ import type { PeerNetwork } from './peers/peerNetwork.js';
 import { PeerReports } from './peers/peerReports.js';
 import { RaftReceiver } from './peers/raftReceiver.js';
 import { defaultRaftConfig, type RaftConfig } from '../raft/config.js';
-import { haveSameClusterId } from '../raft/membership/clusterCheck.js';
 import type { StatusSource } from './api/adminStatus.js';
 import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
@@ -95,6 +94,7 @@ export function buildReplica(
   const listener = listeners(
     [
       metrics,
+      peers.members,
       setup.listener,
       trace,
       elections,
@@ -135,7 +135,7 @@ export function buildReplica(
   const node = new LevelledNode(nodeOptions, levels, (level) =>
     log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
   );
-  peers.reached.isKnownById = (sender) => haveSameClusterId({ cluster: node.status.core.cluster }, sender);
+  peers.attach(node);
   const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {
     callsMax: options.waitingCallsMax,
     charsMax: options.uncommittedBytesMax,
@@ -186,15 +186,15 @@ function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: Se
 }
 
 function statusSource(
-  { cluster, server, options }: ServerSetup,
+  { server, options }: ServerSetup,
   { state, openedAt }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
   { misconfiguredPeers }: RaftReceiver,
-  { probes }: PeerNetwork,
+  { probes, members }: PeerNetwork,
 ): StatusSource {
   return {
     id: server.id,
-    servers: cluster.servers,
+    members,
     node,
     misconfiguredPeers,
     deniedCalls: probes.denied,

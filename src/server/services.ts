@@ -13,6 +13,7 @@ import { BackupHttp } from './api/backupHttp.js';
 import { JsonMessages } from './api/jsonMessages.js';
 import { KeyValueHttp } from './api/keyValueHttp.js';
 import { KeyValueService } from './api/keyValueService.js';
+import { memberMethods } from './api/memberMethods.js';
 import { FaultTranslator } from './api/method.js';
 import { MetricsPage, probePages } from './api/pages.js';
 import { RevisionHttp } from './api/revisionHttp.js';
@@ -48,11 +49,18 @@ export async function buildServices(
 ): Promise<Services> {
   const { options, log } = setup;
   const { router, status } = replica;
+  const { members } = status;
   const { bodyBytesMax } = options;
   const keys = buildKeyValueService(replica);
   const { revisions, waiters, expiry } = buildRevisionService(replica, keys, options.names);
   metrics.watchRevisions(replica.state);
-  const blockService = await openBlockService(setup, replica, peers.blockStores, metrics.blocks, waiters);
+  const blockService = await openBlockService(
+    setup,
+    replica,
+    () => peers.blockStores,
+    metrics.blocks,
+    waiters,
+  );
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes);
@@ -67,7 +75,7 @@ export async function buildServices(
     concerns,
     checkRestart,
   });
-  const messages = new JsonMessages({ service: keys, router, servers: status.servers, bodyBytesMax, access });
+  const messages = new JsonMessages({ service: keys, router, members, bodyBytesMax, access });
   const methods = surfstoreMethods(
     replica,
     blockService.blocks,
@@ -75,8 +83,20 @@ export async function buildServices(
     peerMethods(replica, dashboard, peers.reached),
   );
   const xmlrpc = new XmlRpcApi(
-    [...methods, ...revisionMethods(revisions)],
-    new FaultTranslator(status.servers),
+    [
+      ...methods,
+      ...revisionMethods(revisions),
+      ...memberMethods(
+        replica,
+        {
+          hasAllBlocks: blockService.hasAllBlocks,
+          blockReportOf: (peer) => peers.leaderCalls.blockReportOf(peer),
+          failureOf: (peer) => peers.transport.failureOf(peer),
+        },
+        options,
+      ),
+    ],
+    new FaultTranslator(members),
     access,
   );
   const apis: Apis = {
@@ -103,7 +123,8 @@ export async function buildServices(
     ],
     lines: messages,
     access,
-    allowedHosts: options.allowedHosts?.split(',').concat(status.servers.map(({ host }) => host)),
+    allowedHosts: options.allowedHosts?.split(',').concat(setup.cluster.servers.map(({ host }) => host)),
+    memberHosts: () => members.ids.flatMap((id) => members.addressesOf(id).map(({ host }) => host)),
     allowedOrigins: options.allowOrigins?.split(',') ?? [],
     events: metrics.calls.events(({ method }, error) => log.error({ err: error, method }, 'internal error')),
   };

@@ -1,12 +1,14 @@
+import { Members } from './peers/members.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { PeerNetwork } from './peers/peerNetwork.js';
+import type { ConnectionLimits } from './listener/connectionLimit.js';
 import { HttpListener } from './listener/listener.js';
 import { startPeriodicChecks } from './health/checks.js';
 import { startLeaderTasks } from './upgrade/leaderTasks.js';
 import { drain } from './gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
 import { buildServices, type Services } from './services.js';
-import { descriptorLimit, sharesOf, type DescriptorShares } from './process/descriptors.js';
+import { descriptorLimit, sharesOf } from './process/descriptors.js';
 import { buildReplica, type Replica } from './replica.js';
 import type { ServerSetup } from './setup.js';
 import { openStorage, type StateAndStorage } from './storedState.js';
@@ -23,7 +25,8 @@ export interface RunningServer {
 /** The components of a server that is built but not yet started. */
 interface BuiltServer {
   readonly stored: StateAndStorage;
-  readonly shares: DescriptorShares;
+  /** Updated in place when the members change. */
+  readonly shares: ConnectionLimits;
   readonly peers: PeerNetwork;
   readonly metrics: ServerMetrics;
   readonly replica: Replica;
@@ -48,7 +51,10 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
 
 /** Divides the file descriptors between peers and clients, and creates a client for each peer. */
 function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'> {
-  const shares = sharesOf(descriptorLimit(), setup.cluster.servers.length - 1);
+  const members = new Members(setup.server.id, setup.cluster.servers);
+  const limit = descriptorLimit();
+  const shares = { ...sharesOf(limit, members.peers.length), peerHeader: PEER_HEADER };
+  members.onChange(() => void Object.assign(shares, sharesOf(limit, members.peers.length)));
   const { clientsMax, forwardedMax } = shares;
   // With a low limit even an idle server may answer `overloaded`, which would surprise the operator.
   setup.log[clientsMax < FEW_CONNECTIONS ? 'warn' : 'debug'](
@@ -56,19 +62,14 @@ function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'>
     'connections are limited by the number of files that a process may open (ulimit -n)',
   );
   const credentials = { ...trustOf(setup), token: () => setup.tokens?.current.peerToken };
-  return { peers: new PeerNetwork(setup, forwardedMax, credentials), shares };
+  return { peers: new PeerNetwork(setup, members, shares, credentials), shares };
 }
 
 /** Starts the node, then listens. If either fails, everything is closed again. */
 async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningServer> {
   const { server, options, log } = setup;
   const { stored, shares, peers, metrics, replica, services } = built;
-  const listener = new HttpListener(
-    services.apis,
-    {},
-    { ...shares, peerHeader: PEER_HEADER },
-    tlsOfferOf(setup),
-  );
+  const listener = new HttpListener(services.apis, {}, shares, tlsOfferOf(setup));
   metrics.watch(replica.status, () => ({
     connections: listener.connectionCounts,
     disk: stored.disk?.space,

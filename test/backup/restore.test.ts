@@ -6,7 +6,7 @@ import { restoreBackup, type RestoreTarget } from '../../src/backup/restore.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
-import { homesOf } from '../../src/server/blocks/clusterBlocks.js';
+import { homesOf } from '../../src/server/blocks/placement.js';
 import { openDirectory } from '../../src/server/dataDirectory.js';
 import {
   encodeAppend,

@@ -105,7 +105,7 @@ export class ScriptedCluster {
     }
     if ('value' in reply) return reply.value;
     if ('error' in reply) throw reply.error;
-    throw new FaultTranslator(this.servers).translate(
+    throw new FaultTranslator({ addressOf: (id) => this.servers[id] }).translate(
       new ServiceError(reply.fault, 'by the script', reply.leader ?? null),
     );
   }

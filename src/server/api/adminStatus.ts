@@ -1,4 +1,5 @@
 import { majorityOf } from '../../raft/config.js';
+import { votersOf } from '../../raft/membership/configuration.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { addressOf } from '../../wire/net/connections.js';
 import { type LeaderAddress, cutOffText } from '../../protocol/errors.js';
@@ -8,6 +9,7 @@ import type { NodeStatus } from '../../node/nodeOptions.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Role } from '../../raft/types.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import type { Members } from '../peers/members.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
 import { sendJson } from './jsonCall.js';
 import type { Route } from './apis.js';
@@ -45,15 +47,16 @@ export class AdminStatus implements Route {
 
 /** The ids of the other servers that answer, excluding those cut off by `makeUnreachableFrom`. */
 async function connectedOf(
-  { id, servers, node }: StatusSource,
+  { members, node }: StatusSource,
   pingPeer: (server: number) => Promise<boolean>,
 ): Promise<ReadonlySet<number>> {
   // A crashed server reaches no peer.
   if (node.isCrashed) return new Set();
   const { unreachableFrom } = node.status;
-  const others = servers.map((server) => server.id).filter((other) => other !== id);
   const answers = await Promise.all(
-    others.map(async (other) => (!unreachableFrom.includes(other) && (await pingPeer(other)) ? [other] : [])),
+    members.peers.map(async (other) =>
+      !unreachableFrom.includes(other) && (await pingPeer(other)) ? [other] : [],
+    ),
   );
   return new Set(answers.flat());
 }
@@ -63,16 +66,17 @@ function adminStatus(
   source: StatusSource,
   connected: ReadonlySet<number>,
 ): Readonly<Record<string, unknown>> {
-  const { id, servers, version } = source;
+  const { id, members, version } = source;
   const status = source.node.status;
   const { files, keys, sessions, stateBytes, stateBytesMax } = source.counts();
   const { core, lifecycle, lastApplied } = status;
-  const partners = servers.filter((server) => server.id !== id);
-  const leader = core.leader === null ? null : addressOrNothing(servers[core.leader]);
+  const partners = members.servers.filter((server) => server.id !== id);
+  const voters = votersOf(members.configuration);
+  const leader = core.leader === null ? null : addressOrNothing(members.addressOf(core.leader));
   return {
     version,
     revision: '',
-    self: addressOrNothing(servers[id]),
+    self: addressOrNothing(members.addressOf(id)),
     state: STATES[core.role],
     leader,
     partner_nodes_count: partners.length,
@@ -110,12 +114,19 @@ function adminStatus(
     standing: core.standing,
     learners: core.learners,
     estranged: mismatchesOf(core, source.misconfiguredPeers),
-    explanation: explanation(status, leader, connected.size + 1, servers.length),
+    configuration_idx: core.configuration.index,
+    members: members.list,
+    explanation: explanation(
+      status,
+      leader,
+      voters.filter((each) => each === id || connected.has(each)).length,
+      voters.length,
+    ),
   };
 }
 
 function fieldPerServer(
-  servers: StatusSource['servers'],
+  servers: readonly LeaderAddress[],
   prefix: string,
   valueOf: (id: number) => number,
 ): Readonly<Record<string, number>> {
@@ -126,13 +137,13 @@ function fieldPerServer(
 
 /** Only a leader has per-peer fields, as in PySyncObj. */
 function fieldPerPeer(
-  { servers }: StatusSource,
+  { members }: StatusSource,
   prefix: string,
   { core }: NodeStatus,
   valueOf: (peer: NodeStatus['core']['peers'][number]) => number,
 ): Readonly<Record<string, number>> {
   return Object.fromEntries(
-    core.peers.map((peer) => [`${prefix}${addressOrNothing(servers[peer.id])}`, valueOf(peer)]),
+    core.peers.map((peer) => [`${prefix}${addressOrNothing(members.addressOf(peer.id))}`, valueOf(peer)]),
   );
 }
 
@@ -192,7 +203,7 @@ interface LevelStatus {
 /** The source of a status. */
 export interface StatusSource {
   readonly id: number;
-  readonly servers: readonly LeaderAddress[];
+  readonly members: Members;
   readonly node: Pick<RaftNode<unknown>, 'status' | 'isCrashed'>;
   /** The ids claimed by servers that have another cluster file and send messages to this one. */
   readonly misconfiguredPeers: ReadonlySet<number>;
@@ -211,13 +222,13 @@ export interface StatusSource {
  * and "never" (last contact). `peers` is filled in by the leader alone.
  */
 export function statusStruct(source: StatusSource): XmlRpcValue {
-  const { id, servers, node, tickMs, version } = source;
+  const { id, members, node, tickMs, version } = source;
   const { core, lifecycle, lastApplied, waitingCalls, unreachableFrom } = node.status;
   const { resultSums, ...levels } = source.levels();
   const peers = core.peers.map((peer) =>
     struct({
       id: peer.id,
-      address: addressOrNothing(servers[peer.id]),
+      address: addressOrNothing(members.addressOf(peer.id)),
       matchIndex: peer.matchIndex,
       nextIndex: peer.nextIndex,
       lastContactMs: peer.contactTicks === undefined ? -1 : peer.contactTicks * tickMs,
@@ -225,7 +236,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
   );
   return struct({
     id,
-    address: addressOrNothing(servers[id]),
+    address: addressOrNothing(members.addressOf(id)),
     role: core.role,
     crashed: node.isCrashed,
     lifecycle,
@@ -244,6 +255,8 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     standing: core.standing ?? '',
     ...(core.isWaiting ? { isJoining: true } : {}),
     learners: [...core.learners],
+    configurationIndex: core.configuration.index,
+    members: members.list.map((member) => struct({ ...member })),
     estranged: mismatchesOf(core, source.misconfiguredPeers).map(struct),
     ...source.counts(),
     ...levels,
@@ -259,7 +272,7 @@ export function traceStruct({ atMs, kind, text }: TracedEvent): XmlRpcValue {
   return struct({ time: new Date(atMs).toISOString(), kind, text });
 }
 
-function struct(members: Readonly<Record<string, XmlRpcValue>>): XmlRpcValue {
+export function struct(members: Readonly<Record<string, XmlRpcValue>>): XmlRpcValue {
   return new Map(Object.entries(members));
 }
 

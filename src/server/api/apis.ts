@@ -22,6 +22,8 @@ export interface Apis {
   readonly allowedOrigins?: readonly string[];
   /** The host names that requests may carry, in addition to `localhost` and IP addresses. @default any name */
   readonly allowedHosts?: readonly string[] | undefined;
+  /** The host names of the current members, which are allowed too. */
+  readonly memberHosts?: () => readonly string[];
 }
 
 /**

@@ -11,6 +11,7 @@ import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
+import type { Members } from '../peers/members.js';
 import type { Access } from '../listener/access.js';
 import { readJson, requestIdOf, sendJsonPieces } from './jsonCall.js';
 import {
@@ -52,7 +53,7 @@ type JsonReply =
 interface JsonMessagesParts {
   readonly service: KeyValueService;
   readonly router: LeaderRouter<CommandResult>;
-  readonly servers: readonly LeaderAddress[];
+  readonly members: Pick<Members, 'addressOf'>;
   readonly bodyBytesMax: number;
   readonly access?: Access | undefined;
 }
@@ -140,7 +141,7 @@ export class JsonMessages implements Route {
         ? failureOf(call, error, undefined)
         : await this.perform(message, call).catch(
             (reason: unknown) =>
-              redirectOf(reason, this.parts.servers) ??
+              redirectOf(reason, this.parts.members) ??
               failureOf(call, reason, message.type === 'get' ? message.key : undefined),
           );
     call.answered(outcomeOf(reply));
@@ -180,8 +181,9 @@ export class JsonMessages implements Route {
   }
 }
 
-function redirectOf(error: unknown, servers: readonly LeaderAddress[]): JsonReply | undefined {
-  const leader = error instanceof ServiceError && error.leader !== null ? servers[error.leader] : undefined;
+function redirectOf(error: unknown, members: JsonMessagesParts['members']): JsonReply | undefined {
+  const leader =
+    error instanceof ServiceError && error.leader !== null ? members.addressOf(error.leader) : undefined;
   if (leader === undefined) return undefined;
   const { id, host, port } = leader;
   const message = `this server does not lead; server ${id} at ${addressOf(leader)} does`;

@@ -3,13 +3,7 @@ import { TooMuchWorkError } from '../../util/concurrency.js';
 import { counted } from '../../util/format.js';
 import { BlockStoreFullError, BlockTooLargeError } from '../blocks/blockStore.js';
 import { BlocksUnavailableError } from '../blocks/clusterBlocks.js';
-import {
-  type ErrorKind,
-  type LeaderAddress,
-  ServiceError,
-  errorTable,
-  leaderHint,
-} from '../../protocol/errors.js';
+import { type ErrorKind, ServiceError, errorTable, leaderHint } from '../../protocol/errors.js';
 import {
   type CallContext,
   FAULT_CODES,
@@ -19,6 +13,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
+import type { Members } from '../peers/members.js';
 import { InputError } from './commands.js';
 
 /** The types of XML-RPC, by the names used in `system.methodSignature`. */
@@ -120,7 +115,7 @@ export function invalidParams(explanation: string): XmlRpcFault {
 
 /** Turns the errors of this service into faults with stable codes and words. */
 export class FaultTranslator {
-  constructor(private readonly servers: readonly LeaderAddress[]) {}
+  constructor(private readonly members: Pick<Members, 'addressOf'>) {}
 
   /**
    * The fault for an error of this service; any other error unchanged, which the XML-RPC server reports as internal.
@@ -138,7 +133,7 @@ export class FaultTranslator {
   /** The error message. For `notLeader` it includes the leader's address, if known. */
   private explain(error: ServiceError): string {
     if (error.kind !== 'notLeader') return error.message;
-    const leader = error.leader === null ? undefined : this.servers[error.leader];
+    const leader = error.leader === null ? undefined : this.members.addressOf(error.leader);
     return `${error.message}; ${leader === undefined ? 'no leader is known at the moment' : leaderHint(leader)}`;
   }
 }

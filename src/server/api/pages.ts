@@ -75,7 +75,7 @@ function urlOf({ host, port }: LeaderAddress, scheme: string): string {
 
 /** For a person who opens the server's address in a browser: the server, its state, and its interfaces. */
 function landingPage(
-  { id, servers, node, version }: StatusSource,
+  { id, members, node, version }: StatusSource,
   methodNames: readonly string[],
   scheme: string,
 ): Page {
@@ -85,8 +85,8 @@ function landingPage(
   const links = ['/livez', '/readyz', '/leader', '/version', '/metrics', '/admin/status']
     .map((path) => `<a href="${path}">${path}</a>`)
     .join(', ');
-  const { host: ownHost, port: ownPort } = servers[id] ?? { host: 'HOST', port: 'PORT' };
-  const rows = servers.map((server) => {
+  const { host: ownHost, port: ownPort } = members.addressOf(id) ?? { host: 'HOST', port: 'PORT' };
+  const rows = members.servers.map((server) => {
     const { id: other } = server;
     const address = escapeText(addressOf(server));
     const url = escapeText(urlOf(server, scheme));
@@ -104,7 +104,7 @@ body { font: 1rem/1.5 system-ui, sans-serif; max-width: 44rem; margin: 2rem auto
 code, li { font-family: ui-monospace, monospace; font-size: 0.9rem; }
 ul { columns: 18rem; padding-left: 1.2rem; }
 </style>
-<h1>SurfStore server ${id} of ${servers.length}</h1>
+<h1>SurfStore server ${id} of ${members.ids.length}</h1>
 <p><strong>${escapeText(state)}</strong> in term ${core.term}; ${leader}. Version ${escapeText(version)}.</p>
 <p><a href="/ui/">The dashboard</a> shows the whole cluster as it changes.</p>
 <p>${links}</p>

@@ -133,7 +133,7 @@ function metadataMethods(
 
 function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerOptions): Method[] {
   const server: Parameter<number | undefined> = {
-    ...serverOf('server', status.servers.length),
+    ...serverOf('server', status.members),
     isOptional: true,
   };
   return [
@@ -170,7 +170,7 @@ function chaosMethods({ status, hooks }: Replica): Method[] {
     method(
       'surfstore.makeUnreachableFrom',
       'operate',
-      [arrayOfServers('servers', status.servers.length)],
+      [arrayOfServers('servers', status.members)],
       'boolean',
       'From now on drops every message, request or answer, that comes from these servers, and from no others; an ' +
         'empty list heals. Lasts through crash and restore; true.',

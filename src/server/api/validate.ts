@@ -1,7 +1,9 @@
 import { isUtf8 } from 'node:buffer';
+import { clusterSizeMax } from '../../config/clusterFile.js';
 import { keyFrom } from '../../protocol/blocks.js';
 import type { HashList, RequestId } from '../../protocol/command.js';
 import { XmlRpcDouble, type ParsedValue } from '../../wire/xmlrpc/index.js';
+import type { Members } from '../peers/members.js';
 import { invalidParams, typeOf, type Parameter, type TypeName } from './method.js';
 import { hashListFromXml } from './fileXml.js';
 import { InputError, requestIdFrom } from './commands.js';
@@ -114,12 +116,12 @@ export function arrayOfBlockHashes(name: string): Parameter<BlockHash[]> {
 }
 
 /** Ids of servers of this cluster. */
-export function arrayOfServers(name: string, servers: number): Parameter<number[]> {
+export function arrayOfServers(name: string, members: Members): Parameter<number[]> {
   return parameter(name, 'array', (value) => {
     if (!Array.isArray(value)) throw wrongType(name, 'array', value);
     return value.map((item) => {
-      if (typeof item !== 'number' || item < 0 || item >= servers)
-        throw invalidParams(`${name} must hold numbers of servers, from 0 to ${servers - 1}`);
+      if (typeof item !== 'number' || !members.has(item))
+        throw invalidParams(`${name} must hold numbers of servers, ${rangeOf(members.ids)}`);
       return item;
     });
   });
@@ -170,13 +172,27 @@ export function requestId(name: string): Parameter<RequestId | undefined> {
 }
 
 /** The id of a server of this cluster. */
-export function serverOf(name: string, servers: number): Parameter<number> {
+export function serverOf(name: string, members: Members): Parameter<number> {
   return parameter(name, 'int', (value) => {
     if (typeof value !== 'number') throw wrongType(name, 'int', value);
-    if (value < 0 || value >= servers)
-      throw invalidParams(`${name} must be the number of a server, from 0 to ${servers - 1}`);
+    if (!members.has(value))
+      throw invalidParams(`${name} must be the number of a server, ${rangeOf(members.ids)}`);
     return value;
   });
+}
+
+/** Any id that a server can have, whether or not this server knows of such a member. */
+export function serverId(name: string): Parameter<number> {
+  return parameter(name, 'int', (value) => {
+    if (typeof value !== 'number') throw wrongType(name, 'int', value);
+    if (value < 0 || value >= clusterSizeMax)
+      throw invalidParams(`${name} must be the number of a server, from 0 to ${clusterSizeMax - 1}`);
+    return value;
+  });
+}
+
+function rangeOf(ids: readonly number[]): string {
+  return ids.at(-1) === ids.length - 1 ? `from 0 to ${ids.length - 1}` : `one of ${ids.join(', ')}`;
 }
 
 /** Converts an `InputError` into an invalid-parameters fault. */

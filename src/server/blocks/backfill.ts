@@ -7,6 +7,8 @@ import type { CollectedStore } from './collectedStore.js';
 /** The pause between passes until one succeeds; after that, pauses last at least a minute. */
 const FIRST_MS = 5_000;
 const PAUSE_MS = 60_000;
+/** The pause after a change of the members, which lets the changes of one command share a pass. */
+const CHANGED_MS = 250;
 /**
  * The pause is this multiple of the time that the last scan of the local store took, so that a large store does not
  * keep its disk busy. Time spent waiting for peers is excluded: during their restart it would delay the next pass by
@@ -34,10 +36,19 @@ interface BackfillParts {
  */
 export class Backfill {
   /**
-   * Whether a pass has fetched every assigned block that a peer has. Later blocks go to a majority, so it stays true.
+   * Whether a pass has fetched every assigned block that a peer has. Later blocks go to a majority, so it stays true
+   * until the members change.
    */
   isFilled = false;
   private lacking: Set<string> | undefined;
+  /** The blocks that no server had when all of them last answered. */
+  private nowhere: ReadonlySet<string> = new Set();
+  /** Whether the last pass left a block behind that a peer may have. */
+  private isBehind = false;
+  /** Counts the changes of the members, so that a pass that began before a change does not count. */
+  private generation = 0;
+  private running: Promise<void> | undefined;
+  private queued: Promise<void> | undefined;
   private searchMs = 0;
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
@@ -49,6 +60,11 @@ export class Backfill {
     return this.lacking?.size;
   }
 
+  /** Whether this server has every block that is assigned to it under the present members, as of the last pass. */
+  get hasAllBlocks(): boolean {
+    return this.isFilled && !this.isBehind;
+  }
+
   /** Records that a block was stored here, for example by a read repair, without waiting for the next pass. */
   arrived(hash: string): void {
     this.lacking?.delete(hash);
@@ -56,6 +72,34 @@ export class Backfill {
 
   start(): void {
     this.schedulePass(FIRST_MS);
+  }
+
+  /** The members have changed, and with them the blocks that are assigned to this server. */
+  reset(): void {
+    this.generation += 1;
+    this.isFilled = false;
+    this.schedulePass(CHANGED_MS);
+  }
+
+  /** Makes a pass as soon as the one in progress has ended, and schedules the next. Never rejects. */
+  runPass(): Promise<void> {
+    if (this.running !== undefined)
+      return (this.queued ??= this.running.then(() => {
+        this.queued = undefined;
+        return this.runPass();
+      }));
+    const { generation } = this;
+    this.running = this.look()
+      .then(
+        () => Math.max(this.isFilled ? PAUSE_MS : FIRST_MS, PAUSE_FACTOR * this.searchMs),
+        // Without a majority, or with a full disk, the next pass may do better.
+        () => FIRST_MS,
+      )
+      .then((pauseMs) => {
+        this.running = undefined;
+        this.schedulePass(generation === this.generation ? pauseMs : CHANGED_MS);
+      });
+    return this.running;
   }
 
   close(): void {
@@ -66,6 +110,7 @@ export class Backfill {
   /** Makes one pass, copying missing blocks from the servers that have them. */
   async look(): Promise<void> {
     const { own, blocks, needed, copied } = this.parts;
+    const { generation } = this;
     const missing = new Set<string>();
     let placed = 0;
     const hashes = await needed();
@@ -77,22 +122,28 @@ export class Backfill {
     for await (const { hash } of own.list()) missing.delete(hash);
     this.searchMs = performance.now() - begunAt;
     this.lacking = missing;
+    const isNew = (hash: string): boolean => !this.nowhere.has(hash);
+    this.isBehind = [...missing].some(isNew);
     let fetched = 0;
-    let skipped = 0;
+    const skipped = new Set<string>();
     // Skip a block that cannot be fetched or written, so that it does not block the others. A full store ends the pass,
     // because all would fail.
-    const skip = (error: unknown): false => {
+    const skip = (hash: string, error: unknown): false => {
       if (error instanceof BlockStoreFullError) throw error;
-      skipped += 1;
+      skipped.add(hash);
       return false;
     };
     try {
       await forEachOf([...missing], AT_ONCE, async (hash) => {
-        if (this.isClosed || !(await blocks.copyHere(hash).catch(skip))) return;
+        if (this.isClosed || !(await blocks.copyHere(hash).catch((error: unknown) => skip(hash, error))))
+          return;
         missing.delete(hash);
         fetched += 1;
       });
-      if (skipped === 0) this.isFilled = true;
+      const unresolved = new Set([...skipped].filter(isNew));
+      this.isBehind = unresolved.size > 0;
+      this.nowhere = new Set([...missing].filter((hash) => !unresolved.has(hash)));
+      if (!this.isBehind && generation === this.generation) this.isFilled = true;
     } finally {
       if (fetched > 0) copied(fetched);
     }
@@ -100,13 +151,7 @@ export class Backfill {
 
   private schedulePass(pauseMs: number): void {
     if (this.isClosed) return;
-    this.timer = setTimeout(() => {
-      this.look().then(
-        () => this.schedulePass(Math.max(this.isFilled ? PAUSE_MS : FIRST_MS, PAUSE_FACTOR * this.searchMs)),
-        // Without a majority, or with a full disk, the next pass may do better.
-        () => this.schedulePass(FIRST_MS),
-      );
-    }, pauseMs);
-    this.timer.unref();
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => void this.runPass(), pauseMs).unref();
   }
 }

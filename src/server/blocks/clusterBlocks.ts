@@ -3,15 +3,12 @@ import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
 import { WorkLimit } from '../../util/concurrency.js';
-import { majorityOf } from '../../raft/config.js';
-
-/** The replication factor: a majority, so that blocks survive any loss of servers that the log survives. */
-function copiesIn(servers: number): number {
-  return majorityOf(servers);
-}
+import { copiesIn, homesOf, placementOf, type Placement } from './placement.js';
 
 /** Limit on concurrent read repairs. Further repairs are left to a later read. */
 const REPAIRS_MAX = 8;
+/** Limit on concurrent uploads to each newcomer. Its backfill fetches the blocks that are left out. */
+const OFFERS_MAX = 8;
 
 /** The block store of another server, which answers from its own blocks only. */
 export interface BlockPeer {
@@ -68,8 +65,10 @@ interface ClusterPutResult {
  * are fetched from peers, and read repair restores the copy on any home server that reports it missing.
  */
 export class ClusterBlocks {
-  private readonly peers: ReadonlyMap<number, BlockPeer>;
-  private readonly servers: readonly number[];
+  private peers: ReadonlyMap<number, BlockPeer> = new Map();
+  private placement: Placement = { holders: [], newcomers: [] };
+  /** The number of uploads in flight to each newcomer. */
+  private readonly offers = new Map<number, number>();
   private readonly repairs = new Set<string>();
   private readonly limit = new WorkLimit();
 
@@ -79,10 +78,18 @@ export class ClusterBlocks {
     peers: readonly BlockPeer[],
     private readonly events: BlockEvents = noBlockEvents,
   ) {
+    this.follow({ holders: [self, ...peers.map(({ id }) => id)], newcomers: [] }, peers);
+  }
+
+  /**
+   * Follows a change of the members or their addresses. Reads ask all holders, so a block on its former home servers
+   * stays readable.
+   * @param peers the stores of the other members whose address is known
+   */
+  follow(placement: Placement, peers: readonly BlockPeer[]): void {
     // A store that all servers share is asked once.
-    const others = own.isShared ? [] : peers;
-    this.peers = new Map(others.map((peer) => [peer.id, peer]));
-    this.servers = [self, ...this.peers.keys()];
+    this.placement = this.own.isShared ? { holders: [this.self], newcomers: [] } : placement;
+    this.peers = new Map(peers.map((peer) => [peer.id, peer]));
   }
 
   /**
@@ -111,25 +118,28 @@ export class ClusterBlocks {
   }
 
   /**
-   * Asks all servers which of these blocks they have. This also marks every copy as used, which protects it from
+   * Asks all holders which of these blocks they have. This also marks every copy as used, which protects it from
    * garbage collection.
    * @param keys hashes in key form
    * @returns the blocks of each server; undefined for one that does not answer. A shared store counts as this server's.
    * @throws the error of this server's store when no other server answers
    */
   async heldBy(keys: readonly string[]): Promise<ReadonlyMap<number, readonly string[] | undefined>> {
+    const { self, otherHolders, placement } = this;
     const [own, ...others] = await Promise.allSettled([
       this.own.has(keys),
-      ...[...this.peers.values()].map((peer) => peer.has(keys)),
+      ...otherHolders.map(async (server) => this.peerOf(server).has(keys)),
     ]);
     if (own.status === 'rejected' && others.every(({ status }) => status === 'rejected')) throw own.reason;
     const held = [own, ...others].map((each) => (each.status === 'fulfilled' ? each.value : undefined));
-    return new Map(this.servers.map((server, at) => [server, held[at]]));
+    const byServer = new Map([self, ...otherHolders].map((server, at) => [server, held[at]]));
+    if (!placement.holders.includes(self)) byServer.delete(self);
+    return byServer;
   }
 
   /** Whether the block is assigned to this server. */
   isHome(hash: string): boolean {
-    return homesOf(hash, this.servers).includes(this.self);
+    return this.homesOf(hash).includes(this.self);
   }
 
   /**
@@ -149,9 +159,22 @@ export class ClusterBlocks {
     return this.own.isShared;
   }
 
+  private get otherHolders(): number[] {
+    return this.placement.holders.filter((server) => server !== this.self);
+  }
+
+  /** The home servers now, and those that will be once the newcomers are promoted. */
+  private homesOf(hash: string): number[] {
+    const { holders, newcomers } = this.placement;
+    const homes = homesOf(hash, holders);
+    return newcomers.length === 0 ? homes : [...homes, ...homesOf(hash, [...holders, ...newcomers])];
+  }
+
   private async place(block: Uint8Array, hash: string): Promise<ClusterPutResult> {
-    const copiesWanted = copiesIn(this.servers.length);
-    const waiting = placementOf(hash, this.servers);
+    const { holders, newcomers } = this.placement;
+    for (const server of newcomers) if (this.homesOf(hash).includes(server)) this.offer(server, block, hash);
+    const copiesWanted = copiesIn(holders.length);
+    const waiting = placementOf(hash, holders);
     const errors: unknown[] = [];
     let copies = 0;
     let isNew = true;
@@ -181,7 +204,7 @@ export class ClusterBlocks {
     if (block === undefined && own.status === 'rejected') throw own.reason;
     this.events.read(block === undefined ? 'none' : 'peer');
     if (block !== undefined) {
-      const homes = homesOf(hash, this.servers);
+      const homes = this.homesOf(hash);
       this.repair(
         block,
         hash,
@@ -201,7 +224,7 @@ export class ClusterBlocks {
   ): Promise<{ block: Uint8Array | undefined; lacking: readonly number[]; silent: readonly string[] }> {
     const lacking: number[] = [];
     const silent: string[] = [];
-    for (const server of placementOf(hash, [...this.peers.keys()])) {
+    for (const server of placementOf(hash, this.otherHolders)) {
       try {
         const block = await this.peerOf(server).get(hash);
         if (block !== undefined && keyOf(block) === hash) return { block, lacking, silent };
@@ -219,8 +242,17 @@ export class ClusterBlocks {
 
   private peerOf(server: number): BlockPeer {
     const peer = this.peers.get(server);
-    if (peer === undefined) throw new Error(`server ${server} is not a peer`);
+    if (peer === undefined) throw new PeerUnavailableError(`the address of server ${server} is not known`);
     return peer;
+  }
+
+  /** Sends a block to a newcomer in the background. */
+  private offer(server: number, block: Uint8Array, hash: string): void {
+    const { offers } = this;
+    const count = (by: number): void => void offers.set(server, (offers.get(server) ?? 0) + by);
+    if ((offers.get(server) ?? 0) >= OFFERS_MAX) return;
+    count(1);
+    void Promise.allSettled([this.putOn(server, block, hash)]).then(() => count(-1));
   }
 
   /** Read repair. It runs in the background, because the reader already has its block. */
@@ -249,30 +281,4 @@ function whyNotStored(errors: readonly unknown[]): unknown {
   return other instanceof PeerUnavailableError
     ? new BlocksUnavailableError(`no server could store the block: ${errors.map(messageOf).join('; ')}`)
     : (other ?? errors[0]);
-}
-
-/**
- * The servers in the order in which they are asked to keep a block (rendezvous hashing): each has a weight for the
- * block, and the heaviest come first. Adding or removing a server does not change the relative order of the others.
- *
- * @param hash the block's key
- */
-export function placementOf(hash: string, servers: readonly number[]): number[] {
-  return servers
-    .map((server) => ({ server, weight: weightOf(hash, server) }))
-    .sort((a, b) => b.weight - a.weight || a.server - b.server)
-    .map(({ server }) => server);
-}
-
-/** The home servers of a block: those to which it is assigned. */
-export function homesOf(hash: string, servers: readonly number[]): number[] {
-  return placementOf(hash, servers).slice(0, copiesIn(servers.length));
-}
-
-/** A key is already random, so mixing a part of it with the server id is enough. */
-function weightOf(hash: string, server: number): number {
-  let mixed = parseInt(hash.slice(0, 8), 16) ^ Math.imul(server + 1, 0x9e3779b9);
-  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
-  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
-  return (mixed ^ (mixed >>> 16)) >>> 0;
 }

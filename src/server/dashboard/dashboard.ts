@@ -93,19 +93,19 @@ export class Dashboard implements Route {
     this.chaos = new ChaosRuns({
       monkey: options.monkey,
       caFile: options.caFile,
-      servers: source.servers,
+      servers: source.members.servers,
       changed: () => this.collector.poke(),
     });
     this.logs = new LogTails({
       self: source.id,
-      servers: source.servers.map(({ id }) => id),
+      servers: source.members.servers.map(({ id }) => id),
       own: () => shownLog(node),
       ask: (server) => peers.logOf(server),
     });
     this.collector = new Collector({
       logs: this.logs,
       self: source.id,
-      servers: source.servers,
+      servers: source.members.servers,
       own: (withHistory) => this.sample(withHistory),
       ask: (server, withHistory) => peers.sampleOf(server, withHistory),
       publish: (sample) => this.viewers.send('sample', sample),
@@ -123,7 +123,7 @@ export class Dashboard implements Route {
     this.data = new DataRoutes(options);
     this.actions = new FaultActions({
       self: source.id,
-      servers: source.servers.map(({ id }) => id),
+      servers: source.members.servers.map(({ id }) => id),
       node,
       hooks: options.hooks,
       peers,
@@ -214,7 +214,7 @@ export class Dashboard implements Route {
    */
   private async act(call: HttpCall, server: number, name: string): Promise<void> {
     const action = faultActions.find((candidate): candidate is FaultAction => candidate === name);
-    const isServer = this.options.source.servers.some(({ id }) => id === server);
+    const isServer = this.options.source.members.servers.some(({ id }) => id === server);
     if (action === undefined || !isServer) call.text(404, `There is no ${name} of a server ${server}.`);
     else if (this.isFromButton(call)) {
       const { isDone, text, changed } = await this.actions.run(

@@ -35,7 +35,7 @@ export class OwnSample {
     const { files, keys, stateBytes, stateBytesMax } = source.counts();
     return {
       id: source.id,
-      clusterSize: source.servers.length,
+      clusterSize: source.members.ids.length,
       version: source.version,
       atMs: Date.now(),
       uptimeSeconds: source.uptimeSeconds(),

@@ -10,7 +10,11 @@ import type { Refusal, ServerRequest } from '../../wire/http/message.js';
 export class AllowedHosts {
   private readonly names: ReadonlySet<string>;
 
-  constructor(names: readonly string[]) {
+  /** @param changing further names, which may change while the server runs */
+  constructor(
+    names: readonly string[],
+    private readonly changing: () => readonly string[] = () => [],
+  ) {
     this.names = new Set(['localhost', ...names].map((name) => canonical(domainToASCII(name))));
   }
 
@@ -19,6 +23,7 @@ export class AllowedHosts {
     if (host === undefined) return undefined;
     const name = canonical(host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1'));
     if (this.names.has(name) || isIP(name) !== 0) return undefined;
+    if (this.changing().some((each) => canonical(domainToASCII(each)) === name)) return undefined;
     const reason = `This server does not accept requests for the host name ${name.slice(0, 100)}; add it to --allowed-hosts.`;
     return { status: 421, reason };
   }

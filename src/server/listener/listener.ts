@@ -75,7 +75,7 @@ export class HttpListener {
     tls?: TlsOffer,
   ) {
     this.origins = new CorsPolicy(apis.allowedOrigins);
-    this.hosts = apis.allowedHosts && new AllowedHosts(apis.allowedHosts);
+    this.hosts = apis.allowedHosts && new AllowedHosts(apis.allowedHosts, apis.memberHosts);
     const { access } = apis;
     this.authorization = access && new Authorization(access, limits.peerHeader);
     this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);

@@ -1,6 +1,7 @@
 import { Gauge, type Registry } from 'prom-client';
 import type { StateCounts, StatusSource } from '../api/adminStatus.js';
 import type { CallReading, Readings } from '../health/sample.js';
+import { memberStates } from '../peers/members.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
 
@@ -99,6 +100,11 @@ const simpleGauges: readonly SimpleGauge[] = [
     help: 'Last entry that the stored snapshot covers; 0 without one',
     read: ({ status }) => status.core.snapshotIndex,
   },
+  {
+    name: 'surfstore_raft_configuration_index',
+    help: 'Entry of the newest configuration in the log; 0 without one',
+    read: ({ status }) => status.core.configuration.index,
+  },
 ];
 
 /**
@@ -130,11 +136,20 @@ export function statusGauges(registry: Registry, source: StatusSource): () => vo
     labelNames: ['version', 'node'],
     registers,
   }).set({ version: source.version, node: process.version }, 1);
-  const peers = source.servers.map(({ id }) => id).filter((id) => id !== source.id);
+  const members = new Gauge({
+    name: 'surfstore_raft_members',
+    help: 'Members in the newest configuration of this server, by state',
+    labelNames: ['state'],
+    registers,
+  });
   return () => {
     const { status } = source.node;
     const look: Look = { source, status, counts: source.counts() };
     for (const { gauge, read } of gauges) gauge.set(read(look));
+    const { list, peers } = source.members;
+    for (const state of memberStates)
+      members.set({ state }, list.filter((each) => each.state === state).length);
+    reachable.reset();
     for (const peer of peers) reachable.set({ peer }, Number(status.reachablePeers.includes(peer)));
     matchIndex.reset();
     for (const peer of status.core.peers) matchIndex.set({ peer: peer.id }, peer.matchIndex);

@@ -5,7 +5,7 @@ import {
   type ParsedValue,
 } from '../../wire/xmlrpc/index.js';
 import type { ServerSample, ShownLog } from '../health/sample.js';
-import type { PeerClients } from './peerClient.js';
+import { unknownAddressText, type PeerClients } from './peerClient.js';
 
 /** Timeout of a call to a peer. */
 export const ANSWER_MS = 1_000;
@@ -63,7 +63,7 @@ export class DashboardCalls {
 
   private clientOf(server: number): XmlRpcClient {
     const peer = this.peers.get(server);
-    if (peer === undefined) throw new Error(`there is no server ${server}`);
+    if (peer === undefined) throw new Error(unknownAddressText(server));
     return peer.dashboard;
   }
 }

@@ -14,11 +14,15 @@ import {
   type ParsedValue,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
+import type { BlockReport } from '../blocks/removalCheck.js';
 import { InputError } from '../api/commands.js';
-import { LinkCutError, type PeerClients } from './peerClient.js';
+import { reasonOf } from './dashboardCalls.js';
+import { LinkCutError, unknownAddressText, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
 
 const PING_MS = 300;
+/** Longer than a peer waits for its backfill pass. */
+const BLOCK_REPORT_MS = 4_000;
 
 /** Timeout of one attempt, after which the call is routed again: the leader may be partitioned without knowing it. */
 const ATTEMPT_MS = 3_000;
@@ -88,6 +92,21 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
   }
 
+  /** Has a peer look for the blocks that it lacks. Never rejects. */
+  async blockReportOf(peer: number): Promise<BlockReport> {
+    const client = this.peers.get(peer);
+    if (client === undefined) return { failure: unknownAddressText(peer) };
+    try {
+      const answer = await client.call('forwarded', 'surfstore.members', [true], BLOCK_REPORT_MS).promise;
+      if (!(answer instanceof Map) || answer.get('server') !== peer)
+        return { failure: 'another server has its address' };
+      return { index: Number(answer.get('index')), hasAllBlocks: answer.get('hasAllBlocks') === true };
+    } catch (error) {
+      const isOlder = error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.METHOD_NOT_FOUND;
+      return { failure: isOlder ? 'it runs an older version' : reasonOf(error, BLOCK_REPORT_MS) };
+    }
+  }
+
   private forwardTo(leader: number, command: XmlRpcValue, timeoutMs: number): PendingCall<CommandResult> {
     return this.call(leader, 'surfstore.propose', [command, this.self], timeoutMs, (value) => {
       if (!isCommandResult(value)) throw new ServiceError('timedOut', `server ${leader} gave no result`);
@@ -103,7 +122,10 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     read: (value: ParsedValue) => T,
   ): PendingCall<T> {
     const client = this.peers.get(server);
-    if (client === undefined) throw new Error(`server ${server} is not a peer`);
+    if (client === undefined) {
+      const error = new ServiceError('noLeader', unknownAddressText(server));
+      return { promise: Promise.reject(error), cancel: () => undefined };
+    }
     const { promise, cancel } = client.call('forwarded', methodName, params, timeoutMs);
     return {
       promise: promise.then(read, (error: unknown) => Promise.reject(errorOf(server, error as Error))),

@@ -128,8 +128,16 @@ export class PeerClient {
   }
 }
 
-/** The clients of all peers, by server id. */
-export type PeerClients = ReadonlyMap<NodeId, PeerClient>;
+/** The clients of the peers, by server id. A peer gets a new client when its address changes. */
+export interface PeerClients {
+  /** Undefined if the address of this server is not known. */
+  get(peer: NodeId): PeerClient | undefined;
+}
+
+/** Why a server without a client cannot be called. */
+export function unknownAddressText(peer: NodeId): string {
+  return `the address of server ${peer} is not known: add it to the cluster file, or run surfstore member move`;
+}
 
 function asPeer(request: HttpRequest): HttpRequest {
   return { ...request, headers: { ...peerHeaders, ...request.headers } };

@@ -1,7 +1,7 @@
 import { waitFor } from '../../node/pendingRequests.js';
 import { method, type Method } from '../api/method.js';
 import type { MethodsForPeers } from '../api/surfstoreMethods.js';
-import { flag, serverOf, text } from '../api/validate.js';
+import { flag, serverId, text } from '../api/validate.js';
 import type { Replica } from '../replica.js';
 import { whenReady } from '../../wire/http/inSlices.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
@@ -62,7 +62,7 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tel
   ];
 }
 
-function requestMethods({ node, proposals, receiver, status }: Replica): Method[] {
+function requestMethods({ node, proposals, receiver }: Replica): Method[] {
   /** Never settles when the link is cut. */
   const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
     new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
@@ -79,7 +79,7 @@ function requestMethods({ node, proposals, receiver, status }: Replica): Method[
     method(
       'surfstore.propose',
       'peer',
-      [text('command'), serverOf('from', status.servers.length)],
+      [text('command'), serverId('from')],
       'string',
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
@@ -91,7 +91,7 @@ function requestMethods({ node, proposals, receiver, status }: Replica): Method[
     method(
       'surfstore.readIndex',
       'peer',
-      [serverOf('from', status.servers.length)],
+      [serverId('from')],
       'int',
       'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
         'the call. On the leader only.',

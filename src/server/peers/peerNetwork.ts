@@ -1,76 +1,154 @@
-import { addressOf, rosterOf } from '../../config/clusterFile.js';
+import { addressOf, nameHashOf, rosterOf } from '../../config/clusterFile.js';
+import type { RaftNode } from '../../node/raftNode.js';
+import { haveSameClusterId } from '../../raft/membership/clusterCheck.js';
+import type { NodeId } from '../../raft/types.js';
 import type { BlockPeer } from '../blocks/clusterBlocks.js';
 import type { ServerSetup } from '../setup.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { AddressBook } from './addressBook.js';
+import { AddressSelector } from './addressSelector.js';
 import { HttpBlockPeer } from './blockPeer.js';
 import { CutLinks } from '../../node/cutLinks.js';
 import { DashboardCalls } from './dashboardCalls.js';
 import { DenialLog } from './denialLog.js';
 import { RpcLeaderCalls } from './leaderCalls.js';
-import { PeerClient, type PeerClients } from './peerClient.js';
+import type { Members } from './members.js';
+import { PeerClient, type PeerAddress } from './peerClient.js';
 import { PeerProbes } from './peerProbes.js';
 import { nameOfServer, PeerResolver } from './peerResolver.js';
 import { RpcTransport } from './rpcTransport.js';
+import { ClaimCalls, type ServerClaim } from './serverClaim.js';
 
-/** All outgoing calls to peers, with one client per peer. `peerMethods.ts` is the server side. */
+/** The connections to one peer. */
+interface Peer {
+  readonly client: PeerClient;
+  readonly blocks: BlockPeer;
+}
+
+/**
+ * All outgoing calls to peers, with one client per peer, which follow the members and their addresses. `peerMethods.ts`
+ * is the server side.
+ */
 export class PeerNetwork {
   readonly cutLinks = new CutLinks();
   readonly lookup = new AddressBook().lookup;
   /** Votes, heartbeats, appends and snapshots. */
   readonly transport: RpcTransport;
   readonly leaderCalls: RpcLeaderCalls;
-  readonly blockStores: readonly BlockPeer[];
   readonly dashboardCalls: DashboardCalls;
   readonly reached: PeerResolver;
   readonly probes: PeerProbes;
-  private readonly clients: PeerClients;
+  private readonly peers = new Map<NodeId, Peer>();
+  private readonly claims: ClaimCalls;
+  private readonly name: string;
+  private selector: AddressSelector | undefined;
+  private isClosed = false;
 
-  /** @param forwardedMax the number of connections to each peer for forwarded calls */
+  /** @param shares `forwardedMax` is the number of connections to each peer for forwarded calls */
   constructor(
-    { cluster, server, options, log }: ServerSetup,
-    forwardedMax: number,
-    credentials?: Credentials,
+    private readonly setup: ServerSetup,
+    readonly members: Members,
+    private readonly shares: { readonly forwardedMax: number },
+    private readonly credentials?: Credentials,
   ) {
-    const { cutLinks, lookup } = this;
-    const peers = cluster.servers.filter(({ id }) => id !== server.id);
-    // Each server begins with its successor, so that not all probe the same peer at once.
-    this.probes = new PeerProbes(
-      [...peers.slice(server.id), ...peers.slice(0, server.id)],
-      credentials,
-      new DenialLog(log),
-    );
-    const { failed } = this.probes;
-    this.clients = new Map(
-      peers.map((peer) => [
-        peer.id,
-        new PeerClient(peer, { cutLinks, forwardedMax, lookup, credentials, failed }),
-      ]),
-    );
+    const { cluster, server, options, log } = setup;
+    const clients = { get: (peer: NodeId) => this.peerOf(peer)?.client };
+    this.name = nameOfServer(addressOf(server), options.bind);
+    this.claims = new ClaimCalls({ credentials, lookup: this.lookup });
+    this.probes = new PeerProbes(members, credentials, new DenialLog(log));
     this.transport = new RpcTransport(
-      this.clients,
+      clients,
       options.rpcTimeoutMs,
       (response) => this.reached.resolved(response),
-      failed,
+      this.probes.failed,
     );
-    this.leaderCalls = new RpcLeaderCalls(server.id, this.clients);
-    this.blockStores = [...this.clients.values()].map((client) => new HttpBlockPeer(server.id, client));
-    this.dashboardCalls = new DashboardCalls(this.clients);
+    this.leaderCalls = new RpcLeaderCalls(server.id, clients);
+    this.dashboardCalls = new DashboardCalls(clients);
     this.reached = new PeerResolver(
       {
-        id: server.id,
-        name: nameOfServer(addressOf(server), options.bind),
+        name: this.name,
         roster: rosterOf(cluster, options.clusterName),
         isNamed: options.clusterName !== undefined,
       },
-      [...this.clients.keys()],
+      members,
       (peer, isInDoubt) => this.leaderCalls.reachedBy(peer, isInDoubt),
     );
+    members.onChange(() => this.followMembers());
+  }
+
+  /** The block stores of the other members whose address is known. */
+  get blockStores(): BlockPeer[] {
+    return this.members.peers.flatMap((peer) => this.peerOf(peer)?.blocks ?? []);
+  }
+
+  /** Connects the parts that depend on the state of the node, which is built after this network. */
+  attach(node: Pick<RaftNode<unknown>, 'status' | 'isLeader' | 'handOver'>): void {
+    const { members, name, setup } = this;
+    const { clusterName } = setup.options;
+    const named = clusterName === undefined ? {} : { nameHash: nameHashOf(clusterName) };
+    const own = (): ServerClaim => {
+      const { core, lifecycle } = node.status;
+      return {
+        ...{ id: members.self, name, cluster: core.cluster, nameHash: named.nameHash ?? '' },
+        ...{
+          isVoter: core.standing === 'voter',
+          isLeader: node.isLeader,
+          isRetired: lifecycle === 'replaced',
+        },
+      };
+    };
+    this.reached.claim = own;
+    this.reached.isKnownById = (sender) =>
+      haveSameClusterId({ cluster: node.status.core.cluster, ...named }, sender);
+    this.selector = new AddressSelector({
+      members,
+      own,
+      ask: (address) => this.claims.ask(address),
+      superseded: () => node.handOver(),
+      switched: (to) =>
+        setup.log.info({ peer: to.id, address: addressOf(to) }, 'peer is called at another address'),
+    });
   }
 
   close(): void {
+    this.isClosed = true;
+    this.selector?.close();
+    this.claims.close();
     this.probes.close();
     this.transport.close();
-    for (const client of this.clients.values()) client.close();
+    for (const { client } of this.peers.values()) client.close();
+  }
+
+  private peerOf(id: NodeId): Peer | undefined {
+    const { members, peers, cutLinks, lookup, credentials } = this;
+    const address = peers.has(id) || id === members.self || this.isClosed ? undefined : members.addressOf(id);
+    if (address !== undefined) {
+      const { forwardedMax } = this.shares;
+      const client = new PeerClient(address, {
+        cutLinks,
+        forwardedMax,
+        lookup,
+        credentials,
+        failed: this.probes.failed,
+      });
+      peers.set(id, { client, blocks: new HttpBlockPeer(members.self, client) });
+    }
+    return peers.get(id);
+  }
+
+  /** Closes the connections to servers that were removed, and to addresses that are no longer in use. */
+  private followMembers(): void {
+    const { members, peers } = this;
+    const isInUse = ({ id, host, port }: PeerAddress): boolean =>
+      members.servers.some((each) => each.id === id && each.host === host && each.port === port);
+    for (const [id, { client }] of [...peers]) {
+      if (isInUse(client.address)) continue;
+      peers.delete(id);
+      this.transport.forget(id);
+      this.probes.forget(id);
+      client.close();
+    }
+    this.claims.keepOnly(members.ids.flatMap((id) => members.addressesOf(id)));
+    void this.selector?.select();
   }
 }

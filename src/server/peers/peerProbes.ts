@@ -7,6 +7,7 @@ import type { Credentials } from '../../wire/net/credentials.js';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
 import { readSample, reasonOf } from './dashboardCalls.js';
 import type { DenialLog } from './denialLog.js';
+import type { Members } from './members.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 
 /** Timeout of a probe. It covers a DNS lookup, a TLS handshake and a call while all servers probe each other. */
@@ -27,7 +28,7 @@ export class PeerProbes {
   private isClosed = false;
 
   constructor(
-    private readonly peers: readonly PeerAddress[],
+    private readonly members: Pick<Members, 'self' | 'servers'>,
     private readonly credentials: Credentials | undefined,
     private readonly log: DenialLog,
   ) {}
@@ -66,9 +67,20 @@ export class PeerProbes {
     return failures;
   }
 
+  /** Drops what is known about a peer that was removed, or has another address. */
+  forget(peer: NodeId): void {
+    this.denied.delete(peer);
+  }
+
   close(): void {
     this.isClosed = true;
     clearTimeout(this.timer);
+  }
+
+  /** Each server begins with its successor, so that not all probe the same peer at once. */
+  private get peers(): PeerAddress[] {
+    const { self, servers } = this.members;
+    return [...servers.filter(({ id }) => id > self), ...servers.filter(({ id }) => id < self)];
   }
 
   private async probePeer(peer: PeerAddress): Promise<string | undefined> {

@@ -1,6 +1,9 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
+import { rosterOf } from '../../config/clusterFile.js';
 import type { Message, NodeId, Sender } from '../../raft/types.js';
+import type { Members } from './members.js';
+import type { ServerClaim } from './serverClaim.js';
 
 /** A server's answer to peers whose cluster file differs from its own. */
 interface ReachabilityReport {
@@ -11,7 +14,18 @@ interface ReachabilityReport {
   readonly reached: readonly (readonly string[])[];
   /** The peer lists that it has found to be equivalent to its own, each as `SERVER_ID PEER_LIST_HASH`. */
   readonly sameLists: readonly string[];
+  /**
+   * For each server id, digests of the addresses that it knows; none if that id is not a member. This field and the
+   * next are omitted by releases up to 0.3.
+   */
+  readonly addresses?: readonly (readonly string[])[];
+  /** Whether an operator has changed the members. */
+  readonly isReconfigured?: boolean;
+  /** For `AddressSelector`. */
+  readonly claim?: ServerClaim | undefined;
 }
+
+type View = Pick<ReachabilityReport, 'reached' | 'addresses'>;
 
 /** If probing has not identified a peer within this time, the peer-list hashes are compared instead. */
 const IDENTIFY_WITHIN_MS = 2_000;
@@ -49,12 +63,19 @@ export function nameOfServer(address: string, bind = '', machine = hostname()): 
  * The name of a server that is down is remembered, and so are the earlier names of a server that has moved, because its
  * peers do not all notice the move at once. A server that neither side has reached yet is ignored. If only one side has
  * reached it, the peer-list hashes decide, unless the other side is already known to belong to the cluster.
+ *
+ * Once an operator has changed the members, lists of different lengths are normal. Only the ids that both sides have
+ * are compared then, and each must have the same address or reach the same server.
  */
 export class PeerResolver {
   /** Whether the core accepts a sender regardless of its peer list. If so, its messages need not wait for probing. */
   isKnownById: (sender: Sender) => boolean = () => false;
+  /** What this server says about itself in its report. */
+  claim: () => ServerClaim | undefined = () => undefined;
   private readonly accounts = new Map<NodeId, ReachabilityReport>();
-  private readonly reached: (readonly string[])[];
+  private readonly names = new Map<NodeId, readonly string[]>();
+  /** The senders that the cluster file lists, whether or not they are members. */
+  private readonly senders = new Set<NodeId>();
   /** When each differing peer list was first seen. */
   private readonly seenAt = new Map<string, number>();
   private readonly sameLists = new Set<string>();
@@ -74,31 +95,30 @@ export class PeerResolver {
    */
   constructor(
     private readonly own: {
-      readonly id: NodeId;
       readonly name: string;
       readonly roster: string;
       readonly isNamed: boolean;
     },
-    private readonly peers: readonly NodeId[],
+    private readonly members: Members,
     private readonly ask: (peer: NodeId, isInDoubt: boolean) => Promise<string>,
     private readonly nowMs: () => number = () => performance.now(),
   ) {
-    this.reached = Array.from({ length: peers.length + 1 }, (_names, id) =>
-      id === own.id ? [own.name] : [],
-    );
+    this.names.set(members.self, [own.name]);
+    members.onChange(() => (this.isComplete = false));
   }
 
   /** This server's report as JSON. If the caller is undecided, a new probe round refreshes it for the next call. */
   tell(isInDoubt: boolean): string {
     const { name, roster, isNamed } = this.own;
     this.endRound();
-    if (isInDoubt && !isNamed) this.askAll(isComplete(this.reached) ? REFRESH_MS : SOON_MS, false);
-    const reached = isNamed ? [] : this.reached;
+    if (isInDoubt && !isNamed) this.askAll(isComplete(this.view) ? REFRESH_MS : SOON_MS, false);
     return JSON.stringify({
       name,
       roster,
-      reached,
+      ...(isNamed ? { reached: [] } : this.view),
       sameLists: [...this.sameLists],
+      isReconfigured: this.isReconfigured,
+      claim: this.claim(),
     } satisfies ReachabilityReport);
   }
 
@@ -112,11 +132,14 @@ export class PeerResolver {
     if (sender === undefined || sender.roster === roster || sender.roster === '' || isNamed) return message;
     this.endRound();
     const list = `${from} ${sender.roster}`;
-    if (this.sameLists.has(list)) {
+    const isReconfigured = this.isReconfigured || sender.isReconfigured === true;
+    if (isReconfigured && this.members.idsOfFile.includes(from)) this.senders.add(from);
+    const isPeer = this.peers.includes(from);
+    if (this.sameLists.has(list) || (isReconfigured && !isPeer && this.isVouchedFor(list, sender.roster))) {
       if (!this.isComplete) this.askAll(LATER_MS, true);
       return { ...message, sender: { ...sender, roster } };
     }
-    if (!this.peers.includes(from) || (!this.seenAt.has(list) && this.seenAt.size >= LISTS_MAX))
+    if (!(isPeer || isReconfigured) || (!this.seenAt.has(list) && this.seenAt.size >= LISTS_MAX))
       return message;
     const seenAt = this.seenAt.get(list) ?? this.nowMs();
     this.seenAt.set(list, seenAt);
@@ -124,6 +147,38 @@ export class PeerResolver {
     const isNew = ageMs < IDENTIFY_WITHIN_MS;
     this.askAll(isNew ? SOON_MS : Math.min(ageMs / 4, LATER_MS), true);
     return isNew && !this.isKnownById(sender) ? undefined : message;
+  }
+
+  private get isReconfigured(): boolean {
+    return this.members.configuration.isReconfigured === true;
+  }
+
+  /** The servers that are asked. The cluster file may name a leader that this server's log does not know yet. */
+  private get peers(): NodeId[] {
+    return [...new Set([...this.members.ids, ...this.senders])].filter((id) => id !== this.members.self);
+  }
+
+  /** This server and the members, as in a report. */
+  private get view(): View {
+    const { members, names } = this;
+    const ids = [members.self, ...members.ids];
+    const byId = (valuesOf: (id: NodeId) => readonly string[]): (readonly string[])[] =>
+      Array.from({ length: Math.max(...ids) + 1 }, (_none, id) => (ids.includes(id) ? valuesOf(id) : []));
+    return {
+      reached: byId((id) => names.get(id) ?? []),
+      addresses: byId((id) =>
+        members.addressesOf(id).map((each) => rosterOf({ servers: [{ ...each, label: '' }] })),
+      ),
+    };
+  }
+
+  /** Whether a peer of this cluster has, or accepts, the list of a new member whose address is not known here. */
+  private isVouchedFor(list: string, roster: string): boolean {
+    return [...this.accounts].some(
+      ([id, theirs]) =>
+        this.sameLists.has(`${id} ${theirs.roster}`) &&
+        (theirs.roster === roster || theirs.sameLists.includes(list)),
+    );
   }
 
   private askAll(pauseMs: number, isInDoubt: boolean): void {
@@ -151,7 +206,7 @@ export class PeerResolver {
 
   private remember(peer: NodeId, account: ReachabilityReport): void {
     this.accounts.set(peer, account);
-    this.reached[peer] = [...new Set([account.name, ...(this.reached[peer] ?? [])])].slice(0, NAMES_MAX);
+    this.names.set(peer, [...new Set([account.name, ...(this.names.get(peer) ?? [])])].slice(0, NAMES_MAX));
   }
 
   private compare(): void {
@@ -161,27 +216,40 @@ export class PeerResolver {
       if (isSame === true) this.sameLists.add(list);
       else if (isSame === false) this.sameLists.delete(list);
     }
-    this.isComplete =
-      isComplete(this.reached) && [...this.accounts.values()].every((each) => isComplete(each.reached));
+    const reports = this.members.peers.flatMap((peer) => this.accounts.get(peer) ?? []);
+    this.isComplete = [this.view, ...reports].every(isComplete);
   }
 
   /** Undefined if the servers reached so far are not enough to decide. */
-  private isSameCluster({ reached, sameLists }: ReachabilityReport): boolean | undefined {
+  private isSameCluster(report: ReachabilityReport): boolean | undefined {
+    const { view, members } = this;
+    const isReconfigured = this.isReconfigured || report.isReconfigured === true;
     // Clusters of different sizes never match: a quorum of three servers and a quorum of five need not overlap.
-    if (reached.length !== this.reached.length) return false;
+    if (!isReconfigured && report.reached.length !== view.reached.length) return false;
+    const shared = idsIn(view).filter((id) => idsIn(report).includes(id));
+    if (!shared.includes(members.self)) return false;
     let areEqual = true;
-    for (const id of [this.own.id, ...this.peers]) {
-      const [ours = [], theirs = []] = [this.reached[id], reached[id]];
-      if (ours.some((name) => theirs.includes(name))) continue;
+    for (const id of shared) {
+      const [ours = [], theirs = []] = [view.reached[id], report.reached[id]];
+      if (overlap(ours, theirs) || (isReconfigured && overlap(view.addresses?.[id], report.addresses?.[id])))
+        continue;
       if (ours.length > 0 && theirs.length > 0) return false;
       if (ours.length > 0 || theirs.length > 0) areEqual = false;
     }
-    return areEqual || sameLists.includes(`${this.own.id} ${this.own.roster}`) || undefined;
+    return areEqual || report.sameLists.includes(`${members.self} ${this.own.roster}`) || undefined;
   }
 }
 
-function isComplete(reached: ReachabilityReport['reached']): boolean {
-  return reached.every((names) => names.length > 0);
+function idsIn({ reached, addresses }: View): NodeId[] {
+  return [...reached.keys()].filter((id) => addresses?.[id]?.length !== 0);
+}
+
+function overlap(ours: readonly string[] = [], theirs: readonly string[] = []): boolean {
+  return ours.some((each) => theirs.includes(each));
+}
+
+function isComplete(view: View): boolean {
+  return idsIn(view).every((id) => view.reached[id]?.length !== 0);
 }
 
 function parseReachabilityReport(text: string): ReachabilityReport | undefined {
@@ -191,14 +259,20 @@ function parseReachabilityReport(text: string): ReachabilityReport | undefined {
   } catch {
     return undefined;
   }
-  const { name, roster, reached, sameLists } = (value ?? {}) as Partial<
-    Record<keyof ReachabilityReport, unknown>
-  >;
+  const {
+    name,
+    roster,
+    reached,
+    sameLists,
+    addresses = [],
+  } = (value ?? {}) as Partial<Record<keyof ReachabilityReport, unknown>>;
   const isAccount =
     typeof name === 'string' &&
     typeof roster === 'string' &&
     Array.isArray(reached) &&
     reached.every(Array.isArray) &&
-    Array.isArray(sameLists);
+    Array.isArray(sameLists) &&
+    Array.isArray(addresses) &&
+    addresses.every(Array.isArray);
   return isAccount ? (value as ReachabilityReport) : undefined;
 }

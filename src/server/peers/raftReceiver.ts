@@ -5,6 +5,7 @@ import { inSlices } from '../../wire/http/inSlices.js';
 import { SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
 import { FAULT_CODES, XmlRpcFault, type Connection } from '../../wire/xmlrpc/index.js';
 import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from './messageCodec.js';
+import type { Members } from './members.js';
 import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
 import type { PeerRequestHandler } from '../../node/transport.js';
@@ -25,14 +26,17 @@ export class RaftReceiver {
       state,
       raft,
     }: { readonly node: RaftNode<unknown>; readonly state: CommandDecoder; readonly raft: RaftConfig },
-    { reached, leaderCalls }: Pick<PeerNetwork, 'reached' | 'leaderCalls'>,
+    { reached, leaderCalls, members }: Pick<PeerNetwork, 'reached' | 'leaderCalls' | 'members'>,
     onMisconfiguredPeer: (peer: NodeId) => void,
     receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
   ) {
     this.state = state;
     const handler = { receive, requireRunning: () => node.requireRunning() };
-    this.misconfiguredPeerCheck = new MisconfiguredPeerCheck(handler, raft, onMisconfiguredPeer, (request) =>
-      reached.resolved(request),
+    this.misconfiguredPeerCheck = new MisconfiguredPeerCheck(
+      handler,
+      { roster: raft.roster, members },
+      onMisconfiguredPeer,
+      (request) => reached.resolved(request),
     );
     this.watch = new PeerWatch(
       (peer) => peer !== raft.id && node.knownLeader === peer,
@@ -99,8 +103,8 @@ function* readLong(text: string, state?: CommandDecoder): Sliced<RequestMessage>
 const MISCONFIGURED_PEERS_MAX = 10;
 
 /**
- * Sends an explicit rejection to servers whose cluster file gives this server another id, or that are not in this
- * server's cluster file. The core silently ignores such messages, so their operators would wait for a leader forever
+ * Sends an explicit rejection to servers whose cluster file gives this server another id, or that are not
+ * members. The core silently ignores such messages, so their operators would wait for a leader forever
  * without knowing why. All other messages go to the node.
  */
 export class MisconfiguredPeerCheck implements PeerRequestHandler {
@@ -114,10 +118,13 @@ export class MisconfiguredPeerCheck implements PeerRequestHandler {
    */
   constructor(
     private readonly node: PeerRequestHandler & { requireRunning(): void },
-    private readonly config: Pick<RaftConfig, 'id' | 'servers' | 'roster'>,
+    private readonly config: { readonly roster: string; readonly members: Members },
     private readonly found: (peer: NodeId) => void,
     private readonly resolved: (request: RequestMessage) => RequestMessage | undefined = (request) => request,
-  ) {}
+  ) {
+    // A server that was started before it was added is no longer misconfigured.
+    config.members.onChange(() => this.misconfiguredPeers.clear());
+  }
 
   /** @throws ServiceError when this server is down, for any reason */
   receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
@@ -137,8 +144,11 @@ export class MisconfiguredPeerCheck implements PeerRequestHandler {
   }
 
   private isFromMisconfiguredPeer({ from, to, sender }: RequestMessage): boolean {
-    const { id, servers, roster } = this.config;
-    const isOfPeer = to === id && from !== id && servers.includes(from);
-    return !isOfPeer && sender !== undefined && sender.roster !== '' && sender.roster !== roster;
+    const { members, roster } = this.config;
+    if (sender === undefined || sender.roster === '' || sender.roster === roster) return false;
+    if (to !== members.self || from === members.self) return true;
+    // Rule C2: the sender may have been added without this server's knowledge. Or it was removed, and must be told.
+    const isReconfigured = sender.isReconfigured === true || members.configuration.isReconfigured === true;
+    return !members.has(from) && !(isReconfigured && (sender.configuration ?? 0) > 0);
   }
 }

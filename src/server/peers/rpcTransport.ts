@@ -10,7 +10,7 @@ import {
 } from '../../wire/xmlrpc/index.js';
 import { decodeResponse } from './messageCodec.js';
 import { messageXml } from './messageXml.js';
-import type { PeerClients } from './peerClient.js';
+import { unknownAddressText, type PeerClients } from './peerClient.js';
 import { LinkSpeed, type SendOutcome, type Transport } from '../../node/transport.js';
 
 /** The method that carries each kind of request; its only parameter is the message as JSON. */
@@ -50,7 +50,8 @@ const repeatedTypes: ReadonlySet<RequestMessage['type']> = new Set([
  * other than a response to the request, is considered unreachable.
  */
 export class RpcTransport implements Transport {
-  private readonly links: ReadonlyMap<NodeId, Link>;
+  private readonly links = new Map<NodeId, Link>();
+  private readonly failures = new Map<NodeId, string>();
 
   /**
    * @param timeoutMs the timeout of a small request; large requests get more time, according to the link's speed
@@ -58,13 +59,22 @@ export class RpcTransport implements Transport {
    * @param failed called with the reason when a request fails
    */
   constructor(
-    peers: PeerClients,
+    private readonly peers: PeerClients,
     private readonly timeoutMs: number,
     private readonly resolved: (response: ResponseMessage) => ResponseMessage | undefined = (response) =>
       response,
     private readonly failed: (peer: NodeId, reason: string) => void = () => undefined,
-  ) {
-    this.links = new Map([...peers].map(([id, peer]) => [id, new Link(peer.raft)]));
+  ) {}
+
+  /** Why the last request to a peer failed; undefined if it was answered. */
+  failureOf(peer: NodeId): string | undefined {
+    return this.failures.get(peer);
+  }
+
+  /** Drops what is known about a peer that was removed, or has another address. */
+  forget(peer: NodeId): void {
+    this.links.delete(peer);
+    this.failures.delete(peer);
   }
 
   send(
@@ -72,17 +82,26 @@ export class RpcTransport implements Transport {
     done: (outcome: SendOutcome) => void,
     late: (response: ResponseMessage) => void = () => undefined,
   ): () => void {
-    const link = this.links.get(request.to);
-    if (link === undefined) throw new Error(`server ${request.to} is not a peer`);
+    const { to } = request;
+    const end = (outcome: SendOutcome): void => {
+      if ('failure' in outcome) this.failures.set(to, outcome.failure);
+      else this.failures.delete(to);
+      done(outcome);
+    };
+    const link = this.linkTo(to);
+    if (link === undefined) {
+      const failing = setImmediate(end, { failure: unknownAddressText(to) });
+      return () => clearImmediate(failing);
+    }
     const { resolved } = this;
     return link.send(
       request,
       this.timeoutMs,
       (outcome) => {
-        if ('failure' in outcome) this.failed(request.to, outcome.failure);
+        if ('failure' in outcome) this.failed(to, outcome.failure);
         const response = 'response' in outcome ? resolved(outcome.response) : undefined;
-        if (response !== undefined) done({ response });
-        else done('failure' in outcome ? outcome : { failure: 'it has another cluster file' });
+        if (response !== undefined) end({ response });
+        else end('failure' in outcome ? outcome : { failure: 'it has another cluster file' });
       },
       (response) => {
         const known = resolved(response);
@@ -97,6 +116,12 @@ export class RpcTransport implements Transport {
 
   close(): void {
     for (const link of this.links.values()) link.close();
+  }
+
+  private linkTo(peer: NodeId): Link | undefined {
+    const client = this.links.has(peer) ? undefined : this.peers.get(peer);
+    if (client !== undefined) this.links.set(peer, new Link(client.raft));
+    return this.links.get(peer);
   }
 }
 

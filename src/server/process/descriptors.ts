@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 export const DESCRIPTORS_MIN = 256;
 
 /** How a server's file descriptors are divided. */
-export interface DescriptorShares {
+interface DescriptorShares {
   /** Concurrent client connections. */
   readonly clientsMax: number;
   /** Additional connections, for peers and for callers that have not yet identified themselves as peers. */

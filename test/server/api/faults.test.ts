@@ -41,7 +41,7 @@ const contract: Readonly<Record<string, readonly [code: number, word: string, ou
 };
 
 const kinds = Object.keys(errorTable) as ErrorKind[];
-const translator = new FaultTranslator(servers);
+const translator = new FaultTranslator({ addressOf: (id) => servers[id] });
 
 function translated(error: Error): XmlRpcFault {
   const fault = translator.translate(error);

@@ -54,6 +54,10 @@ describe('api: introspection', () => {
       'surfstore.readIndex': [['int', 'int']],
       'surfstore.requestVote': [['string', 'string']],
       'surfstore.updatefiles': [['array', 'array']],
+      'surfstore.members': [['struct'], ['struct', 'boolean']],
+      'surfstore.addMember': [['boolean', 'int', 'int', 'string']],
+      'surfstore.moveMember': [['boolean', 'int', 'int', 'string']],
+      'surfstore.removeMember': [['boolean', 'int', 'int', 'boolean']],
       'system.listMethods': [['array']],
       'system.methodSignature': [['array', 'string']],
       'system.methodHelp': [['string', 'string']],
@@ -120,7 +124,7 @@ describe('api: introspection', () => {
 
   it('sees whatever methods an API has', async () => {
     const extra = method('surfstore.extra', 'read', [text('word')], 'string', 'Says it.', ([word]) => word);
-    const surface = new XmlRpcApi([extra], new FaultTranslator([]));
+    const surface = new XmlRpcApi([extra], new FaultTranslator({ addressOf: () => undefined }));
     expect(await surface.call('system.listMethods', [], nobody)).to.include('surfstore.extra');
     expect(await surface.call('system.methodHelp', ['extra'], nobody)).to.equal(
       'surfstore.extra(string word) -> string\nSays it.',

@@ -8,6 +8,7 @@ import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaderRouter, type LeaderCalls } from '../../../src/node/leaderRouter.js';
 import { systemClock } from '../../../src/node/clock.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
+import { Members } from '../../../src/server/peers/members.js';
 import { Proposals } from '../../../src/server/api/proposals.js';
 import { Service, servers } from './service.js';
 
@@ -40,7 +41,7 @@ class Messages {
         requireRunning: () => node.requireRunning(),
       }),
       router,
-      servers,
+      members: new Members(0, servers),
       bodyBytesMax: 100_000,
     });
   }

@@ -12,6 +12,7 @@ describe('api: the method table', () => {
 
   it('holds the methods of the wire contract, introspection and nothing else', async () => {
     expect(await service.call('system.listMethods')).to.deep.equal([
+      'surfstore.addMember',
       'surfstore.appendEntries',
       'surfstore.crash',
       'surfstore.forgetDeleted',
@@ -26,12 +27,15 @@ describe('api: the method table', () => {
       'surfstore.isLeader',
       'surfstore.logTail',
       'surfstore.makeUnreachableFrom',
+      'surfstore.members',
+      'surfstore.moveMember',
       'surfstore.openSession',
       'surfstore.ping',
       'surfstore.propose',
       'surfstore.putblock',
       'surfstore.reached',
       'surfstore.readIndex',
+      'surfstore.removeMember',
       'surfstore.requestVote',
       'surfstore.restore',
       'surfstore.sample',

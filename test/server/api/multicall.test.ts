@@ -152,7 +152,7 @@ describe('api: system.multicall', () => {
       made += 1;
       return block;
     });
-    const surface = new XmlRpcApi([large], new FaultTranslator([]));
+    const surface = new XmlRpcApi([large], new FaultTranslator({ addressOf: () => undefined }));
     const calls = Array<ParsedValue>(1000).fill(callOf('large'));
     const answer = await surface.call('system.multicall', [calls], nobody);
     expect(made).to.equal(3);
@@ -174,7 +174,7 @@ describe('api: system.multicall', () => {
       waiting.push(openReplies.bytes);
       return Buffer.from(block);
     });
-    const surface = new XmlRpcApi([large], new FaultTranslator([]));
+    const surface = new XmlRpcApi([large], new FaultTranslator({ addressOf: () => undefined }));
     const others = OPEN_BYTES_MAX - 6_000_000;
     const close = openReplies.open([Buffer.allocUnsafe(others)]);
     try {
@@ -193,7 +193,7 @@ describe('api: system.multicall', () => {
     const broken = method('surfstore.broken', 'read', [], 'boolean', 'Fails.', () => {
       throw new Error('secret');
     });
-    const surface = new XmlRpcApi([broken], new FaultTranslator([]));
+    const surface = new XmlRpcApi([broken], new FaultTranslator({ addressOf: () => undefined }));
     const results = read(await surface.call('system.multicall', [[callOf('broken')]], nobody));
     expect(results).to.deep.equal([{ code: -32603, text: 'internal error' }]);
   });

@@ -2,17 +2,15 @@ import { expect } from 'chai';
 import type { Page } from '../../../src/server/api/apis.js';
 import { probePages } from '../../../src/server/api/pages.js';
 import type { StatusSource } from '../../../src/server/api/adminStatus.js';
+import { Members } from '../../../src/server/peers/members.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { atLevelZero, eventually, servers as ours, Service } from './service.js';
 
-function pagesOf(
-  service: Pick<StatusSource, 'node'>,
-  servers: StatusSource['servers'] = ours,
-): (path: string) => Page {
+function pagesOf(service: Pick<StatusSource, 'node'>, servers: typeof ours = ours): (path: string) => Page {
   const source: StatusSource = {
     id: 0,
-    servers,
+    members: new Members(0, servers),
     node: service.node,
     misconfiguredPeers: new Set(),
     tickMs: 10,

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { KeyValueService } from '../../../src/server/api/keyValueService.js';
 import { FaultTranslator } from '../../../src/server/api/method.js';
+import { memberMethods } from '../../../src/server/api/memberMethods.js';
 import { Proposals } from '../../../src/server/api/proposals.js';
 import { revisionMethods } from '../../../src/server/api/revisionMethods.js';
 import { buildRevisionService, type RevisionService } from '../../../src/server/api/revisionService.js';
@@ -26,6 +27,7 @@ import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
+import { Members } from '../../../src/server/peers/members.js';
 import { peerMethods } from '../../../src/server/peers/peerMethods.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
 import {
@@ -132,7 +134,7 @@ export function replicaOf(
     raiseIfDue: () => undefined,
     status: {
       id: 0,
-      servers,
+      members: new Members(0, servers),
       node,
       misconfiguredPeers: new Set(),
       tickMs: 10,
@@ -208,7 +210,19 @@ export class Service {
     // Its timer would keep the test process alive.
     expiry.close();
     this.revisions = revisions;
-    this.surface = new XmlRpcApi([...methods, ...revisionMethods(revisions)], new FaultTranslator(servers));
+    const ofMembers = memberMethods(
+      replica,
+      {
+        hasAllBlocks: () => Promise.resolve(true),
+        blockReportOf: () => Promise.resolve({ failure: 'out of reach' }),
+        failureOf: () => undefined,
+      },
+      serverOptions,
+    );
+    this.surface = new XmlRpcApi(
+      [...methods, ...revisionMethods(revisions), ...ofMembers],
+      new FaultTranslator(replica.status.members),
+    );
     this.node.start();
   }
 

@@ -10,8 +10,8 @@ import {
   noBlockEvents,
   PeerUnavailableError,
   type BlockPeer,
-  placementOf,
 } from '../../../src/server/blocks/clusterBlocks.js';
+import { placementOf } from '../../../src/server/blocks/placement.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 
 const block = Buffer.from('kelp');

@@ -4,6 +4,7 @@ import { pino } from 'pino';
 import { HttpListener } from '../../../src/server/listener/listener.js';
 import { buildServices, type Services } from '../../../src/server/services.js';
 import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
+import { Members } from '../../../src/server/peers/members.js';
 import { PeerNetwork } from '../../../src/server/peers/peerNetwork.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { ServerMetrics } from '../../../src/server/metrics/serverMetrics.js';
@@ -62,7 +63,7 @@ export class MeteredServer {
       log: pino({ level: 'silent' }),
       listener: {},
     };
-    const network = new PeerNetwork(setup, 1);
+    const network = new PeerNetwork(setup, new Members(0, cluster.servers), { forwardedMax: 1 });
     network.leaderCalls.pingPeer = () => Promise.resolve(true);
     this.services = await buildServices(setup, replica, network, this.metrics);
     this.front = new HttpListener(this.services.apis);

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import type { RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
+import { membersOf } from '../../support/members.js';
 import { MisconfiguredPeerCheck } from '../../../src/server/peers/raftReceiver.js';
 
 /** Server 0 of three, and what it does with the requests that come to it. */
@@ -7,6 +8,7 @@ class CheckedServer {
   readonly taken: RequestMessage[] = [];
   readonly found: number[] = [];
   isDown = false;
+  readonly members = membersOf(0, 3);
   readonly check = new MisconfiguredPeerCheck(
     {
       receive: (request) => void this.taken.push(request),
@@ -14,7 +16,7 @@ class CheckedServer {
         if (this.isDown) throw new Error('down');
       },
     },
-    { id: 0, servers: [0, 1, 2], roster: 'ours' },
+    { members: this.members, roster: 'ours' },
     (stranger) => void this.found.push(stranger),
   );
 

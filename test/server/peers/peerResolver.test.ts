@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { RequestMessage } from '../../../src/raft/types.js';
 import { nameOfServer, PeerResolver } from '../../../src/server/peers/peerResolver.js';
+import { membersOf } from '../../support/members.js';
 
 /** Servers in one process, each with a list of its own; a name leads to one of them, or to none. */
 class Net {
@@ -18,7 +19,7 @@ class Net {
     peers: Readonly<Record<number, string>>,
     isNamed = false,
   ): void {
-    const others = Object.keys(peers).map(Number);
+    const members = membersOf(id, Object.keys(peers).length + 1, roster);
     const ask = (peer: number, isInDoubt: boolean): Promise<string> => {
       this.asked += 1;
       if (this.silent.has(peers[peer] ?? '')) return new Promise(() => undefined);
@@ -27,7 +28,7 @@ class Net {
         ? Promise.reject(new Error('connection refused'))
         : Promise.resolve(server.tell(isInDoubt));
     };
-    this.servers.set(name, new PeerResolver({ id, name, roster, isNamed }, others, ask, () => this.nowMs));
+    this.servers.set(name, new PeerResolver({ name, roster, isNamed }, members, ask, () => this.nowMs));
   }
 
   /** The address `name` leads to another machine from now on. */
@@ -219,10 +220,10 @@ describe('who is reached under which number', () => {
   ])
     it(`takes ${answer === '' ? 'no text' : answer} for no answer`, async () => {
       let nowMs = 0;
-      const own = { id: 0, name: 'a', roster: 'A', isNamed: false };
+      const own = { name: 'a', roster: 'A', isNamed: false };
       const server = new PeerResolver(
         own,
-        [1],
+        membersOf(0, 2),
         () => Promise.resolve(answer),
         () => nowMs,
       );

@@ -1,0 +1,63 @@
+import type { LookupFunction } from 'node:net';
+import type { NodeId } from '../../raft/types.js';
+import { addressOf } from '../../wire/net/connections.js';
+import type { Credentials } from '../../wire/net/credentials.js';
+import { XmlRpcClient } from '../../wire/xmlrpc/index.js';
+import { peerHeaders, type PeerAddress } from './peerClient.js';
+
+const ANSWER_MS = 1_000;
+
+/** What a server tells its peers about itself, as part of its answer to `surfstore.reached`. */
+export interface ServerClaim {
+  readonly id: NodeId;
+  /** The unique name of the server: see `nameOfServer`. */
+  readonly name: string;
+  /** The cluster id; null for a new data directory, and in memory. */
+  readonly cluster: string | null;
+  /** A digest of `--cluster-name`; empty without one. */
+  readonly nameHash: string;
+  readonly isVoter: boolean;
+  readonly isLeader: boolean;
+  /** Whether its data directory is retired. */
+  readonly isRetired: boolean;
+}
+
+/** Asks who runs at an address, whether or not that address is in use. */
+export class ClaimCalls {
+  private readonly clients = new Map<string, XmlRpcClient>();
+
+  constructor(
+    private readonly connecting: {
+      readonly credentials: Credentials | undefined;
+      readonly lookup: LookupFunction;
+    },
+  ) {}
+
+  /** Undefined if no server of this version answers. */
+  async ask({ host, port }: PeerAddress): Promise<ServerClaim | undefined> {
+    const key = addressOf({ host, port });
+    const client =
+      this.clients.get(key) ?? new XmlRpcClient({ host, port, ...this.connecting, headers: peerHeaders });
+    this.clients.set(key, client);
+    try {
+      const text = await client.call('surfstore.reached', [false], { timeoutMs: ANSWER_MS });
+      return typeof text === 'string' ? (JSON.parse(text) as { claim?: ServerClaim }).claim : undefined;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** Closes the connections to all other addresses. */
+  keepOnly(addresses: readonly PeerAddress[]): void {
+    const kept = addresses.map(addressOf);
+    for (const [key, client] of this.clients) {
+      if (kept.includes(key)) continue;
+      this.clients.delete(key);
+      client.close();
+    }
+  }
+
+  close(): void {
+    this.keepOnly([]);
+  }
+}
