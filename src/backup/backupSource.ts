@@ -160,7 +160,7 @@ export class BackupSource {
       for (const server of [...servers.slice(this.first), ...servers.slice(0, this.first)]) {
         const outcome = await attempt(server);
         if (!(outcome instanceof Failure)) {
-          this.first = server.id;
+          this.first = servers.indexOf(server);
           return outcome;
         }
         failures[server.id] = outcome;
@@ -191,5 +191,6 @@ function isOutOfReach(failures: readonly Failure[]): boolean {
 }
 
 function reasonsOf(failures: readonly Failure[]): string {
-  return failures.map(({ reason }, id) => `server ${id}: ${reason}`).join('; ');
+  // The array has gaps where the server numbers do, and `flatMap` skips them.
+  return failures.flatMap(({ reason }, id) => `server ${id}: ${reason}`).join('; ');
 }

@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import {
   configurationEntry,
@@ -112,7 +113,7 @@ async function fillDirectories(
 ): Promise<BlockCount> {
   const stores = new Map<number, BlockStore>();
   for (const [{ id }, { blocks }] of directories) stores.set(id, await DirectoryBlockStore.open(blocks));
-  const ids = servers.map(({ id }) => id);
+  const ids = withoutPlaceholders(servers).map(({ id }) => id);
   return saved.readAll(backup, async (block, hash) => {
     const holders = stores.size === 1 ? stores.keys() : homesOf(hash, ids);
     for (const id of holders) await stores.get(id)?.put(block, hash);
@@ -136,7 +137,7 @@ function configurationOf(
   cluster: ClusterConfig,
   directories: ReadonlyMap<NodeId, string>,
 ): ConfigurationRecord {
-  const servers = cluster.servers.map((server) => server.id);
+  const servers = withoutPlaceholders(cluster.servers).map((server) => server.id);
   const [first] = directories;
   return first !== undefined && directories.size < servers.length
     ? recoveredConfiguration(id, servers, ...first)

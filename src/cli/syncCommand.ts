@@ -9,6 +9,8 @@ import { ClientError, type ServerInfo } from '../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
 import { parseServerAddresses } from '../client/addresses.js';
+import { credentialsOf } from '../client/credentials.js';
+import { MemberTracker } from '../client/memberTracker.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
 import { systemCodeOf } from '../sync/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../sync/folder.js';
@@ -59,6 +61,7 @@ interface SyncJob extends SyncArguments {
   readonly cache: MapCache;
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
+  members?: MemberTracker;
 }
 
 export function syncCommand(program: Command): void {
@@ -109,6 +112,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
       process.exitCode = await (flags.watch === true ? keepInSync : syncAndReport)(folder, job, stopper);
     } finally {
       job.kept?.store.close();
+      job.members?.close();
       await release?.();
     }
   } catch (error) {
@@ -161,11 +165,11 @@ const watchClock = {
 
 /** Syncs after each change on either side, until the user stops it or a safety check fails. Returns the exit code. */
 async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promise<number> {
-  const { server, flags } = job;
+  const { flags } = job;
   const firstCode = await syncAndReport(folder, job, stopper);
   if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
-  const servers = await serversFor(server, new NodeFileSystem(folder), stopper.signal, (reason) =>
+  const servers = await serversFor(job, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
   );
   const ended = new AbortController();
@@ -209,10 +213,10 @@ function quietWhenEqual(report: SyncReport): SyncReport {
 }
 
 async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise<SyncResult> {
-  const { server, blockSize, flags, cache } = job;
+  const { blockSize, flags, cache } = job;
   const files = new NodeFileSystem(folder);
   const onWaiting = (reason: string | undefined): void => stopper.waiting(reason);
-  const servers = await serversFor(server, files, stopper.signal, onWaiting);
+  const servers = await serversFor(job, files, stopper.signal, onWaiting);
   const limiter = new Limiter(
     flags.limit,
     () => performance.now(),
@@ -257,7 +261,22 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
   }
 }
 
+/** The servers for the next sync. The list follows the members, and is shared by all syncs and the watch of the store. */
 async function serversFor(
+  job: SyncJob,
+  files: NodeFileSystem,
+  signal: AbortSignal,
+  onWaiting: (reason: string | undefined) => void,
+): Promise<readonly ServerInfo[]> {
+  // After a change of the members, the server at the given address may be gone.
+  if (job.members?.isFollowing === true && !existsSync(job.server)) return job.members.servers;
+  const given = await givenServers(job.server, files, signal, onWaiting);
+  job.members ??= MemberTracker.of(given, credentialsOf());
+  job.members.give(given);
+  return job.members.servers;
+}
+
+async function givenServers(
   text: string,
   files: NodeFileSystem,
   signal: AbortSignal,

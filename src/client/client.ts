@@ -1,4 +1,5 @@
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
+import type { ClusterMembers } from '../protocol/members.js';
 import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../wire/xmlrpc/index.js';
 import { ClusterCaller } from './clusterCaller.js';
 import {
@@ -18,6 +19,7 @@ import {
 } from './connections.js';
 import { credentialsOf } from './credentials.js';
 import type { ServerInfo } from './leaderFinder.js';
+import { changeMembers, memberAddress, readMembers, type MemberChangeOptions } from './memberChanges.js';
 import type { OperationOptions } from './operation.js';
 import {
   asBoolean,
@@ -255,6 +257,53 @@ export class SurfStoreClient {
     return asInt(
       await this.caller.read(call('transfer', ...(server === undefined ? [] : [server])), options),
     );
+  }
+
+  /**
+   * Returns the members of the cluster according to the leader. With the option `server`, asks only that server, which
+   * answers from its own log even without a majority.
+   *
+   * @throws {@link ClientError} for which {@link isUnsupported} is true if the servers run an earlier release
+   */
+  members({
+    server,
+    ...options
+  }: OperationOptions & { readonly server?: number | undefined } = {}): Promise<ClusterMembers> {
+    return readMembers(this.caller, server, options);
+  }
+
+  /**
+   * Adds a server as a learner, and resolves when that change is committed. The leader promotes the learner to a voter
+   * once it has caught up, which {@link members} shows. The call is safe to repeat, and needs the permission `peer`.
+   *
+   * @param address the `HOST:PORT` at which the other servers reach the new server
+   * @throws {@link ClientError} `refused` with the reason, for example if the cluster keeps its state in memory
+   */
+  async addMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
+    await changeMembers(this.caller, ['addMember', id, memberAddress(address)], options);
+  }
+
+  /**
+   * Gives a member a new address, at which it may run on its old data directory or on an empty one. The call is safe to
+   * repeat, and needs the permission `peer`.
+   *
+   * @throws {@link ClientError} `refused` with the reason, for example if no member has this id
+   */
+  async moveMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
+    await changeMembers(this.caller, ['moveMember', id, memberAddress(address)], options);
+  }
+
+  /**
+   * Removes a member. If it is the leader, it transfers leadership first. The option `acceptLoss` removes the member
+   * even if it may hold the only copy of a block. The call is safe to repeat, and needs the permission `operate`.
+   *
+   * @throws {@link ClientError} `refused` with the reason if the cluster would lose its majority or a block
+   */
+  removeMember(
+    id: number,
+    { acceptLoss = false, ...options }: MemberChangeOptions & { readonly acceptLoss?: boolean } = {},
+  ): Promise<void> {
+    return changeMembers(this.caller, ['removeMember', id, acceptLoss], options);
   }
 
   /** Returns the current leader, and waits for an election if there is none. */

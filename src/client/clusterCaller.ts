@@ -61,7 +61,7 @@ export class ClusterCaller<Call, Answer> {
     this.list = new ServerList(options, credentials);
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
-    this.http = new HttpClient({ credentials });
+    this.http = new HttpClient({ credentials, onResponse: this.list.members.onResponse });
     this.carrier = carrierOver(this.http);
     this.watch = new LeaderWatch(this.servers, this.http);
     this.defaults = {
@@ -132,10 +132,7 @@ export class ClusterCaller<Call, Answer> {
       this.tryServers(operation, async (server) => {
         const attempt = await this.attempt(server, call, operation);
         if ('value' in attempt && isLeaders(attempt.value)) return { value: server };
-        if ('value' in attempt)
-          return {
-            failure: serviceFailure('notLeader', new Error(`server ${server.id} does not lead`), 'notDone'),
-          };
+        if ('value' in attempt) return { failure: notLeading(server) };
         return {
           failure: {
             ...attempt.failure,
@@ -149,10 +146,25 @@ export class ClusterCaller<Call, Answer> {
     );
   }
 
+  /** The leader's answer to a call that every server answers. @throws ClientError */
+  readAtLeader(call: Call, leaderIn: (answer: Answer) => number, options: OperationOptions): Promise<Answer> {
+    return this.operate('read', options, (operation) =>
+      this.tryServers(operation, async (server) => {
+        const attempt = await this.attempt(server, call, operation);
+        if ('failure' in attempt) return attempt;
+        const leader = leaderIn(attempt.value);
+        if (leader === server.id) return attempt;
+        return { failure: { ...notLeading(server), leader: leader < 0 ? undefined : leader } };
+      }),
+    );
+  }
+
   /** The answer of one server, which is asked once. @throws ClientError */
   askServer(id: number, call: Call, options: OperationOptions): Promise<Answer> {
-    return this.operate('write', options, (operation) => {
-      const server = this.servers.find((candidate) => candidate.id === id);
+    return this.operate('write', options, async (operation) => {
+      const isWanted = (candidate: ServerInfo): boolean => candidate.id === id;
+      if (!this.servers.some(isWanted)) await operation.within(this.list.members.refresh());
+      const server = this.servers.find(isWanted);
       if (server === undefined)
         throw new ClientError('refused', `there is no server ${id} in this cluster`, 'notDone');
       return this.tryServer(server, call, operation);
@@ -161,6 +173,7 @@ export class ClusterCaller<Call, Answer> {
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
   close(): void {
+    if (this.isClosed) return;
     this.isClosed = true;
     for (const operation of this.operations) operation.abort();
     this.watch.close();
@@ -328,6 +341,10 @@ export class ClusterCaller<Call, Answer> {
     this.finder.forgetLeader(server.id);
     if (leader !== undefined) this.finder.presume(leader);
   }
+}
+
+function notLeading({ id }: ServerInfo): Failure {
+  return serviceFailure('notLeader', new Error(`server ${id} does not lead`), 'notDone');
 }
 
 /** The request id of one write, the same for all its attempts: however many of them arrive, it takes effect once. */

@@ -39,7 +39,7 @@ export interface RpcCall {
 /** The XML-RPC connections to all servers of a cluster. */
 export class Connections implements Carrier<RpcCall, ParsedValue> {
   /** Keyed by object identity: a server whose address has changed is a new object, and gets a new client. */
-  private readonly clients = new Map<ServerInfo, XmlRpcClient>();
+  private readonly clients = new WeakMap<ServerInfo, XmlRpcClient>();
 
   constructor(private readonly http = new HttpClient()) {}
 

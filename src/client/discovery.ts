@@ -27,6 +27,9 @@ import { ClientOperation, DEFAULT_BACKOFF, DEFAULT_DEADLINE_MS, type OperationOp
 /** A server with its id. The TLS setting travels with the address, so any client can be given these as `servers`. */
 type DiscoveredServer = ServerInfo & Endpoint;
 
+/** The address to use for each server id; undefined if no address works from this machine. */
+type AddressesById = ReadonlyMap<number, Endpoint | undefined>;
+
 /** The idle timeout of a status request. It doubles while no server meets it: the link may be slow. */
 const SILENCE_MS = 900;
 const SILENCE_MS_MAX = 15_000;
@@ -123,7 +126,7 @@ export class Discovery {
     const first = replies.find(({ status }) => status !== undefined);
     if (first?.status !== undefined) return this.numbered(await this.addressesFor(first.status, replies));
     // Other implementations have no status, so only the given addresses can be used, in their order.
-    if (replies.some(isConclusive)) return this.numbered(replies.map(({ at }) => at));
+    if (replies.some(isConclusive)) return this.numbered(new Map(replies.map(({ at }, id) => [id, at])));
     this.noteFailures(replies);
     return undefined;
   }
@@ -139,42 +142,46 @@ export class Discovery {
    * The address to use for each id. The servers know each other by addresses that may not work from here, or may lead
    * to another cluster: behind a proxy, in containers, or if the cluster file says `localhost`.
    */
-  private async addressesFor(
-    status: AdminStatus,
-    replies: readonly Reply[],
-  ): Promise<(Endpoint | undefined)[]> {
+  private async addressesFor(status: AdminStatus, replies: readonly Reply[]): Promise<AddressesById> {
     const { members } = status;
     requireOneCluster(replies);
     const givenFor = (id: number): Endpoint | undefined =>
       replies.find((reply) => reply.status?.id === id)?.at;
-    const merged = members.map((own, id) => givenFor(id) ?? own);
+    const byId = (choose: (own: ServerInfo) => Endpoint | undefined): AddressesById =>
+      new Map(members.map((own) => [own.id, choose(own)]));
+    const merged = byId((own) => givenFor(own.id) ?? own);
     const isDirect = ({ at, status: its }: Reply): boolean => its !== undefined && isOwnAddress(at, its);
-    if (replies.some(isDirect) || members.every((_own, id) => givenFor(id) !== undefined)) return merged;
+    if (replies.some(isDirect) || members.every(({ id }) => givenFor(id) !== undefined)) return merged;
 
     const isSelf = (probe: Reply): boolean => isSameProcess(probe.status, status);
     const probes = await this.askAll(members, PROBE_SILENCE_MS, isSelf);
     // The given address may be that of a load balancer, which does not always lead to the same server.
-    if (probes.some(isSelf)) return [...members];
-    const isMember = (id: number): boolean =>
-      probes[id]?.status?.id === id && isSameCluster(probes[id].status, status);
-    const isForeign = probes[status.id]?.status !== undefined;
-    if (!isForeign && members.some((_own, id) => isMember(id))) return merged;
+    if (probes.some(isSelf)) return byId((own) => own);
+    const probeOf = (id: number): Reply | undefined => probes[members.findIndex((own) => own.id === id)];
+    const isMember = ({ id }: ServerInfo): boolean => {
+      const its = probeOf(id)?.status;
+      return its?.id === id && isSameCluster(its, status);
+    };
+    const isForeign = probeOf(status.id)?.status !== undefined;
+    if (!isForeign && members.some(isMember)) return merged;
 
     // A given address without an answer belongs to one of the remaining servers. Their own addresses are kept only if
     // trying them costs nothing.
     const spare = replies.filter((reply) => reply.status === undefined).map(({ at }) => at);
-    return members.map(
-      (own, id) => givenFor(id) ?? spare.shift() ?? (failsAtOnce(probes[id]) && !isForeign ? own : undefined),
+    return byId(
+      (own) =>
+        givenFor(own.id) ?? spare.shift() ?? (failsAtOnce(probeOf(own.id)) && !isForeign ? own : undefined),
     );
   }
 
-  private numbered(addresses: readonly (Endpoint | undefined)[]): DiscoveredServer[] {
-    if (this.options.requiresAll === true && addresses.includes(undefined))
+  private numbered(addresses: AddressesById): DiscoveredServer[] {
+    const missing = [...addresses.keys()].find((id) => addresses.get(id) === undefined);
+    if (this.options.requiresAll === true && missing !== undefined)
       throw new ConfigError(
-        `server ${addresses.indexOf(undefined)} cannot be reached at the address that its peers use, and all servers ` +
+        `server ${missing} cannot be reached at the address that its peers use, and all servers ` +
           'are needed: give the addresses of all servers, separated by commas, or a cluster file',
       );
-    return addresses.flatMap((at, id) => (at === undefined ? [] : [{ id, ...this.secured(at) }]));
+    return [...addresses].flatMap(([id, at]) => (at === undefined ? [] : [{ id, ...this.secured(at) }]));
   }
 
   private secured(at: Endpoint): Endpoint {

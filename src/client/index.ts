@@ -2,13 +2,16 @@
  * The package `surfstore` has three clients:
  *
  * - {@link KeyValueClient} stores JSON values under keys.
- * - {@link SurfStoreClient} reads and updates the file map, and controls single servers.
+ * - {@link SurfStoreClient} reads and updates the file map, controls single servers, and changes the members.
  * - {@link MetadataClient} has transactions, watches and locks, for both files and keys.
  *
  * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
  * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
  * {@link ClientError}, which says whether a write may have taken effect. A `TypeError` means that an argument is invalid,
  * or that the answer did not come from a SurfStore server.
+ *
+ * A client follows [membership changes](../../docs/operating.md#add-and-remove-servers). It learns of a change from
+ * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
  *
  * Install the package with `npm install PATH_OF_THE_REPOSITORY`, and load it with `import` or `require`. With Jest's
  * defaults, use `require`: Jest itself refuses any `import()` without `--experimental-vm-modules`. Jest's fake timers do
@@ -28,6 +31,8 @@ export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './
 export type { RecordOf, WatchBatch } from './feed.js';
 export type { Lock, LockOptions } from './lock.js';
 export { ClientError, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
+export type { MemberChangeOptions } from './memberChanges.js';
+export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 export type { ServerInfo } from './leaderFinder.js';
 export type {
   FileInfo,

@@ -1,6 +1,6 @@
 /** A server of a cluster. */
 export interface ServerInfo {
-  /** The server's position in the cluster file, counted from 0. */
+  /** The server's position in the cluster file, counted from 0. After a removal, the ids have gaps. */
   readonly id: number;
   readonly host: string;
   readonly port: number;

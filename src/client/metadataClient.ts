@@ -27,7 +27,12 @@ export interface ChangeQuery<Of extends NameSpace = NameSpace> {
   readonly cursor?: string | undefined;
   /** At most this many records, from 1 to 10,000, unless a single revision has more. @default 1000 */
   readonly limit?: number | undefined;
-  /** How long to wait if there is nothing to report, up to 600,000. The deadline is extended by it. @default 0 */
+  /**
+   * How long to wait if there is nothing to report, up to 600,000. The deadline is extended by it. A change of the
+   * cluster's members ends the wait early.
+   *
+   * @default 0
+   */
   readonly waitMs?: number | undefined;
 }
 

@@ -29,7 +29,7 @@ export interface ClientSettings extends CredentialOptions {
   readonly backoff?: Partial<BackoffOptions>;
 }
 
-/** {@link ClientSettings} with the complete list of servers. The client uses this list as it is, without discovery. */
+/** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
 export interface SurfStoreClientOptions extends ClientSettings {
   /** All servers of the cluster, as {@link "surfstore/cluster-file"!readClusterFile | readClusterFile} returns them. */
   readonly servers: readonly ServerInfo[];

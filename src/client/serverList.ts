@@ -8,6 +8,8 @@ import { adminStatusIn } from './adminStatus.js';
 import { Discovery } from './discovery.js';
 import type { Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
+import { isSameAddress } from './memberSurvey.js';
+import { MemberTracker } from './memberTracker.js';
 import type { ClientOperation } from './operation.js';
 import type { ResolvedOptions } from './options.js';
 
@@ -15,14 +17,15 @@ import type { ResolvedOptions } from './options.js';
 const SILENCE_MS = 1_000;
 
 /**
- * A client's server list, which is updated when the leader has moved to a new address. The address in a leader hint is
- * not enough: behind proxies and in containers it may resolve differently for the client, even to another cluster. So
- * the client fetches the full list from the server that sent the hint, and adopts it only if most of it matches its
- * own.
+ * A client's server list, which follows the members of the cluster. It is also updated when the leader has moved to a
+ * new address by a change of the cluster files. The address in a leader hint is not enough for that: behind proxies and
+ * in containers it may resolve differently for the client, even to another cluster. So the client fetches the full list
+ * from the server that sent the hint, and adopts it only if most of it matches its own.
  */
 export class ServerList {
   /** In the order given. Modified in place, because all parts of a client share it. */
-  readonly servers: ServerInfo[];
+  readonly servers: readonly ServerInfo[];
+  readonly members: MemberTracker;
   /** Addresses from leader hints that are ignored, because the fetched list was not that of this cluster. */
   private readonly foreign = new Set<string>();
   private readonly http: HttpClient;
@@ -31,7 +34,8 @@ export class ServerList {
   private discovery: Discovery | undefined;
 
   constructor({ servers, needsDiscovery }: ResolvedOptions, credentials?: Credentials) {
-    this.servers = [...servers];
+    this.members = MemberTracker.of(servers, credentials);
+    this.servers = this.members.servers;
     this.http = new HttpClient({ keepAlive: false, credentials });
     if (needsDiscovery) this.discovery = new Discovery(servers, credentials);
   }
@@ -46,15 +50,16 @@ export class ServerList {
     const found = await this.discovery?.run(operation);
     if (found === undefined || this.isKnown) return;
     this.discovery = undefined;
-    this.servers.splice(0, this.servers.length, ...found);
+    this.members.give(found);
   }
 
   /**
-   * Called after a round in which all attempts failed. If a leader hint has an unfamiliar address, fetches that
-   * server's list in the background, for use in a later round.
+   * Called after a round in which all attempts failed. Reads the members in the background, for use in a later round,
+   * and also the list of a server whose leader hint has an unfamiliar address.
    */
   followLeader(failures: ReadonlyMap<number, Failure>): void {
-    if (this.isAsking) return;
+    this.members.suspect();
+    if (this.isAsking || this.members.isFollowing) return;
     for (const [at, { leader, error }] of failures) {
       const server = this.servers.find(({ id }) => id === at);
       const known = this.servers.find(({ id }) => id === leader);
@@ -87,6 +92,7 @@ export class ServerList {
 
   close(): void {
     this.discovery?.close();
+    this.members.close();
     this.http.close();
   }
 
@@ -96,17 +102,20 @@ export class ServerList {
     // A server that is busy or stopping may answer next time.
     if (answer instanceof HttpError || answer.status >= 500) return;
     const status = adminStatusIn(answer, server);
-    const theirs = status?.members.with(status.id, server) ?? [];
-    const isInOrder = this.servers.every(({ id }, position) => id === position);
+    const theirs = status?.members.map((member) => (member.id === status.id ? server : member)) ?? [];
+    const isInOrder = [this.servers, theirs].every((list) =>
+      list.every(({ id }, position) => id === position),
+    );
     if (!isInOrder || !isMove(this.servers.map(addressOf), theirs.map(addressOf))) {
       this.foreign.add(named);
       return;
     }
-    for (const [id, own] of this.servers.entries()) {
-      const { host, port } = theirs[id] ?? own;
-      if (!areSameServers([addressOf(own)], [addressOf({ host, port })]))
-        this.servers[id] = { ...own, host, port };
-    }
+    this.members.give(
+      this.servers.map((own) => {
+        const { host, port } = theirs[own.id] ?? own;
+        return isSameAddress(own, { host, port }) ? own : { ...own, host, port };
+      }),
+    );
   }
 }
 

@@ -1,4 +1,5 @@
 import type { HashList } from '../protocol/command.js';
+import type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 import { indexOfForbidden, PrebuiltXml, XmlRpcDouble } from '../wire/xmlrpc/index.js';
 import type { ParsedValue, XmlRpcValue } from '../wire/xmlrpc/types.js';
 
@@ -97,6 +98,8 @@ export interface ServerStatus {
   readonly peers: readonly PeerInfo[];
   /** Present while the server runs with `--join` and has not yet heard from its cluster. */
   readonly isJoining?: boolean;
+  /** Reported by the leader, if there are any: the servers that answer, but do not count towards a majority. */
+  readonly learners?: readonly number[];
   /** The feature level of the server's binary. Servers at level 0 report none of the following. */
   readonly programLevel?: number;
   /** The feature level that its cluster uses. */
@@ -260,6 +263,7 @@ export function asStatus(value: ParsedValue): ServerStatus {
   const status = asStruct(value);
   const peers = status.get('peers');
   const estranged = status.get('estranged');
+  const learners = status.get('learners');
   return {
     id: int(status, 'id'),
     address: text(status, 'address'),
@@ -283,6 +287,7 @@ export function asStatus(value: ParsedValue): ServerStatus {
     version: text(status, 'version'),
     peers: Array.isArray(peers) ? peers.map(asPeer) : [],
     ...(status.get('isJoining') === true ? { isJoining: true } : {}),
+    ...(Array.isArray(learners) && learners.length > 0 ? { learners: learners.map(asInt) } : {}),
     ...(status.has('programLevel') ? levelsIn(status) : {}),
   };
 }
@@ -311,6 +316,47 @@ export function asTrace(value: ParsedValue): TracedStep[] {
     const step = asStruct(item);
     return { time: text(step, 'time'), kind: text(step, 'kind'), text: text(step, 'text') };
   });
+}
+
+/** @throws TypeError */
+export function asMembers(value: ParsedValue): ClusterMembers {
+  const struct = asStruct(value);
+  return {
+    index: int(struct, 'index'),
+    cluster: text(struct, 'cluster'),
+    server: int(struct, 'server'),
+    leader: int(struct, 'leader'),
+    isCommitted: struct.get('isCommitted') === true,
+    hasAllBlocks: struct.get('hasAllBlocks') === true,
+    members: asArray(struct.get('members')).map(asMember),
+  };
+}
+
+/** The members in a server's status, which does not say whether they are committed. @throws TypeError */
+export function membersInStatus(value: ParsedValue): ClusterMembers {
+  const status = asStruct(value);
+  return {
+    index: int(status, 'configurationIndex'),
+    cluster: text(status, 'cluster'),
+    server: int(status, 'id'),
+    leader: -1,
+    isCommitted: false,
+    hasAllBlocks: false,
+    members: asArray(status.get('members')).map(asMember),
+  };
+}
+
+function asMember(value: ParsedValue): ClusterMember {
+  const member = asStruct(value);
+  const state = text(member, 'state');
+  if (state !== 'voter' && state !== 'learner' && state !== 'vacant') throw unexpected('a state of a member');
+  return {
+    id: int(member, 'id'),
+    state,
+    address: text(member, 'address'),
+    directory: text(member, 'directory'),
+    problem: member.has('problem') ? text(member, 'problem') : '',
+  };
 }
 
 function asMismatch(value: ParsedValue): ServerStatus['estranged'][number] {

@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { nameHashOf, rosterOf } from '../config/clusterFile.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { GridTicker, systemClock, systemDefer } from '../node/clock.js';
 import { misconfiguredPeerText } from '../node/peerProblems.js';
 import { LeaderRouter } from '../node/leaderRouter.js';
@@ -232,7 +233,7 @@ function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndS
   return {
     ...defaultRaftConfig,
     id: server.id,
-    servers: cluster.servers.map(({ id }) => id),
+    servers: withoutPlaceholders(cluster.servers).map(({ id }) => id),
     roster: rosterOf(cluster, options.clusterName),
     ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
     hasDirectory: options.dataDir !== undefined,

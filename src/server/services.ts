@@ -124,6 +124,7 @@ export async function buildServices(
     lines: messages,
     access,
     allowedHosts: options.allowedHosts?.split(',').concat(setup.cluster.servers.map(({ host }) => host)),
+    membersIndex: () => members.announcedIndex,
     memberHosts: () => members.ids.flatMap((id) => members.addressesOf(id).map(({ host }) => host)),
     allowedOrigins: options.allowOrigins?.split(',') ?? [],
     events: metrics.calls.events(({ method }, error) => log.error({ err: error, method }, 'internal error')),

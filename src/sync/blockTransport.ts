@@ -5,6 +5,7 @@ import { BLOCK_BYTES_MAX, PING } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../client/index.js';
+import { MemberTracker } from '../client/memberTracker.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import {
@@ -48,11 +49,12 @@ class Rounds {
   constructor(
     private readonly servers: readonly ServerInfo[],
     private readonly signal: AbortSignal,
+    private readonly onFailedRound?: () => void,
   ) {}
 
   /** The server that answered last. */
   get preferred(): ServerInfo | undefined {
-    return this.servers[this.first];
+    return this.servers[this.first % this.servers.length];
   }
 
   /** @param attempt returns undefined when another server, or a later attempt, may do better */
@@ -67,6 +69,7 @@ class Rounds {
         this.first = index;
         return result;
       }
+      this.onFailedRound?.();
       await sleep(Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * 2 ** Math.min(round, 10)), undefined, {
         signal: this.signal,
       });
@@ -77,7 +80,8 @@ class Rounds {
 /** Transfers blocks over the `/blocks/HASH` routes of SurfStore servers. Any server can return any block. */
 export class HttpBlocks implements BlockTransport {
   trouble: string | undefined;
-  private readonly client = new HttpClient({ credentials: credentialsOf() });
+  private readonly members: MemberTracker;
+  private readonly client: HttpClient;
   private readonly connections = new WorkLimit(CONNECTIONS);
   /** Limits the blocks that are sent individually; halved when a server or a proxy times an upload out. */
   private readonly uploads = new WorkLimit(CONNECTIONS);
@@ -88,18 +92,22 @@ export class HttpBlocks implements BlockTransport {
   );
 
   constructor(
-    private readonly servers: readonly ServerInfo[],
+    servers: readonly ServerInfo[],
     private readonly signal: AbortSignal,
     private readonly limiter: Limiter,
     private readonly silenceMs = SILENCE_MS,
   ) {
-    this.rounds = new Rounds(servers, signal);
+    const credentials = credentialsOf();
+    this.members = MemberTracker.of(servers, credentials);
+    this.client = new HttpClient({ credentials, onResponse: this.members.onResponse });
+    this.rounds = new Rounds(this.members.servers, signal, () => this.members.suspect());
   }
 
   /** Whether the servers support these routes; undefined when none of them answers. @throws ClientError `denied` */
   async isOffered(): Promise<boolean | undefined> {
-    const denials = new Denials(this.servers.length);
-    for (const server of this.servers) {
+    const servers = [...this.members.servers];
+    const denials = new Denials(servers.length);
+    for (const server of servers) {
       const answer = await this.ask(questionTo(server, '/blocks/stored', { hashes: [] }));
       if (denials.addIfDenial(server, answer)) continue;
       if (answer instanceof HttpError || TRANSIENT_STATUSES.has(answer.status)) continue;
@@ -145,6 +153,7 @@ export class HttpBlocks implements BlockTransport {
 
   close(): void {
     this.client.close();
+    this.members.close();
   }
 
   private async putTogether(blocks: readonly NamedBlock[]): Promise<readonly boolean[]> {

@@ -3,6 +3,7 @@ import { Batches } from '../util/concurrency.js';
 import { codeOf } from '../util/errors.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
+import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { discoverServers } from '../client/discovery.js';
 import {
@@ -14,6 +15,7 @@ import {
   type ServerInfo,
   SurfStoreClient,
 } from '../client/index.js';
+import { MemberTracker } from '../client/memberTracker.js';
 import { addressOf } from '../wire/net/connections.js';
 import { type BlockTransport, CourseBlocks, HttpBlocks, type Limiter } from './blockTransport.js';
 import type { MapCache } from './mapCache.js';
@@ -68,6 +70,8 @@ type ListedUpdate = NamedUpdate & { readonly hashList: readonly string[] };
 export class ClusterStore implements Store {
   /** Whether the cluster is known to have a change feed. */
   hasFeed = false;
+  /** Shared by all connections of the store, so that idle ones also learn of new members. */
+  private readonly members: MemberTracker;
   private readonly client: SurfStoreClient;
   private readonly keys: KeyValueClient;
   private readonly metadata: MetadataClient;
@@ -89,7 +93,8 @@ export class ClusterStore implements Store {
   );
 
   constructor(private readonly options: ClusterStoreOptions) {
-    const { servers } = options;
+    this.members = MemberTracker.of(options.servers, credentialsOf());
+    const { servers } = this.members;
     this.client = new SurfStoreClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
     this.keys = new KeyValueClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
     this.metadata = new MetadataClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
@@ -100,6 +105,7 @@ export class ClusterStore implements Store {
     this.keys.close();
     this.metadata.close();
     this.blocks?.close();
+    this.members.close();
   }
 
   async readMap(): Promise<RemoteMap> {
@@ -254,17 +260,22 @@ export class ClusterStore implements Store {
 
   private async transport(): Promise<BlockTransport> {
     if (this.blocks !== undefined) return this.blocks;
-    const { servers, signal, limiter } = this.options;
+    const { signal, limiter } = this.options;
+    const { servers } = this.members;
     const http = new HttpBlocks(servers, signal, limiter);
     const isOffered = await this.reportingWaits(async () => {
       for (;;) {
         const answer = await http.isOffered();
         if (answer !== undefined) return answer;
+        this.members.suspect();
         await sleep(STATUS_MS, undefined, { signal });
       }
+    }).catch((error: unknown) => {
+      http.close();
+      throw error;
     });
-    if (!isOffered) http.close();
     this.blocks ??= isOffered ? http : new CourseBlocks(this.client, servers, signal, limiter);
+    if (this.blocks !== http) http.close();
     return this.blocks;
   }
 
@@ -272,22 +283,25 @@ export class ClusterStore implements Store {
   private async firstAnswer(
     ask: (id: number, limits: { deadlineMs: number; signal: AbortSignal }) => Promise<unknown>,
   ): Promise<boolean> {
-    const { servers, signal } = this.options;
+    const { signal } = this.options;
+    const { servers } = this.members;
     for (;;) {
       const startedAt = performance.now();
       const denials = new Denials(servers.length);
-      for (const { id } of servers) {
+      for (const { id } of [...servers]) {
         try {
           await ask(id, { deadlineMs: this.statusMs, signal });
           return true;
         } catch (error) {
           if (error instanceof TypeError) return false;
           if (!(error instanceof ClientError) || error.code === 'aborted') throw error;
-          if (error.code === 'refused') return false;
+          // A server that has just been removed from the list is refused too.
+          if (error.code === 'refused' && servers.some((server) => server.id === id)) return false;
           if (error.code === 'denied') denials.add(error);
         }
       }
       denials.check();
+      this.members.suspect();
       if (performance.now() - startedAt > this.statusMs / 2) this.statusMs = doubled(this.statusMs);
       await sleep(STATUS_MS, undefined, { signal });
     }
@@ -339,7 +353,7 @@ export class ClusterStore implements Store {
   /** Undefined when there is a leader and blocks are available: then the cluster is merely slow. */
   private async reasonToWait(): Promise<string | undefined> {
     const deadlineMs = this.transfers > 0 ? STATUS_MAX_MS : this.statusMs;
-    return (await askWhyWaiting(this.client, this.options.servers, deadlineMs)) ?? this.blocks?.trouble;
+    return (await askWhyWaiting(this.client, [...this.members.servers], deadlineMs)) ?? this.blocks?.trouble;
   }
 }
 

@@ -86,7 +86,7 @@ async function reportOf(
 /**
  * Derives the reason for waiting from the servers' own reports.
  *
- * @param reports one report for each server id; undefined for a server that does not answer
+ * @param reports one report for each server; undefined for a server that does not answer
  *
  * @returns undefined when a leader with a majority answers
  */
@@ -98,7 +98,7 @@ export function reasonToWait(reports: readonly (ServerReport | undefined)[]): st
   if (up.length * 2 <= reports.length) return `no majority, ${said},`;
   if (leaders.some(({ hasQuorum }) => hasQuorum)) return undefined;
   // A leader that is slow, or has no connection left, is still known to its followers.
-  const named = up.find(({ leader }) => leader >= 0 && reports[leader] === undefined);
+  const named = up.find(({ leader }) => leader >= 0 && !reports.some((report) => report?.id === leader));
   if (named !== undefined) return `server ${named.leader} leads, but does not answer`;
   const [cutOff] = leaders;
   return cutOff === undefined ? `no leader, ${said},` : `server ${cutOff.id} leads, but reaches no majority`;

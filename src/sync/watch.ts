@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
 import { MetadataClient, type ServerInfo } from '../client/index.js';
+import { MemberTracker } from '../client/memberTracker.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { messageOf } from '../util/errors.js';
@@ -192,14 +193,22 @@ const FEED_WAIT_MS = 30_000;
  * the change feed from where a sync has last read it, and polls `/changes` while no sync has left a usable cursor.
  */
 export async function watchStore(
-  servers: readonly ServerInfo[],
+  given: readonly ServerInfo[],
   onChanged: () => void,
   signal: AbortSignal,
   cache?: Pick<MapCache, 'prefix' | 'lastRead'>,
 ): Promise<void> {
   const isOver = (): boolean => signal.aborted;
-  const client = new HttpClient({ credentials: credentialsOf() });
-  signal.addEventListener('abort', () => client.close(), { once: true });
+  if (isOver()) return;
+  const credentials = credentialsOf();
+  const members = MemberTracker.of(given, credentials);
+  const { servers, onResponse } = members;
+  const client = new HttpClient({ credentials, onResponse });
+  const close = (): void => {
+    client.close();
+    members.close();
+  };
+  signal.addEventListener('abort', close, { once: true });
   let since = 0;
   let followed: string | undefined;
   for (let at = 0; !isOver();) {
@@ -222,6 +231,7 @@ export async function watchStore(
       continue;
     }
     at += 1;
+    members.suspect();
     await sleep(news === 'silent' ? PAUSE_MS : POLL_MS, undefined, { signal }).catch(() => undefined);
     if (news === 'unknown') onChanged();
   }

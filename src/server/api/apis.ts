@@ -24,6 +24,8 @@ export interface Apis {
   readonly allowedHosts?: readonly string[] | undefined;
   /** The host names of the current members, which are allowed too. */
   readonly memberHosts?: () => readonly string[];
+  /** The value of `MEMBERS_HEADER` in responses to clients; undefined for no such header. */
+  readonly membersIndex?: () => number | undefined;
 }
 
 /**

@@ -104,7 +104,7 @@ export class RevisionService {
 
 /** Builds the service with its waiting calls and the expiry timer, and makes these two follow the replica. */
 export function buildRevisionService(
-  replica: Pick<Replica, 'node' | 'router' | 'state' | 'onChange'>,
+  replica: Pick<Replica, 'node' | 'router' | 'state' | 'onChange' | 'status'>,
   writer: Pick<KeyValueService, 'transact'>,
   names: ServerOptions['names'],
 ): { readonly revisions: RevisionService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
@@ -113,7 +113,12 @@ export function buildRevisionService(
   const requireRunning = (): void => node.requireRunning();
   const waiters = new ChangeWaiters({ changes: state.changes, clock, defer: systemDefer, requireRunning });
   const generateId = (): string => randomBytes(TIMELINE_ID_BYTES).toString('base64url');
-  const reader = new ChangeReader({ state, router, waiters, clock, generateId, inSlices });
+  const { members } = replica.status;
+  const membersIndex = (): number => members.announcedIndex ?? 0;
+  const reader = new ChangeReader({ state, router, waiters, clock, generateId, inSlices, membersIndex });
+  members.onChange(() => {
+    if (membersIndex() > 0) waiters.wakeAll();
+  });
   const expiry = new ExpiryTimer(state.keys, node, clock);
   replica.onChange(() => {
     waiters.reconsider();

@@ -1,3 +1,4 @@
+import { FETCHING_BLOCKS } from '../../protocol/members.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { NodeId } from '../../raft/types.js';
 import { copiesIn, placementIn } from './placement.js';
@@ -28,7 +29,7 @@ export async function whyNotRemovable(
     if ('failure' in report)
       return excusesSilent ? [] : `server ${server} does not answer (${report.failure})`;
     const isDone = report.hasAllBlocks && report.index === configuration.index;
-    return isDone ? [] : `server ${server} has not fetched all of its blocks yet`;
+    return isDone ? [] : `server ${server} ${FETCHING_BLOCKS}`;
   });
   if (reasons.length === 0) return undefined;
   return (

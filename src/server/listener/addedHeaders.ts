@@ -1,4 +1,5 @@
 import type { OutgoingHttpHeaders } from 'node:http';
+import { MEMBERS_HEADER } from '../../protocol/members.js';
 import type { ServerReply } from '../../wire/http/message.js';
 
 /**
@@ -8,4 +9,11 @@ import type { ServerReply } from '../../wire/http/message.js';
 export function addHeaders(reply: ServerReply, added: OutgoingHttpHeaders, newStatus?: number): void {
   const writeHead = reply.writeHead.bind(reply);
   reply.writeHead = (status, headers) => writeHead(newStatus ?? status, { ...headers, ...added });
+}
+
+/** Reads the index only when the response is written, because a long poll may wait through a change of the members. */
+export function addMembersHeader(reply: ServerReply, index: () => number | undefined): void {
+  if (index() === undefined) return;
+  const writeHead = reply.writeHead.bind(reply);
+  reply.writeHead = (status, headers) => writeHead(status, { ...headers, [MEMBERS_HEADER]: index() ?? 0 });
 }

@@ -13,6 +13,7 @@ import {
 import { misdirected, unsupportedPrecondition } from './requestChecks.js';
 import { ProtocolSwitch, type SwitchTimeouts } from './protocolSwitch.js';
 import { answersCorsPreflight, CorsPolicy } from './cors.js';
+import { addMembersHeader } from './addedHeaders.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
@@ -61,6 +62,7 @@ export class HttpListener {
   private readonly origins: CorsPolicy;
   private readonly hosts: AllowedHosts | undefined;
   private readonly authorization: Authorization | undefined;
+  private readonly peerHeader: string;
 
   /**
    * @param apis the APIs to serve; a POST to `/` is an XML-RPC call even if there is a page at `/`
@@ -77,6 +79,7 @@ export class HttpListener {
     this.origins = new CorsPolicy(apis.allowedOrigins);
     this.hosts = apis.allowedHosts && new AllowedHosts(apis.allowedHosts, apis.memberHosts);
     const { access } = apis;
+    this.peerHeader = limits.peerHeader;
     this.authorization = access && new Authorization(access, limits.peerHeader);
     this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
     this.beyondLimit = new BeyondLimit(this.connections, apis.xmlrpc);
@@ -163,7 +166,9 @@ export class HttpListener {
 
   private readonly route = (request: ServerRequest, response: ServerReply): void => {
     request.url = withoutAuthority(request.url ?? '/');
-    const { routes, pages, events = noCallEvents } = this.apis;
+    const { routes, pages, membersIndex, events = noCallEvents } = this.apis;
+    if (membersIndex !== undefined && request.headers[this.peerHeader] === undefined)
+      addMembersHeader(response, membersIndex);
     const call = new HttpCall(request, response, events);
     const { path } = call;
     const isXmlRpc = path === '/RPC2' || (path === '/' && !call.isRead);

@@ -1,5 +1,6 @@
 import { parseAddress } from '../../config/address.js';
 import { areSameServers } from '../../config/clusterFile.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
 import {
   configurationOfFile,
@@ -41,13 +42,20 @@ export class Members {
     readonly self: NodeId,
     file: readonly LeaderAddress[],
   ) {
-    this.lines = new Map(file.map(({ id, host, port }) => [id, { id, host, port }]));
+    this.lines = new Map(withoutPlaceholders(file).map(({ id, host, port }) => [id, { id, host, port }]));
     this.current = configurationOfFile([...this.lines.keys()]);
   }
 
   /** The newest configuration in this server's log, committed or not. */
   get configuration(): Configuration {
     return this.current;
+  }
+
+  /** The value of `MEMBERS_HEADER`; undefined if the cluster has no configuration. */
+  get announcedIndex(): number | undefined {
+    const { index, isReconfigured } = this.current;
+    if (index === 0) return undefined;
+    return isReconfigured === true ? index : 0;
   }
 
   /** In ascending order. A server that is catching up may itself be missing for a moment. */

@@ -22,6 +22,8 @@ interface ReaderParts {
   readonly generateId: () => string;
   /** Runs a long job between other work. */
   readonly inSlices: (work: Sliced<unknown>) => unknown;
+  /** A long poll ends when this index changes, so that its client learns of new members while the old ones answer. */
+  readonly membersIndex?: () => number;
 }
 
 /** The `Caller` of `wire/http`, which this file cannot import because the simulator also runs it in a browser. */
@@ -95,7 +97,8 @@ export class ChangeReader {
    * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
    */
   async page(query: ChangeQuery, waitMs: number, limits: ReadLimits): Promise<ChangePage> {
-    const { state, waiters, clock } = this.parts;
+    const { state, waiters, clock, membersIndex } = this.parts;
+    const members = membersIndex?.();
     const { of, prefix } = query;
     const scope = this.scopeOf(limits);
     const waitEndsAtMs = clock.now() + waitMs;
@@ -119,7 +122,7 @@ export class ChangeReader {
       // Even an empty page is news to a reader that does not know yet that its copy is complete.
       if (cursor === undefined || !isAtEnd(cursor, query)) return page;
       ({ cursor } = page);
-      const leftMs = Math.ceil(waitEndsAtMs - clock.now());
+      const leftMs = members === membersIndex?.() ? Math.ceil(waitEndsAtMs - clock.now()) : 0;
       if (leftMs <= 0 && isConfirmed) return page;
       // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
       isConfirmed = leftMs <= 0;

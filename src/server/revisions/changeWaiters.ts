@@ -89,6 +89,11 @@ export class ChangeWaiters {
     }
   }
 
+  /** Ends all waits, although nothing has changed. */
+  wakeAll(): void {
+    for (const waiter of [...this.all]) waiter();
+  }
+
   private changed(of: NameSpace, name: string | undefined): void {
     this.changeCounts[of] = (this.changeCounts[of] + 1) % UNRELATED_CHANGES_MAX;
     const wakesAll = name === undefined || this.changeCounts[of] === 0;

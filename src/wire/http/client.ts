@@ -35,6 +35,10 @@ export interface HttpClientOptions {
   readonly lookup?: LookupFunction | undefined;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
+  /** Sees every response before its caller does. Must not throw. */
+  readonly onResponse?: (server: Endpoint, response: HttpResponse) => void;
+  /** Whether the process may end while requests are in flight. @default false */
+  readonly isBackground?: boolean;
 }
 
 /** A request, sent once. */
@@ -114,8 +118,9 @@ export class HttpClient {
       pool = new Pool(request.host, request.port, request.isTls === true, this.options);
       this.pools.set(key, pool);
     }
-    const exchange = new Exchange(request, pool, this.options.keepAlive ?? true, (outcome) => {
+    const exchange = new Exchange(request, pool, this.options, (outcome) => {
       this.open.take(number);
+      if (!(outcome instanceof HttpError)) this.options.onResponse?.(request, outcome);
       nextTick(done, outcome);
     });
     const number = this.open.add(exchange);
@@ -149,6 +154,7 @@ function poolKeyOf(server: Endpoint): string {
 /** One request and its response. */
 class Exchange implements HttpExchange {
   private readonly reader: ResponseReader;
+  private readonly keepAlive: boolean;
   private connection: Connection | null = null;
   private timer: NodeJS.Timeout | undefined;
   private headTimer: NodeJS.Timeout | undefined;
@@ -158,9 +164,10 @@ class Exchange implements HttpExchange {
   constructor(
     private readonly request: HttpRequest,
     private readonly pool: Pool,
-    private readonly keepAlive: boolean,
+    private readonly options: HttpClientOptions,
     private readonly done: HttpDone,
   ) {
+    this.keepAlive = options.keepAlive ?? true;
     this.reader = new ResponseReader(request.bodyBytesMax);
   }
 
@@ -191,6 +198,7 @@ class Exchange implements HttpExchange {
       token === undefined ? head : `${head}Authorization: Bearer ${token}\r\n`,
       this.request.body,
     );
+    if (this.options.isBackground === true) connection.unref();
   }
 
   abort(reason: string): void {
@@ -242,7 +250,8 @@ class Exchange implements HttpExchange {
 
   private timerFor(ms: number | undefined, what: string): NodeJS.Timeout | undefined {
     if (ms === undefined) return undefined;
-    return setTimeout(() => this.fail('ETIMEDOUT', `no ${what} within ${ms} ms`), ms);
+    const timer = setTimeout(() => this.fail('ETIMEDOUT', `no ${what} within ${ms} ms`), ms);
+    return this.options.isBackground === true ? timer.unref() : timer;
   }
 
   fail(code: string, reason: string, cause?: unknown, status?: number): void {
@@ -417,6 +426,10 @@ class Connection {
     this.socket.ref();
     if (this.isOpen || !('encrypted' in this.socket)) this.writeRequest(head, body);
     else this.write = () => this.writeRequest(head, body);
+  }
+
+  unref(): void {
+    this.socket.unref();
   }
 
   /**
