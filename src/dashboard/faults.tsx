@@ -2,7 +2,7 @@ import { useState } from 'preact/hooks';
 import type { JSX } from 'preact';
 import type { FaultAction, ServerView } from '../server/health/sample.js';
 import { serversToHeal } from '../server/health/healthStatus.js';
-import { majorityOf } from '../raft/config.js';
+import { summarize } from '../server/health/clusterSummary.js';
 import { Chaos } from './chaos.js';
 import { request } from './request.js';
 import { roleOf } from './roles.js';
@@ -116,8 +116,8 @@ export function Faults(): JSX.Element | null {
  * The servers to crash so that no majority is left, starting with the leader. Empty if there is no majority already.
  */
 function majorityToCrash(views: readonly ServerView[], leaderId: number | null): number[] {
-  const running = views.filter((view) => !['crashed', 'gone', 'unknown'].includes(roleOf(view)));
-  const majority = majorityOf(views.length);
+  const running = views.filter((view) => !['learner', 'crashed', 'gone', 'unknown'].includes(roleOf(view)));
+  const { majority } = summarize(views);
   const needed = running.length - majority + 1;
   const order = [...running].sort(
     (a, b) => Number(b.id === leaderId) - Number(a.id === leaderId) || a.id - b.id,

@@ -12,7 +12,7 @@ import type { Start, StartServer } from '../protocol/pageLinks.js';
  * entries. If a follower returned newer entries than its leader, they are treated as not yet delivered. A leader of an
  * older term steps down if other servers have more of its entries than it returned itself. No commit index exceeds what
  * a majority of these logs has safely stored. A server that did not answer is stopped, and has the committed entries
- * that the leader knows it to have.
+ * that the leader knows it to have. The simulator numbers its servers without gaps, so ids become positions.
  *
  * Returns undefined when no server has answered.
  */
@@ -29,6 +29,8 @@ export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
   const voters = logs.filter((_log, id) => servers[id]?.log?.isLearner !== true);
   const committed = committedIn(voters, main, majorityOf(servers.length));
   const terms = told.map(({ term }) => term);
+  const positionsOf = (ids: readonly (number | null | undefined)[]): number[] =>
+    ids.map((id) => servers.findIndex((server) => server.id === id)).filter((position) => position >= 0);
   return {
     atMs,
     offset,
@@ -41,7 +43,7 @@ export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
           condition: 'stopped',
           leads: false,
           term,
-          votedFor: leader?.id ?? null,
+          votedFor: positionsOf([leader?.id])[0] ?? null,
           commitIndex: Math.min(committed, own.length),
           isLearner: false,
           deafTo: [],
@@ -53,10 +55,10 @@ export function startFrom({ atMs, servers }: ClusterLogs): Start | undefined {
         condition: conditionOf(log),
         leads: isRunning && log.role === 'leader' && hasAllOf(log.term, own, logs),
         term: log.term,
-        votedFor: log.votedFor,
+        votedFor: positionsOf([log.votedFor])[0] ?? null,
         commitIndex: Math.max(0, Math.min(log.commitIndex - offset, committed, sharedLength(own, main))),
         isLearner: log.isLearner,
-        deafTo: log.unreachableFrom,
+        deafTo: positionsOf(log.unreachableFrom),
         log: own,
       };
     }),

@@ -29,7 +29,7 @@ interface Place {
  */
 export function Ring(): JSX.Element {
   const views = servers.value;
-  const places = views.map((_view, position) => placeOf(position, views.length));
+  const places = new Map(views.map(({ id }, position) => [id, placeOf(position, views.length)]));
   const areMany = views.length >= MANY;
   const width = areMany ? WIDTH_OF_MANY : HEIGHT;
   const lead = leader.value;
@@ -39,10 +39,10 @@ export function Ring(): JSX.Element {
       <h2 id="ring-title">Servers</h2>
       <svg viewBox={`${-width / 2} ${-HEIGHT / 2} ${width} ${HEIGHT}`} role="img" aria-label={spoken(views)}>
         <circle class="orbit" cy={-6} r={radiusOf(views.length)} />
-        {lead !== null && views.map((view, at) => link(view, lead, places, at))}
-        {cuts(views).map(([from, to]) => cutLine(places[from], places[to]))}
-        {views.map((view, at) => (
-          <Node key={view.id} view={view} place={places[at] ?? { x: 0, y: 0 }} areMany={areMany} />
+        {lead !== null && views.map((view) => link(view, lead, places))}
+        {cuts(views).map(([from, to]) => cutLine(places.get(from), places.get(to)))}
+        {views.map((view) => (
+          <Node key={view.id} view={view} place={places.get(view.id) ?? { x: 0, y: 0 }} areMany={areMany} />
         ))}
         {views.length > 1 && (
           <text class="term" y="-2">
@@ -116,12 +116,18 @@ function timerOf(view: ServerView): number | null {
   return Math.min(1, told.electionElapsedMs / told.electionTimeoutMs);
 }
 
-function link(view: ServerView, lead: ServerView, places: readonly Place[], at: number): JSX.Element | null {
-  const from = places[lead.id];
-  const to = places[at];
+function link(view: ServerView, lead: ServerView, places: ReadonlyMap<number, Place>): JSX.Element | null {
+  const from = places.get(lead.id);
+  const to = places.get(view.id);
   const role = roleOf(view);
   const isHeard = view.contactMs !== null && view.contactMs < SILENT_MS;
-  if (view.id === lead.id || role !== 'follower' || !isHeard || from === undefined || to === undefined)
+  if (
+    view.id === lead.id ||
+    roleShapes[role] !== 'follower' ||
+    !isHeard ||
+    from === undefined ||
+    to === undefined
+  )
     return null;
   const isBehind = (view.lag?.entries ?? 0) > 0;
   return (

@@ -4,12 +4,14 @@ import type { ServerView } from '../server/health/sample.js';
  * How a server is drawn and labelled: its Raft role, or the reason why it has none. `unheard` is a leader that no
  * majority answers.
  */
-export type ShownRole = 'leader' | 'unheard' | 'follower' | 'candidate' | 'crashed' | 'gone' | 'unknown';
+export type ShownRole =
+  'leader' | 'unheard' | 'follower' | 'learner' | 'candidate' | 'crashed' | 'gone' | 'unknown';
 
 export const roleWords: Readonly<Record<ShownRole, string>> = {
   leader: 'leader',
   unheard: 'leader, no quorum',
   follower: 'follower',
+  learner: 'learner',
   candidate: 'candidate',
   crashed: 'crashed',
   gone: 'no answer',
@@ -21,6 +23,7 @@ export const roleShapes = {
   leader: 'leader',
   unheard: 'leader',
   follower: 'follower',
+  learner: 'follower',
   candidate: 'candidate',
   crashed: 'down',
   gone: 'down',
@@ -33,6 +36,7 @@ export function roleOf({ sample, failure }: ServerView): ShownRole {
   switch (sample.lifecycle) {
     case 'running':
       if (sample.role === 'leader') return sample.hasQuorum ? 'leader' : 'unheard';
+      if (sample.isLearner) return 'learner';
       return sample.role === 'preCandidate' ? 'candidate' : sample.role;
     case 'crashed':
     case 'restoring':

@@ -14,7 +14,7 @@ function statusWith(
 ): NodeStatus {
   return {
     ...{ lifecycle, lastApplied: 0, waitingCalls: 0, oldestCall: undefined },
-    ...{ unreachableFrom: [], reachablePeers: [], core: { ...initialStatus(0), ...core } },
+    ...{ unreachableFrom: [], reachablePeers: [], core: { ...initialStatus(0, [0, 1, 2]), ...core } },
   };
 }
 

@@ -33,9 +33,6 @@ export class ChartPoints {
   private live: Point[] = [];
   private past: Point[] = [];
 
-  /** @param servers the ids of all servers */
-  constructor(private readonly servers: readonly number[]) {}
-
   /** The newest points, in the order of time. */
   get all(): Point[] {
     return [...this.past, ...this.live].sort((a, b) => a.atMs - b.atMs).slice(-POINTS_MAX);
@@ -45,9 +42,9 @@ export class ChartPoints {
     return this.live.at(-1)?.atMs ?? 0;
   }
 
-  /** @param contributions by server */
-  addLive(atMs: number, contributions: readonly Contribution[]): Point {
-    const point = pointOf(atMs, contributions);
+  /** @param contributions by server id */
+  addLive(atMs: number, contributions: ReadonlyMap<number, Contribution>): Point {
+    const point = pointOf(atMs, byId(contributions));
     this.live = [...this.live.slice(1 - POINTS_MAX), point];
     return point;
   }
@@ -59,10 +56,15 @@ export class ChartPoints {
     this.past = [];
     for (let atMs = firstMs; atMs < nowMs; atMs += POINT_MS) {
       if (this.live.some((point) => Math.abs(point.atMs - atMs) < POINT_MS)) continue;
-      const contributions = this.servers.map((id) => measurementAt(this.histories.get(id), atMs));
+      const contributions = byId(this.histories).map((history) => measurementAt(history, atMs));
       if (contributions.some((each) => each !== undefined)) this.past.push(pointOf(atMs, contributions));
     }
   }
+}
+
+/** An array whose positions are the server ids, which may have gaps. */
+function byId<Value>(values: ReadonlyMap<number, Value>): (Value | undefined)[] {
+  return Array.from({ length: Math.max(-1, ...values.keys()) + 1 }, (_value, id) => values.get(id));
 }
 
 /** Each measurement covers the time since the previous one. Its age is relative, so the clocks need not agree. */

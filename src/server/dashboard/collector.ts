@@ -30,6 +30,7 @@ const STALE_MS = 10_000;
 
 interface CollectorOptions {
   readonly self: number;
+  /** The current members. */
   readonly servers: readonly LeaderAddress[];
   /** Samples this server. */
   readonly own: (withHistory: boolean) => Promise<ServerSample>;
@@ -54,14 +55,14 @@ interface CollectorOptions {
  * Peers are polled in turn, at most one per step.
  */
 export class Collector {
-  private readonly known: ReadonlyMap<number, KnownServer>;
+  private readonly known = new Map<number, KnownServer>();
   private readonly commits = new CommitHistory();
   private readonly asked: number[] = [];
   private readonly asking = new Set<number>();
   /** Servers to poll before all others. */
   private readonly urgent = new Set<number>();
   private readonly clockMs: () => number;
-  private readonly points: ChartPoints;
+  private readonly points = new ChartPoints();
   /** The servers that have been sampled, and so have sent their history, since polling started. */
   private readonly sampled = new Set<number>();
   /** The leader, according to this server. */
@@ -74,8 +75,6 @@ export class Collector {
 
   constructor(private readonly options: CollectorOptions) {
     this.clockMs = options.clockMs ?? performance.now.bind(performance);
-    this.known = new Map(options.servers.map(({ id }) => [id, new KnownServer(id, this.commits)]));
-    this.points = new ChartPoints([...this.known.keys()]);
   }
 
   get isRunning(): boolean {
@@ -124,6 +123,7 @@ export class Collector {
   /** Samples this server and polls one peer. */
   private readonly step = (): void => {
     const { logs } = this.options;
+    this.followMembers();
     const next = logs.next === undefined ? this.nextToAsk() : undefined;
     if (next !== undefined) void this.ask(next);
     else if (logs.next !== undefined) {
@@ -134,6 +134,16 @@ export class Collector {
       if (this.timer !== undefined) this.publish(this.newPoint());
     }, this.options.failed);
   };
+
+  private followMembers(): void {
+    const ids = this.options.servers.map(({ id }) => id);
+    for (const id of ids) if (!this.known.has(id)) this.known.set(id, new KnownServer(id, this.commits));
+    for (const id of this.known.keys()) {
+      if (ids.includes(id)) continue;
+      this.known.delete(id);
+      this.sampled.delete(id);
+    }
+  }
 
   private async lookAtSelf(): Promise<void> {
     const { self, own } = this.options;
@@ -198,6 +208,7 @@ export class Collector {
   private publish(point: Point | null): void {
     const { self, servers, publish, viewers, chaos } = this.options;
     const now = this.clockMs();
+    this.followMembers();
     const known = [...this.known.values()];
     const leader = known.find(({ isLeading }) => isLeading);
     const views = servers.flatMap(
@@ -227,7 +238,7 @@ export class Collector {
     if (atMs - this.points.lastLiveAtMs < POINT_MS - STEP_MS / 4) return null;
     // Without the leader's sample, the point would show no writes. The leader's history will cover this time.
     if (this.leaderSeen !== null && this.known.get(this.leaderSeen)?.triedAt === null) return null;
-    return this.points.addLive(atMs, [...this.known.values()]);
+    return this.points.addLive(atMs, this.known);
   }
 
   private asksPerSecond(now: number): number {

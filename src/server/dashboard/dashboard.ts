@@ -83,6 +83,8 @@ export class Dashboard implements Route {
 
   constructor(private readonly options: DashboardOptions) {
     const { source, node, peers, failed } = options;
+    // The members change, so the parts get them through getters.
+    const ids = (): number[] => source.members.servers.map(({ id }) => id);
     this.files = new PageFiles(options.page ?? dashboardFolder);
     this.own = new OwnSample(options);
     this.recorder = new Recorder({
@@ -93,19 +95,25 @@ export class Dashboard implements Route {
     this.chaos = new ChaosRuns({
       monkey: options.monkey,
       caFile: options.caFile,
-      servers: source.members.servers,
+      get servers() {
+        return source.members.servers;
+      },
       changed: () => this.collector.poke(),
     });
     this.logs = new LogTails({
       self: source.id,
-      servers: source.members.servers.map(({ id }) => id),
+      get servers() {
+        return ids();
+      },
       own: () => shownLog(node),
       ask: (server) => peers.logOf(server),
     });
     this.collector = new Collector({
       logs: this.logs,
       self: source.id,
-      servers: source.members.servers,
+      get servers() {
+        return source.members.servers;
+      },
       own: (withHistory) => this.sample(withHistory),
       ask: (server, withHistory) => peers.sampleOf(server, withHistory),
       publish: (sample) => this.viewers.send('sample', sample),
@@ -123,7 +131,9 @@ export class Dashboard implements Route {
     this.data = new DataRoutes(options);
     this.actions = new FaultActions({
       self: source.id,
-      servers: source.members.servers.map(({ id }) => id),
+      get servers() {
+        return ids();
+      },
       node,
       hooks: options.hooks,
       peers,
@@ -249,6 +259,8 @@ export class Dashboard implements Route {
     else if (seconds === undefined || seconds === 0)
       call.text(400, `seconds is a whole number from 1 to ${CHAOS_SECONDS_MAX}.`);
     else if (this.chaos.isRunning) call.text(409, 'the chaos monkey is already running');
+    else if (this.options.source.members.servers.some(({ id }, position) => id !== position))
+      call.text(409, 'the chaos monkey needs servers that are numbered from 0 without gaps');
     else {
       this.chaos.start(scenario, seconds, this.options.tokenIn?.(call.request.headers));
       call.text(200, `the chaos monkey has started: ${scenario}, ${seconds} s`);

@@ -2,7 +2,13 @@ import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import type { StatusSource } from '../api/adminStatus.js';
 import { mismatchesOf } from '../../node/peerProblems.js';
 import type { ElectionLog } from '../health/electionLog.js';
-import type { AlertConditions, DiskSample, Readings, ServerSample } from '../health/sample.js';
+import type {
+  AlertConditions,
+  ConfigurationSample,
+  DiskSample,
+  Readings,
+  ServerSample,
+} from '../health/sample.js';
 
 /** The counters of a server. */
 export interface ReadingsSource {
@@ -36,6 +42,7 @@ export class OwnSample {
     return {
       id: source.id,
       clusterSize: source.members.ids.length,
+      configuration: configurationSample(source.members),
       version: source.version,
       atMs: Date.now(),
       uptimeSeconds: source.uptimeSeconds(),
@@ -82,6 +89,16 @@ export class OwnSample {
   close(): void {
     this.eventLoop.stop();
   }
+}
+
+function configurationSample({
+  configuration,
+  list,
+}: StatusSource['members']): ConfigurationSample | undefined {
+  const { index, isReconfigured = false } = configuration;
+  return index === 0
+    ? undefined
+    : { index, isReconfigured, members: list.map(({ id, state }) => ({ id, state })) };
 }
 
 /** The sampling interval of the event loop delay. */

@@ -1,3 +1,4 @@
+import { votersOf } from '../../raft/membership/configuration.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
 import type { HttpListener } from '../listener/listener.js';
 import type { Replica } from '../replica.js';
@@ -11,13 +12,12 @@ import { comparePeerDisks } from './peerDisks.js';
  * that stops them.
  */
 export function startPeriodicChecks(
-  { cluster, options, log }: ServerSetup,
+  { options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,
-  { node }: Replica,
+  { node, status }: Replica,
   peers: PeerNetwork,
   listener: HttpListener,
 ): () => void {
-  const { servers } = cluster;
   const { electionMaxMs } = options;
   if (disk !== undefined)
     disk.onMeasured = () => {
@@ -26,7 +26,9 @@ export function startPeriodicChecks(
   const health = new HealthLog({
     log,
     node,
-    servers,
+    get servers() {
+      return status.members.servers;
+    },
     electionMaxMs,
     lookup: peers.lookup,
     listener,
@@ -38,7 +40,7 @@ export function startPeriodicChecks(
     if (diskLimit !== undefined)
       void comparePeerDisks({
         node,
-        servers: servers.length,
+        servers: votersOf(node.status.core.configuration).length,
         limit: diskLimit,
         sampleOf: (peer) => peers.dashboardCalls.sampleOf(peer),
       });

@@ -1,5 +1,5 @@
 import { majorityOf } from '../../raft/config.js';
-import type { ServerView } from './sample.js';
+import type { ConfigurationSample, ServerView } from './sample.js';
 
 /** A disk with less free space than this is nearly full. */
 export const LOW_DISK_BYTES = 512 * 1024 * 1024;
@@ -13,7 +13,12 @@ export type Sample = NonNullable<ServerView['sample']>;
 
 /** Servers grouped by availability. */
 export interface ClusterSummary {
+  /** The members. */
   readonly all: readonly ServerView[];
+  /** The leader's configuration, or without a leader the newest; undefined if the cluster has none. */
+  readonly configuration: ConfigurationSample | undefined;
+  /** The servers with a voter slot, vacant or not. */
+  readonly voters: readonly number[];
   /** Running, whether or not they can reach other servers. */
   readonly up: readonly Sample[];
   /** Running and connected to the leader in both directions; if there is no leader, running and not isolated. */
@@ -28,7 +33,11 @@ export interface ClusterSummary {
   readonly leader: Sample | undefined;
 }
 
-export function summarize(all: readonly ServerView[]): ClusterSummary {
+export function summarize(views: readonly ServerView[]): ClusterSummary {
+  const configuration = configurationIn(views);
+  const all = views.filter(
+    ({ id }) => configuration?.isReconfigured !== true || configuration.members.some((one) => one.id === id),
+  );
   const answering = all.filter(({ failure }) => failure === null);
   const samples = answering.flatMap(({ sample }) => sample ?? []);
   const up = samples.filter(({ lifecycle }) => lifecycle === 'running');
@@ -40,15 +49,46 @@ export function summarize(all: readonly ServerView[]): ClusterSummary {
       failure !== null || (sample !== null && !crashed.includes(id) && sample.lifecycle !== 'running'),
   );
   const isolated = samples
-    .filter(({ unreachableFrom }) => all.length > 1 && unreachableFrom.length === all.length - 1)
+    .filter(
+      ({ id, unreachableFrom }) =>
+        all.length > 1 && all.every((other) => other.id === id || unreachableFrom.includes(other.id)),
+    )
     .map(({ id }) => id);
   const leaders = up.filter(({ role, hasQuorum }) => role === 'leader' && hasQuorum);
   const [leader] = leaders.sort((a, b) => b.term - a.term);
   const inTouch = up.filter((sample) =>
     leader === undefined ? !isolated.includes(sample.id) : hearEachOther(leader, sample),
   );
-  const majority = majorityOf(all.length);
-  return { all, up, inTouch, crashed, gone, isolated, majority, leader };
+  const voters = (configuration?.members.filter(({ state }) => state !== 'learner') ?? all).map(
+    ({ id }) => id,
+  );
+  const majority = majorityOf(voters.length);
+  return { all, configuration, voters, up, inTouch, crashed, gone, isolated, majority, leader };
+}
+
+function configurationIn(views: readonly ServerView[]): ConfigurationSample | undefined {
+  const leadsIn = ({ failure, sample }: ServerView): number =>
+    failure === null && sample?.lifecycle === 'running' && sample.hasQuorum ? sample.term : -1;
+  const indexOf = ({ sample }: ServerView): number => sample?.configuration?.index ?? 0;
+  const [newest] = [...views].sort((a, b) => leadsIn(b) - leadsIn(a) || indexOf(b) - indexOf(a));
+  return newest?.sample?.configuration;
+}
+
+/** The ids of the members that are in this state; none if the cluster has no configuration. */
+export function membersIn({ configuration }: ClusterSummary, state: 'learner' | 'vacant'): number[] {
+  return configuration?.members.flatMap((member) => (member.state === state ? member.id : [])) ?? [];
+}
+
+/** Whether the server runs in memory in a cluster that has a configuration, where only data directories vote. */
+export function isDiskless({ configuration }: ClusterSummary, { disk }: Sample): boolean {
+  return configuration !== undefined && disk === null;
+}
+
+/** Whether the server counts towards the majority. */
+export function mayVote(cluster: ClusterSummary, sample: Sample): boolean {
+  const { id, isLearner, isJoining } = sample;
+  const hasSlot = cluster.voters.includes(id) && !membersIn(cluster, 'vacant').includes(id);
+  return hasSlot && !isLearner && isJoining !== true && !isDiskless(cluster, sample);
 }
 
 export function hearEachOther(one: Sample, other: Sample): boolean {

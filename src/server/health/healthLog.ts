@@ -1,8 +1,9 @@
 import { isIP, type LookupFunction } from 'node:net';
 import type { Logger } from 'pino';
-import { majorityOf } from '../../raft/config.js';
+import { isPlaceholder } from '../../config/placeholder.js';
+import { quorumOf, votersOf } from '../../raft/membership/configuration.js';
 import type { DiskLimit } from '../api/diskLimit.js';
-import type { ServerAddress } from '../../config/clusterFile.js';
+import type { LeaderAddress } from '../../protocol/errors.js';
 import { LOW_DISK_BYTES } from './clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
@@ -26,7 +27,8 @@ const MIB = 1024 * 1024;
 interface HealthParts {
   readonly log: Logger;
   readonly node: { readonly status: NodeStatus };
-  readonly servers: readonly ServerAddress[];
+  /** The current members. */
+  readonly servers: readonly LeaderAddress[];
   readonly electionMaxMs: number;
   readonly lookup: LookupFunction;
   readonly listener: { readonly connectionCounts: { readonly max: number; readonly refused: number } };
@@ -38,15 +40,13 @@ interface HealthParts {
 /** Logs ongoing conditions that no single event reveals: a warning when each begins, and a line when it ends. */
 export class HealthLog {
   private readonly outages = new Set<string>();
-  private readonly unknownHosts: Set<string>;
+  private readonly foundHosts = new Set<string>();
   private seconds = 0;
   private leaderlessSeconds = 0;
   /** For each exhausted resource: the rejection count at the last check, and when it last increased. */
   private readonly refusals = new Map<string, { readonly count: number; readonly atSeconds: number }>();
 
-  constructor(private readonly parts: HealthParts) {
-    this.unknownHosts = new Set(parts.servers.map(({ host }) => host).filter((host) => isIP(host) === 0));
-  }
+  constructor(private readonly parts: HealthParts) {}
 
   /** To be called every {@link CHECK_MS}. */
   check(): void {
@@ -64,13 +64,18 @@ export class HealthLog {
         `writes are refused: ${diskLimit.refusals.reason}`,
       );
     if (this.seconds % LOOK_UP_SECONDS === UNKNOWN_NAME_SECONDS)
-      for (const host of this.unknownHosts) this.checkName(host);
+      for (const host of this.unknownHosts()) this.checkName(host);
+  }
+
+  private unknownHosts(): Set<string> {
+    const hosts = this.parts.servers.flatMap((server) => (isPlaceholder(server) ? [] : server.host));
+    return new Set(hosts.filter((host) => isIP(host) === 0 && !this.foundHosts.has(host)));
   }
 
   private checkLeader(): void {
-    const { node, servers, electionMaxMs } = this.parts;
+    const { node, electionMaxMs } = this.parts;
     const { status } = node;
-    const { role, leader, hasQuorum } = status.core;
+    const { role, leader, hasQuorum, configuration } = status.core;
     const isLed = role === 'leader' ? hasQuorum : leader !== null;
     this.leaderlessSeconds = isLed || status.lifecycle !== 'running' ? 0 : this.leaderlessSeconds + 1;
     if (isLed) this.end('leader', 'writes go on: there is a leader with a majority');
@@ -81,7 +86,7 @@ export class HealthLog {
     if (this.leaderlessSeconds <= graceSeconds) return;
     const what =
       role === 'leader' ? 'no majority: writes wait' : `no leader for ${graceSeconds} s: writes wait`;
-    const needed = `${majorityOf(servers.length)} of ${servers.length} servers must reach each other`;
+    const needed = `${quorumOf(configuration)} of ${votersOf(configuration).length} servers must reach each other`;
     const voters =
       status.core.standing === null
         ? ''
@@ -132,7 +137,7 @@ export class HealthLog {
     const { lookup = this.parts.lookup } = lookupOptions(host);
     lookup(host, {}, (error) => {
       if (error === null) {
-        this.unknownHosts.delete(host);
+        this.foundHosts.add(host);
         this.end(`name ${host}`, `${name} is found now`);
       } else
         this.begin(`name ${host}`, `${name} cannot be found: correct the cluster file, or the name service`, {

@@ -2,8 +2,11 @@ import {
   summarize,
   hasLost,
   ignoredBy,
+  isDiskless,
   isFull,
   isLow,
+  mayVote,
+  membersIn,
   serverNames,
   type ClusterSummary,
   type Sample,
@@ -84,11 +87,11 @@ function led(
   // A server with a full disk does not count towards fault tolerance.
   const full = inTouch.filter(isFull).length;
   const fullText = full === 0 ? '' : `${numberWord(full)} with a full disk, `;
-  const counting = inTouch.filter((one) => !isFull(one) && mayVote(one) && !hasLost(leader, one.id));
+  const counting = inTouch.filter((one) => !isFull(one) && mayVote(cluster, one) && !hasLost(leader, one.id));
   const spare = Math.max(0, counting.length - majority);
   const level = present === all.length && !hasNotes ? 'healthy' : 'degraded';
   const denied = deniedOf(cluster).length;
-  const reserve = denied === 0 ? mayFail(spare, all.length) : `${numberWord(denied)} cannot be judged`;
+  const reserve = denied === 0 ? mayFail(spare, cluster) : `${numberWord(denied)} cannot be judged`;
   const headline = `${level}: ${leads}, ${present} of ${all.length} ${verb}, ${fullText}${reserve}`;
   return { level, headline, next: sentence(repairs(cluster)) };
 }
@@ -112,8 +115,8 @@ function hasEnded({ failure, isDenied }: ServerView): boolean {
 }
 
 function noMajority(cluster: ClusterSummary): Summary {
-  const { all, up, inTouch, gone, majority } = cluster;
-  const present = inTouch.filter(mayVote).length;
+  const { voters, up, inTouch, gone, majority } = cluster;
+  const present = inTouch.filter((sample) => mayVote(cluster, sample)).length;
   const calls = callsOf(up);
   const headline = `no majority: ${calls === 0 ? 'nothing can be written or read' : waitingText(calls)}`;
   const loss = afterLoss(cluster);
@@ -124,7 +127,7 @@ function noMajority(cluster: ClusterSummary): Summary {
     needed < missing.ids.length && !gone.some(({ sample, isDenied }) => isFull(sample) || isDenied === true)
       ? `${missing.verb} ${numberWord(needed)} of ${missing.ids.join(', ')}`
       : repairs(cluster).join('; ');
-  const next = `${step} (${majority} of ${all.length} are needed, ${numberWord(present)} ${present === 1 ? 'is' : 'are'} there)`;
+  const next = `${step} (${majority} of ${voters.length} are needed, ${numberWord(present)} ${present === 1 ? 'is' : 'are'} there)`;
   return { level: 'down', headline, next };
 }
 
@@ -132,7 +135,7 @@ function noLeader(cluster: ClusterSummary, leaderlessMs: number | null): Summary
   const { up, inTouch, all } = cluster;
   const since = leaderlessMs === null ? '' : ` for ${(leaderlessMs / 1000).toFixed(1)} s`;
   const headline = `no leader${since}: ${inTouch.length} of ${all.length} answer, ${waitingText(callsOf(up))}`;
-  if (inTouch.filter(mayVote).length < cluster.majority)
+  if (inTouch.filter((sample) => mayVote(cluster, sample)).length < cluster.majority)
     return { level: 'down', headline, next: afterLoss(cluster) ?? sentence(repairs(cluster)) };
   const wait = 'wait: a majority answers, and an election takes about a second';
   const stuck = 'look at the logs of the servers: a majority answers, so an election should be over';
@@ -142,27 +145,25 @@ function noLeader(cluster: ClusterSummary, leaderlessMs: number | null): Summary
 
 /** The advice for when so many data directories are new that the others cannot form a majority; otherwise undefined. */
 function afterLoss(cluster: ClusterSummary): string | undefined {
-  const { all, up, majority } = cluster;
-  const fresh = up.filter((sample) => !mayVote(sample));
-  if (all.length - fresh.length >= majority) return undefined;
-  const learners = fresh.filter(({ isLearner }) => isLearner).length;
-  if (fresh.length === all.length && learners === 0)
+  const { voters, up, majority } = cluster;
+  const idsOf = (applies: (sample: Sample) => boolean): number[] =>
+    voters.filter(
+      (id) => membersIn(cluster, 'vacant').includes(id) || up.some((one) => one.id === id && applies(one)),
+    );
+  const fresh = idsOf(({ isLearner, isJoining }) => isLearner || isJoining === true);
+  if (voters.length - fresh.length >= majority) return undefined;
+  const learners = idsOf(({ isLearner }) => isLearner).length;
+  if (fresh.length === voters.length && learners === 0)
     return 'all servers wait with --join: start a new cluster without it; an old one has lost all its directories: check --data-dir, or use surfstore backup restore';
-  const lost = `a majority of the directories is lost (new on ${serverNames(fresh.map(({ id }) => id))}): use surfstore backup restore, or surfstore recover`;
-  if (all.length - learners < majority) return lost;
-  // Unlike a learner, a server that waits with --join votes for one that was restored or recovered.
+  const lost = `a majority of the directories is lost (new on ${serverNames(fresh)}): use surfstore backup restore, or surfstore recover`;
+  if (voters.length - learners < majority) return lost;
+  // Unlike a learner, a server that waits with --join may be waiting for a server that was restored or recovered.
   return `${lost}; if that is done, ${sentence(repairs(cluster)) ?? 'wait'}; only a new cluster starts without --join`;
 }
 
-function mayVote({ isLearner, isJoining }: Sample): boolean {
-  return !isLearner && isJoining !== true;
-}
-
-/** The unavailable servers, and the actions that would bring them back. */
-function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
-  readonly ids: readonly number[];
-  readonly verb: string;
-} {
+/** The unavailable voters, and the actions that would bring them back. */
+function missingOf(cluster: ClusterSummary): { readonly ids: readonly number[]; readonly verb: string } {
+  const { up, crashed, gone, isolated, voters } = cluster;
   const deaf = up.flatMap(({ id }) => (isolated.includes(id) ? id : []));
   const verbs = [
     ...(crashed.length > 0 ? ['restore'] : []),
@@ -170,7 +171,8 @@ function missingOf({ up, crashed, gone, isolated }: ClusterSummary): {
     ...(deaf.length > 0 ? ['heal'] : []),
   ];
   const ids = [...crashed, ...gone.map(({ id }) => id), ...deaf].sort((a, b) => a - b);
-  return { ids, verb: verbs.join(' or ') };
+  const vacant = membersIn(cluster, 'vacant');
+  return { ids: ids.filter((id) => voters.includes(id) && !vacant.includes(id)), verb: verbs.join(' or ') };
 }
 
 /** All steps needed to make the cluster fully healthy. */
@@ -179,12 +181,11 @@ function repairs(cluster: ClusterSummary): string[] {
   const steps: string[] = [];
   const full = cluster.gone.flatMap(({ sample }) => (sample !== null && isFull(sample) ? sample : []));
   const gone = cluster.gone.filter(({ sample, isDenied }) => !isFull(sample) && isDenied !== true);
-  const failed = gone.filter(
-    ({ sample, failure }) =>
-      failure === null && (sample?.lifecycle === 'failed' || sample?.lifecycle === 'replaced'),
-  );
+  const inState = (lifecycle: Sample['lifecycle']): ServerView[] =>
+    gone.filter(({ sample, failure }) => failure === null && sample?.lifecycle === lifecycle);
+  const [failed, replaced] = [inState('failed'), inState('replaced')];
   const ended = gone.filter(hasEnded);
-  const silent = gone.filter((view) => !failed.includes(view) && !ended.includes(view));
+  const silent = gone.filter((view) => ![...failed, ...replaced, ...ended].includes(view));
   for (const { id, failure } of deniedOf(cluster)) steps.push(`get access to server ${id}: ${failure ?? ''}`);
   if (crashed.length > 0) steps.push(`restore ${serverNames(crashed)}`);
   for (const { id, disk } of full)
@@ -193,6 +194,13 @@ function repairs(cluster: ClusterSummary): string[] {
   if (silent.length > 0) steps.push(`see why ${serverNames(silent.map(({ id }) => id))} is silent`);
   if (failed.length > 0)
     steps.push(`look at the log of ${serverNames(failed.map(({ id }) => id))} and restart it`);
+  if (replaced.length > 0)
+    steps.push(
+      `stop the replaced process of ${serverNames(replaced.map(({ id }) => id))}; to use its directory again, remove everything in it except blocks`,
+    );
+  const absent = membersIn(cluster, 'learner').filter((id) => gone.some((view) => view.id === id));
+  if (absent.length > 0 && cluster.configuration?.isReconfigured === true)
+    steps.push(`if ${serverNames(absent)} should not join, use surfstore member remove`);
   const cut = serversToHeal(cluster.all);
   if (cut.length > 0) steps.push(`heal ${serverNames(cut)}`);
   for (const { id, disk } of up.filter(isLow))
@@ -201,6 +209,8 @@ function repairs(cluster: ClusterSummary): string[] {
     const ids = up.filter(applies).map(({ id }) => id);
     return ids.length === 0 ? [] : [serverNames(ids)];
   };
+  for (const names of namesOf((sample) => isDiskless(cluster, sample)))
+    steps.push(`restart ${names} with --data-dir`);
   for (const names of namesOf(({ concerns }) => (concerns?.restartProblems ?? []).length > 0))
     steps.push(`correct the files of ${names}`);
   for (const names of namesOf(({ concerns }) => (concerns?.blockStoreProblem ?? null) !== null))
@@ -230,8 +240,9 @@ function waitingText(calls: number): string {
   return calls === 1 ? '1 call waits' : `${calls.toLocaleString('en-US')} calls wait`;
 }
 
-function mayFail(spare: number, size: number): string {
-  if (size === 1) return 'and it is alone: it must not fail';
+function mayFail(spare: number, { all, voters }: ClusterSummary): string {
+  if (voters.length === 1)
+    return `and it is ${all.length === 1 ? 'alone' : 'the only voter'}: it must not fail`;
   if (spare === 0) return 'no more may fail';
   return `${numberWord(spare)} more may fail`;
 }

@@ -2,8 +2,10 @@ import {
   hasLost,
   hearEachOther,
   ignoredBy,
+  isDiskless,
   isFull,
   isLow,
+  membersIn,
   serverNames,
   type ClusterSummary,
   type Sample,
@@ -39,7 +41,8 @@ export function notesOf(cluster: ClusterSummary): Note[] {
     ...isolated.flatMap((id) =>
       on(id, [`server ${id} is cut off: fault injection isolates it from all other servers`]),
     ),
-    ...up.flatMap((sample) => on(sample.id, notesOfMembership(sample, isolated))),
+    ...up.flatMap((sample) => on(sample.id, notesOfMembership(sample, cluster))),
+    ...notesOfConfiguration(cluster),
     ...(leader === undefined ? [] : all.flatMap((view) => on(view.id, notesOfFollower(view, leader)))),
     ...up.flatMap((sample) => on(sample.id, notesOfResources(sample))),
     ...up.flatMap((sample) => on(sample.id, notesOfRestart(sample, up))),
@@ -57,18 +60,45 @@ function notesOfGone({ id, failure, isDenied, sample }: ServerView): string[] {
   return notes;
 }
 
-function notesOfMembership(sample: Sample, isolated: readonly number[]): string[] {
+function notesOfMembership(sample: Sample, cluster: ClusterSummary): string[] {
   const { id, estranged, isLearner, isJoining, concerns } = sample;
   const notes: string[] = [];
-  const ignored = ignoredBy(sample, isolated);
+  const ignored = ignoredBy(sample, cluster.isolated);
   if (ignored.length > 0)
     notes.push(`server ${id} ignores ${ignored.join(', ')}: fault injection has cut the link`);
   for (const { reason } of estranged) notes.push(`server ${id}: ${reason}`);
   if (isJoining === true) notes.push(`server ${id} waits for its cluster (--join)`);
-  if (isLearner) notes.push(`server ${id} has a new directory and is not a voter yet`);
+  if (isDiskless(cluster, sample))
+    notes.push(
+      `server ${id} runs without --data-dir, so it never votes: it would forget its votes and its log`,
+    );
+  else if (!cluster.voters.includes(id)) return notes;
+  else if (isLearner) notes.push(`server ${id} has a new directory and is not a voter yet`);
   else if (concerns?.isFetchingBlocks === true)
     notes.push(`server ${id} has not finished fetching the blocks that it lacks`);
   return notes;
+}
+
+/** The members that do not count, whether or not they are running. */
+function notesOfConfiguration(cluster: ClusterSummary): Note[] {
+  const { voters, up } = cluster;
+  const learners = membersIn(cluster, 'learner');
+  // A running server reports its new directory itself.
+  const vacant = membersIn(cluster, 'vacant').filter(
+    (id) => !up.some((one) => one.id === id && one.isLearner),
+  );
+  const oneDisk = `writes rest on one disk, that of ${serverNames(voters)}, until the other servers have caught up`;
+  return [
+    ...learners.map((id) => ({
+      about: [id],
+      text: `server ${id} is a learner: it votes once it has caught up`,
+    })),
+    ...vacant.map((id) => ({
+      about: [id],
+      text: `the voter slot of server ${id} is vacant until a new directory of that server has caught up`,
+    })),
+    ...(voters.length === 1 && learners.length > 0 ? [{ about: learners, text: oneDisk }] : []),
+  ];
 }
 
 /** The first reason why this server does not keep up with the leader. */
@@ -145,8 +175,12 @@ function notesOfResults(up: readonly Sample[]): Note[] {
 }
 
 /** Warnings that do not block a restart; restarting clears most of them. */
-export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterElection[]): string[] {
-  const warnings: string[] = [];
+export function warningsOf(
+  { up, configuration, voters }: ClusterSummary,
+  elections: readonly ClusterElection[],
+): string[] {
+  const even = configuration?.isReconfigured === true ? evenVotersWarning(voters.length) : undefined;
+  const warnings = even === undefined ? [] : [even];
   const warn = (
     applies: (sample: Sample) => boolean,
     text: (names: string, all: Sample[]) => string,
@@ -192,6 +226,14 @@ export function warningsOf({ up }: ClusterSummary, elections: readonly ClusterEl
   const versions = [...new Set(up.map(({ version }) => version))];
   if (versions.length > 1) warnings.push(`the servers run different versions: ${versions.join(', ')}`);
   return warnings;
+}
+
+/** Undefined for an odd number. */
+export function evenVotersWarning(voters: number): string | undefined {
+  if (voters % 2 === 1) return undefined;
+  return voters === 2
+    ? 'a cluster of two voters stops when either of them fails: add a third server, or remove one'
+    : `${voters} voters tolerate no more failures than ${voters - 1}: add or remove a server`;
 }
 
 /**

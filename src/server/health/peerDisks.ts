@@ -4,6 +4,7 @@ import type { NodeStatus } from '../../node/nodeOptions.js';
 
 interface PeerDisksParts {
   readonly node: { readonly isLeader: boolean; readonly status: Pick<NodeStatus, 'reachablePeers'> };
+  /** The number of voter slots. */
   readonly servers: number;
   readonly limit: Pick<DiskLimit, 'isNear' | 'capacityBytes' | 'isLifted'>;
   readonly sampleOf: (peer: number) => Promise<Pick<ServerSample, 'lifecycle' | 'isLearner' | 'disk'>>;

@@ -1,3 +1,4 @@
+import type { ClusterMember } from '../../protocol/members.js';
 import type { Entry, Role } from '../../raft/types.js';
 
 /*
@@ -115,11 +116,21 @@ export interface AlertConditions {
   readonly fencedPeers?: readonly number[];
 }
 
+/** The newest configuration in a server's log. */
+export interface ConfigurationSample {
+  readonly index: number;
+  /** Whether a command has changed the members. */
+  readonly isReconfigured: boolean;
+  readonly members: readonly Pick<ClusterMember, 'id' | 'state'>[];
+}
+
 /** The status of one server at one moment, as reported by that server. */
 export interface ServerSample {
   readonly id: number;
-  /** The number of servers in its cluster file; absent in servers of earlier versions. */
+  /** The number of members that it knows; absent in servers of earlier versions. */
   readonly clusterSize?: number;
+  /** Absent if the cluster has no configuration, and in servers of earlier versions. */
+  readonly configuration?: ConfigurationSample | undefined;
   readonly version: string;
   /** In milliseconds since 1970, by the clock of this server. */
   readonly atMs: number;
@@ -230,7 +241,7 @@ export interface Point {
   readonly p50Ms: number | null;
   readonly p99Ms: number | null;
   readonly waiting: number;
-  /** By server. */
+  /** By server id. */
   readonly eventLoopMs: readonly (number | null)[];
 }
 
@@ -342,7 +353,7 @@ export interface ServerLog {
 /** The logs of all servers, taken one after another within a few seconds. */
 export interface ClusterLogs {
   readonly atMs: number;
-  /** By id. */
+  /** Ordered by id. */
   readonly servers: readonly ServerLog[];
 }
 

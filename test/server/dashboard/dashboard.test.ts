@@ -7,6 +7,7 @@ import { keyOf } from '../../../src/protocol/blocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { ClusterBlocks, type BlockPeer } from '../../../src/server/blocks/clusterBlocks.js';
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
+import { Members } from '../../../src/server/peers/members.js';
 import { Dashboard } from '../../../src/server/dashboard/dashboard.js';
 import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/dashboard/dataTypes.js';
 import { ElectionLog } from '../../../src/server/health/electionLog.js';
@@ -36,7 +37,7 @@ describe('dashboard: what is served under /ui/', () => {
       source: {
         id: 0,
         // A cluster of one, so that no peer is asked.
-        servers: [{ id: 0, host: 'localhost', port: 1 }],
+        members: new Members(0, [{ id: 0, host: 'localhost', port: 1 }]),
         node: service.node,
         misconfiguredPeers: new Set(),
         tickMs: 10,
