@@ -12,6 +12,7 @@ import { blocksText, SavedBlocks } from '../backup/savedBlocks.js';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { type ClusterConfig, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { BlockStoreFullError } from '../server/blocks/blockStore.js';
 import { BlocksUnavailableError } from '../server/blocks/clusterBlocks.js';
 import { S3BlockStore } from '../server/blocks/s3BlockStore.js';
@@ -19,7 +20,7 @@ import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
-import { CLUSTER_HELP, findCluster, readCluster } from './clusterArgument.js';
+import { CLUSTER_HELP, findMembers, readCluster } from './clusterArgument.js';
 import { CommandError, EXIT, parseAge, parseDuration, print, terminalText, warn } from './command.js';
 import { withProgress } from './progress.js';
 
@@ -127,7 +128,7 @@ export function firstRevisionOption(): Option {
 
 async function save(config: string, folder: string, flags: SaveFlags): Promise<void> {
   const { timeout: timeoutMs, allowMissingBlocks = false } = flags;
-  const { servers } = await findCluster(config, timeoutMs);
+  const { servers } = await findMembers(config, timeoutMs);
   const source = new BackupSource(servers, { timeoutMs, allowMissingBlocks });
   try {
     const saved = await withProgress('saving', 'blocks', (progress) => saveBackup(source, folder, progress));
@@ -220,7 +221,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
       );
     print(`restored ${contentText(backup, result.blocks)} as the new cluster ${result.cluster}`);
     print(historyText(result.firstRevision));
-    print(whatToDo(config, id, flags, directories.size < cluster.servers.length));
+    print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
   } finally {
     bucket?.close();
   }
@@ -228,7 +229,9 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
 
 function directoriesOf(cluster: ClusterConfig, id: string, dataDir: string): RestoreTarget['directories'] {
   if (id !== 'all') return new Map([[serverOf(cluster, id), dataDir]]);
-  return new Map(cluster.servers.map((server) => [server, join(dataDir, `server${server.id}`)]));
+  return new Map(
+    withoutPlaceholders(cluster.servers).map((server) => [server, join(dataDir, `server${server.id}`)]),
+  );
 }
 
 function whatToDo(config: string, id: string, { dataDir, blocks }: RestoreFlags, isAlone: boolean): string {
@@ -237,7 +240,10 @@ function whatToDo(config: string, id: string, { dataDir, blocks }: RestoreFlags,
     ...['--data-dir', dataDir],
     ...(blocks === undefined ? [] : ['--blocks', blocks]),
   ];
-  const others = isAlone ? '\nRestore no other server: start them on empty directories, with --join.' : '';
+  const others = isAlone
+    ? '\nRestore no other server: start them on empty directories, with --join. They join as learners.' +
+      `\nServer ${id} serves at once as the only voter: writes rest on its disk alone until the others have caught up.`
+    : '';
   return `Stop the old cluster, then, with your usual flags (such as --tls and --tokens): ${start.map(shellWord).join(' ')}${others}`;
 }
 

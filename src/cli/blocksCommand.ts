@@ -13,7 +13,7 @@ import {
   type Verification,
   type VerifyOptions,
 } from './verifyBlocks.js';
-import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
+import { CLUSTER_HELP, findMembers, FIND_MS } from './clusterArgument.js';
 import {
   addOutputFlags,
   clientCommand,
@@ -92,14 +92,14 @@ export function blocksCommand(program: Command): void {
 }
 
 async function stat(config: string, output: Format): Promise<void> {
-  const { servers } = await findCluster(config, FIND_MS, { requiresAll: true });
+  const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
   await withCalls(async (calls) => {
     const usages = await Promise.all(servers.map((server) => calls.usage(server).catch(messageOf)));
     if (output === 'json')
       print(
         JSON.stringify(
-          usages.map((usage, id) => ({
-            server: id,
+          usages.map((usage, at) => ({
+            server: servers[at]?.id,
             ...(typeof usage === 'string' ? { problem: usage } : usage),
           })),
         ),
@@ -126,7 +126,7 @@ function usageCells(usage: ServerUsage | string): string[] {
 }
 
 async function collect(config: string, { grace, dryRun = false, output }: CollectFlags): Promise<void> {
-  const { servers } = await findCluster(config, FIND_MS, { requiresAll: true });
+  const { servers } = await findMembers(config, FIND_MS, { requiresAll: true });
   await withCalls(async (calls) => {
     const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));

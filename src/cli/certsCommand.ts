@@ -2,6 +2,7 @@ import { isAbsolute, relative, resolve, sep } from 'node:path';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../certs/certificateFolder.js';
 import { withFolderLock } from '../certs/folderLock.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { codeOf } from '../util/errors.js';
 import { readCluster } from './clusterArgument.js';
 import { CommandError, EXIT, print } from './command.js';
@@ -53,7 +54,10 @@ export function certsCommand(program: Command): void {
 }
 
 async function run(config: string, directory: string, flags: CertsFlags): Promise<void> {
-  const hosts = [...readCluster(config).servers.map(({ host }) => host), ...(flags.host ?? [])];
+  const hosts = [
+    ...withoutPlaceholders(readCluster(config).servers).map(({ host }) => host),
+    ...(flags.host ?? []),
+  ];
   const caKey = caKeyPathOf(directory, flags.caKey);
   // Loaded on demand: the certificate library takes longer to load than a server takes to start.
   const { CertificateFolder } = await import('../certs/certificateFolder.js');

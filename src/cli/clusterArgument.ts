@@ -3,9 +3,13 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
 import type { Command } from 'commander';
 import { parseServerAddresses } from '../client/addresses.js';
+import { credentialsOf } from '../client/credentials.js';
 import { discoverServers } from '../client/discovery.js';
+import type { ServerInfo } from '../client/index.js';
+import { MemberSurvey, type MembersAnswer } from '../client/memberSurvey.js';
 import { ConfigError, readClusterFile, type ClusterConfig } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { decodeText, shown } from '../config/savedText.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
@@ -37,10 +41,38 @@ export async function findCluster(
   deadlineMs: number,
   { requiresAll = false } = {},
 ): Promise<ClusterConfig> {
-  if (existsSync(config)) return readCluster(config);
+  if (existsSync(config)) return { servers: withoutPlaceholders(readCluster(config).servers) };
   const addresses = parseServerAddresses(config);
   if (addresses === undefined) throw notACluster(config);
-  const servers = await discoverServers(addresses, { deadlineMs, requiresAll });
+  return labelled(await discoverServers(addresses, { deadlineMs, requiresAll }));
+}
+
+/** The servers of a cluster, and the newest configuration that one of them has reported. */
+export interface FoundMembers extends ClusterConfig {
+  readonly newest?: MembersAnswer | undefined;
+}
+
+/** Like {@link findCluster}, for a command that addresses every member. @throws ConfigError, ClientError */
+export async function findMembers(...args: Parameters<typeof findCluster>): Promise<FoundMembers> {
+  return currentMembers(await findCluster(...args));
+}
+
+/** The members according to these servers; the servers themselves, unless a command has changed the members. */
+export async function currentMembers({ servers }: ClusterConfig): Promise<FoundMembers> {
+  const survey = new MemberSurvey(credentialsOf());
+  try {
+    const first = await survey.newest(servers);
+    if (first?.isReconfigured !== true) return { servers, newest: first };
+    // The given servers may have been removed or be behind, so the members that they name are asked too.
+    const second = await survey.newest(await survey.locate(first, servers), first.cluster);
+    const newest = second?.cluster === first.cluster && second.index >= first.index ? second : first;
+    return { ...labelled(await survey.locate(newest, servers)), newest };
+  } finally {
+    survey.close();
+  }
+}
+
+function labelled(servers: readonly ServerInfo[]): ClusterConfig {
   return { servers: servers.map((server) => ({ ...server, label: `metadata${server.id}` })) };
 }
 

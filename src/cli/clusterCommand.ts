@@ -8,6 +8,7 @@ import { SurfStoreClient } from '../client/index.js';
 import { readClusterFile, type ClusterConfig } from '../config/clusterFile.js';
 import type { ServerOptions } from '../config/options.js';
 import { shellWord } from '../config/ownCommand.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
 import { watchedTokens } from '../config/tokensFile.js';
 import { onStopSignal } from '../server/process/signals.js';
@@ -65,7 +66,7 @@ export async function runCluster(
   dataDir?: string,
 ): Promise<void> {
   liveWithoutOutput();
-  const cluster = readClusterFile(config);
+  const cluster = { servers: withoutPlaceholders(readClusterFile(config).servers) };
   const children = new Children(config, serverFlags);
   const interrupted = new Promise<'interrupted'>((resolve) => {
     const onSignal = (signal: NodeJS.Signals): void => {
@@ -104,7 +105,7 @@ async function introduce(
   const client = new SurfStoreClient({ servers: cluster.servers, ...credentials });
   signal.addEventListener('abort', () => client.close());
   try {
-    const elected = await waitForLeader(cluster, client, LEADER_MS, signal);
+    const elected = await waitForLeader(() => viewCluster(cluster, client), LEADER_MS, signal);
     const views = await waitForFollowers(cluster, client, elected);
     const [first] = cluster.servers;
     const scheme = credentials.ca === '' ? 'http' : 'https';

@@ -3,7 +3,7 @@ import type { SurfStoreClientOptions } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { escaped } from '../config/savedText.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../protocol/records.js';
-import { CLUSTER_HELP, findCluster } from './clusterArgument.js';
+import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
 
 /** The exit codes of commands. */
 export const EXIT = { ok: 0, failure: 1, usage: 2, noLeader: 3 } as const;
@@ -52,7 +52,12 @@ export function addOutputFlags(command: Command, plain: 'table' | 'text' = 'tabl
     .addOption(new Option('--json', 'the same as --output json').implies({ output: 'json' }));
 }
 
-/** Runs the action with a client of its own. @throws ClientError, ConfigError */
+/**
+ * Runs the action with a client of its own.
+ *
+ * @param needs if given, the session's cluster holds the current members, and not the lines of the cluster file
+ * @throws ClientError, ConfigError
+ */
 export async function withClientOf<Client extends { close(): void }>(
   kind: new (options: SurfStoreClientOptions) => Client,
   config: string,
@@ -60,7 +65,7 @@ export async function withClientOf<Client extends { close(): void }>(
   action: (session: Session<Client>) => Promise<void>,
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
-  const cluster = await findCluster(config, deadlineMs, needs);
+  const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
   const client = new kind({ servers: cluster.servers, deadlineMs });
   try {
     await action({ cluster, client });

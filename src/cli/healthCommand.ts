@@ -12,7 +12,7 @@ import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault } from '../wire/xmlrpc/index.js';
-import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
+import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
   addOutputFlags,
   CommandError,
@@ -56,7 +56,7 @@ export function healthCommand(program: Command): void {
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const endsAt = performance.now() + wait;
-  const cluster = await findCluster(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
+  let cluster = await findMembers(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
     (error: unknown) => {
       // Exit code 1 would mean degraded.
       throw error instanceof ClientError && error.code === 'denied'
@@ -71,17 +71,24 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {
     for (;;) {
-      const answers = await askAll(connections, cluster.servers);
+      const answers = await askAll(connections, cluster);
       const askedAt = performance.now();
+      const { newest } = cluster;
+      if (answers.some((answer) => changedIndexOf(answer) > (newest?.index ?? 0))) {
+        cluster = await currentMembers(cluster);
+        if ((cluster.newest?.index ?? 0) > (newest?.index ?? 0)) continue;
+      }
+      const { servers } = cluster;
       if (!isFinal(healthCheck.evaluate(answers, askedAt))) {
         await sleep(STEP_MS);
         continue;
       }
-      const checked = answers.map(async (answer) =>
-        (only ?? answer.id) === answer.id
-          ? withRestartCheck(connections, serverOf(cluster, String(answer.id)), answer)
-          : answer,
-      );
+      // Refuses a server that was removed during the wait.
+      if (server !== undefined) serverOf(cluster, server);
+      const checked = answers.map(async (answer) => {
+        const at = servers.find(({ id }) => id === answer.id && (only ?? id) === id);
+        return at === undefined ? answer : withRestartCheck(connections, at, answer);
+      });
       const status = healthCheck.evaluate(await Promise.all(checked), askedAt);
       if (isFinal(status)) {
         print(output === 'json' ? JSON.stringify(status) : textOf(status));
@@ -95,11 +102,17 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
   }
 }
 
+/** The index of the server's configuration if a command has changed the members; otherwise 0. */
+function changedIndexOf(answer: SampleAnswer): number {
+  const configuration = 'sample' in answer ? answer.sample.configuration : undefined;
+  return configuration?.isReconfigured === true ? configuration.index : 0;
+}
+
 /**
  * @throws CommandError when most servers and this command reject each other's credentials, which says nothing about the
  * servers' health
  */
-async function askAll(connections: Connections, servers: readonly ServerAddress[]): Promise<SampleAnswer[]> {
+async function askAll(connections: Connections, { servers, newest }: FoundMembers): Promise<SampleAnswer[]> {
   const denials = new Denials(servers.length);
   const call = { methodName: 'surfstore.sample', params: [] };
   const ask = async (server: ServerAddress): Promise<SampleAnswer> => {
@@ -111,8 +124,11 @@ async function askAll(connections: Connections, servers: readonly ServerAddress[
       return { ...who, failure: reasonOf(error), isDenied: isDenial === true };
     }
     try {
-      const { clusterSize = servers.length } = readSample(attempt.value, undefined);
-      if (clusterSize !== servers.length) {
+      const { clusterSize = servers.length, configuration, isJoining } = readSample(attempt.value, undefined);
+      // After a change of the members, and for a server that is about to join, files of different lengths are normal.
+      const mayDiffer =
+        (configuration?.isReconfigured ?? isJoining) === true || newest?.isReconfigured === true;
+      if (clusterSize !== servers.length && !mayDiffer) {
         const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
         return { ...who, failure, isOfOtherCluster: true };
       }

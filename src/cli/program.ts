@@ -22,6 +22,7 @@ import { healthCommand } from './healthCommand.js';
 import { arrangeHelp } from './help.js';
 import { kvCommands } from './kvCommands.js';
 import { lockCommand } from './lockCommand.js';
+import { memberCommand } from './memberCommand.js';
 import { recoverCommand } from './recoverCommand.js';
 import { revisionCommands } from './revisionCommands.js';
 import { serverCommand } from './serverCommand.js';
@@ -51,6 +52,7 @@ export function createProgram(): Command {
   statusCommand(program);
   healthCommand(program);
   transferCommand(program);
+  memberCommand(program);
   fileCommands(program);
   contentCommands(program);
   forgetCommand(program);

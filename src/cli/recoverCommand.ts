@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { historyText } from '../backup/newHistory.js';
 import { recoveryOf } from '../backup/recovery.js';
 import { serverOf } from '../config/clusterFile.js';
+import { withoutPlaceholders } from '../config/placeholder.js';
 import { close, load, persist } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
 import { openDirectory } from '../server/dataDirectory.js';
@@ -58,15 +59,11 @@ async function run(
       print('Nothing was changed; to recover, run it again with --accept-loss.');
       return;
     }
-    const recovery = recoveryOf(
-      stored,
-      server.id,
-      cluster.servers.map(({ id }) => id),
-      firstRevision,
-    );
+    const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
+    const recovery = recoveryOf(stored, server.id, members, firstRevision);
     await persist(storage, recovery.batch);
     print(historyText(recovery.firstRevision));
-    print(whatToDo(server.id, cluster.servers.length));
+    print(whatToDo(server.id, members.length));
   } finally {
     await close(storage);
     restoreOwnership(dataDir);
@@ -101,7 +98,8 @@ function whatToDo(id: number, count: number): string {
     '1. In the directories of all other servers, remove everything except "blocks"; with their old logs they would be refused.',
     count === 1
       ? '2. Start it.'
-      : `2. Start server ${id}, and all others with --join. They get all files and keys from it.`,
+      : `2. Start server ${id}, and all others with --join. Server ${id} is the only voter, and serves at once; the others join as\n` +
+        '   learners, and vote once they have caught up. Until then writes rest on one disk: wait for surfstore health.',
     '3. Run surfstore blocks verify --repair.',
   ].join('\n');
 }

@@ -1,11 +1,17 @@
 import type { Command } from 'commander';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClientError, SurfStoreClient, type ServerStatus, type TracedStep } from '../client/index.js';
-import { serverOf, type ClusterConfig, type ServerAddress } from '../config/clusterFile.js';
+import {
+  ClientError,
+  SurfStoreClient,
+  type ClusterMember,
+  type ServerStatus,
+  type TracedStep,
+} from '../client/index.js';
+import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import { addressOf } from '../wire/net/connections.js';
 import { cutOffText } from '../protocol/errors.js';
 import { messageOf } from '../util/errors.js';
-import { CLUSTER_HELP, findCluster, FIND_MS } from './clusterArgument.js';
+import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
   addOutputFlags,
   parseDuration,
@@ -27,6 +33,12 @@ const STATUS_MS = 1_000;
 const NOT_RUNNING = 'connection refused: it does not run, or not on this port';
 const MISDIRECTED =
   "its answer does not match this cluster file: list the servers' own addresses, not that of a load balancer";
+
+const STATE_NOTES: Readonly<Record<ClusterMember['state'], readonly string[]>> = {
+  voter: [],
+  learner: ['it is a learner, and votes once it has caught up'],
+  vacant: ['its voter slot is vacant until a new data directory has caught up'],
+};
 
 interface StatusFlags {
   readonly watch?: boolean;
@@ -53,7 +65,7 @@ export function statusCommand(program: Command): void {
 }
 
 async function run(config: string, flags: StatusFlags): Promise<void> {
-  const cluster = await findCluster(
+  let cluster = await findMembers(
     config,
     flags.watch === true ? Infinity : Math.max(FIND_MS, flags.waitLeader ?? 0),
   );
@@ -63,7 +75,7 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
       showTrace(await client.trace(serverOf(cluster, flags.trace).id, { deadlineMs: TRACE_MS }), flags);
       return;
     }
-    if (flags.waitLeader !== undefined) await waitForLeader(cluster, client, flags.waitLeader);
+    if (flags.waitLeader !== undefined) cluster = await waitForMembers(cluster, client, flags.waitLeader);
     if (flags.watch === true) await watch(cluster, client, flags);
     const views = await viewCluster(cluster, client);
     show(views, flags);
@@ -75,8 +87,21 @@ async function run(config: string, flags: StatusFlags): Promise<void> {
   }
 }
 
-async function watch(cluster: ClusterConfig, client: SurfStoreClient, flags: StatusFlags): Promise<never> {
-  for (;;) {
+/** Waits for a leader, and returns the members by then: the servers may not have been running before. */
+async function waitForMembers(
+  first: FoundMembers,
+  client: SurfStoreClient,
+  timeoutMs: number,
+): Promise<FoundMembers> {
+  let cluster = first;
+  const view = async (): Promise<ServerAnswer[]> =>
+    viewCluster((cluster = await currentMembers(cluster)), client);
+  await waitForLeader(view, timeoutMs);
+  return currentMembers(cluster);
+}
+
+async function watch(first: FoundMembers, client: SurfStoreClient, flags: StatusFlags): Promise<never> {
+  for (let cluster = first; ; cluster = await currentMembers(cluster)) {
     const views = await viewCluster(cluster, client);
     if (process.stdout.isTTY) process.stdout.write('\u001b[H\u001b[2J');
     show(views, flags);
@@ -92,14 +117,13 @@ function requireAccess(views: readonly ServerAnswer[]): void {
 
 /** @throws CommandError with exit code 3 when there is no leader in time, with 1 when most servers deny access */
 export async function waitForLeader(
-  cluster: ClusterConfig,
-  client: SurfStoreClient,
+  view: () => Promise<readonly ServerAnswer[]>,
   timeoutMs: number,
   signal?: AbortSignal,
 ): Promise<readonly ServerAnswer[]> {
   const endsAt = performance.now() + timeoutMs;
   for (;;) {
-    const views = await viewCluster(cluster, client);
+    const views = await view();
     if (canServe(views)) return views;
     signal?.throwIfAborted();
     requireAccess(views);
@@ -121,10 +145,10 @@ function showTrace(steps: readonly TracedStep[], { output }: StatusFlags): void 
   else for (const { time, text } of steps) process.stdout.write(`${time}  ${terminalText(text)}\n`);
 }
 
-function jsonView({ server, status, answers, reason }: ServerAnswer): object {
+function jsonView({ server, status, answers, reason, state }: ServerAnswer): object {
   return status === undefined
-    ? { id: server.id, address: addressOf(server), reachable: answers, reason }
-    : { reachable: true, ...status };
+    ? { id: server.id, address: addressOf(server), reachable: answers, reason, state }
+    : { reachable: true, ...status, state };
 }
 
 /** One server of a cluster, and its status unless it does not answer. */
@@ -137,15 +161,18 @@ export interface ServerAnswer {
   readonly reason?: string;
   /** Whether the reason is a token or a certificate. */
   readonly isDenied?: boolean;
+  /** Absent if the cluster has no configuration. */
+  readonly state?: ClusterMember['state'];
 }
 
 /** Asks all servers at the same time. */
 export async function viewCluster(
-  cluster: ClusterConfig,
+  { servers, newest }: FoundMembers,
   client: Pick<SurfStoreClient, 'status'>,
 ): Promise<ServerAnswer[]> {
-  return Promise.all(
-    cluster.servers.map(async (server): Promise<ServerAnswer> => {
+  const members = newest === undefined || newest.index === 0 ? [] : newest.members;
+  const views = await Promise.all(
+    servers.map(async (server): Promise<ServerAnswer> => {
       try {
         return { server, status: await client.status(server.id, { deadlineMs: STATUS_MS }), answers: true };
       } catch (error) {
@@ -157,6 +184,10 @@ export async function viewCluster(
       }
     }),
   );
+  return views.map((view) => {
+    const member = members.find(({ id }) => id === view.server.id);
+    return member === undefined ? view : { ...view, state: member.state };
+  });
 }
 
 /** A short reason why a server has no status, with advice where there is any. */
@@ -205,7 +236,7 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
       const lag = leader === undefined ? '' : String(Math.max(0, leader.commitIndex - status.lastApplied));
       return [
         ...place,
-        role(status),
+        role(status, leader),
         String(status.term),
         String(status.commitIndex),
         String(status.lastApplied),
@@ -216,7 +247,9 @@ export function clusterTable(views: readonly ServerAnswer[]): string {
     }),
   );
   const notes = views.flatMap((view) =>
-    notesOn(view, views).map((note) => `server ${view.server.id}: ${terminalText(note)}`),
+    [...notesOn(view, views), ...STATE_NOTES[view.state ?? 'voter']].map(
+      (note) => `server ${view.server.id}: ${terminalText(note)}`,
+    ),
   );
   const statuses = views.flatMap(({ status }) => status ?? []);
   return [rows, ...notes, ...levelNotes(statuses, leader)].join('\n');
@@ -249,8 +282,11 @@ function unknown({ answers, reason, isDenied }: ServerAnswer): string {
   return answers ? coloured('dim', 'answers, knows no status') : coloured('red', 'unreachable');
 }
 
-function role({ role: name, crashed, hasQuorum }: ServerStatus): string {
+function role(status: ServerStatus, leader: ServerStatus | undefined): string {
+  const { id, role: name, crashed, hasQuorum, lifecycle } = status;
   if (crashed) return coloured('dim', '-');
+  if (lifecycle === 'replaced') return coloured('red', lifecycle);
+  if (leader?.learners?.includes(id) === true) return coloured('yellow', 'learner');
   if (name !== 'leader') return name;
   return hasQuorum ? coloured('green', name) : coloured('red', 'leader, no majority');
 }

@@ -225,7 +225,8 @@ describe('command line: the view of a cluster', () => {
     try {
       const servers = cluster.servers.map((server) => ({ ...server, label: `metadata${server.id}` }));
       expect(cells(await viewCluster({ servers }, cluster.client()))[1]?.[2]).to.equal('denied');
-      const ended = await waitForLeader({ servers }, cluster.client(), 60_000).catch(
+      const client = cluster.client();
+      const ended = await waitForLeader(() => viewCluster({ servers }, client), 60_000).catch(
         (error: unknown) => error,
       );
       expect(ended).to.include({ message: reason, exitCode: 1 });
