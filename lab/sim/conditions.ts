@@ -25,6 +25,7 @@ export const allConditions = [
   'levels',
   'diskless',
   'revisions',
+  'members',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -50,6 +51,7 @@ const TRANSFERS_FORK = 8;
 const LEVELS_FORK = 9;
 const DISKLESS_FORK = 10;
 const REVISIONS_FORK = 11;
+const MEMBERS_FORK = 12;
 
 /** A plan with some of these conditions in it, each from its own random stream. */
 export function withConditions(plan: Plan, conditions: readonly Condition[], random: Prng): Plan {
@@ -67,6 +69,7 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
   if (has('revisions')) wider = withRevisions(wider, random.fork(REVISIONS_FORK));
+  if (has('members')) wider = withMembershipChanges(wider, random.fork(MEMBERS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
 
@@ -317,6 +320,47 @@ function withRevisions(plan: Plan, random: Prng): Plan {
         : {}),
     },
   };
+}
+
+/**
+ * Servers are added, moved and removed. Half of the commands come just before or after another fault begins, and some
+ * are followed at once by the loss of the leader, so that changes are left uncommitted.
+ */
+function withMembershipChanges(plan: Plan, random: Prng): Plan {
+  const servers = plan.servers < 3 ? plan.servers + 2 : plan.servers;
+  const initialServers = plan.servers < 3 ? plan.servers : servers - random.pick([0, 0, 1, 1, 2]);
+  const anyServer = (): number => random.between(0, servers - 1);
+  const faults: Fault[] = [];
+  for (let count = random.between(2, 14); count > 0; count -= 1) {
+    const near = plan.faults.length > 0 && random.chance(0.5) ? random.pick(plan.faults) : undefined;
+    const atMs = near
+      ? Math.max(0, near.atMs + random.between(-300, 300))
+      : random.between(500, plan.chaosMs);
+    const when = { atMs, forMs: random.between(10, 5_000) };
+    const target = random.chance(0.3) ? 'leader' : anyServer();
+    const kind = random.pick(['add', 'add', 'add', 'remove', 'remove', 'move'] as const);
+    if (kind === 'move') faults.push({ ...when, kind: 'moveMember', target });
+    else if (kind === 'remove')
+      faults.push({ ...when, kind: 'removeMember', target, isStopped: random.chance(0.4) });
+    else {
+      const startAfterMs = random.chance(0.15) ? null : random.pick([0, random.between(0, 3_000)]);
+      faults.push({
+        ...when,
+        kind: 'addMember',
+        choice: anyServer(),
+        startAfterMs,
+        isOldKept: random.chance(0.5),
+      });
+    }
+    if (random.chance(0.75)) continue;
+    faults.push({
+      atMs: atMs + random.between(0, 6 * plan.network.latencyMaxMs + 2 * Math.ceil(plan.disk.writeMaxMs)),
+      forMs: random.between(500, 4_000),
+      kind: random.pick(['kill', 'isolate'] as const),
+      targets: ['leader'],
+    });
+  }
+  return { ...plan, servers, initialServers, faults: [...plan.faults, ...faults] };
 }
 
 /** The plan for the time after a rollback of all disks. It repeats the first of the basic faults. */

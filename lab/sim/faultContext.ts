@@ -1,5 +1,6 @@
-import { majorityOf } from '../../src/raft/config.js';
 import type { EntryId, NodeId } from '../../src/raft/types.js';
+import type { Configurations } from './configurations.js';
+import type { Operator } from './operator.js';
 import type { DiskCopy } from './simDisk.js';
 import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
@@ -19,6 +20,10 @@ export interface FaultContext {
   /** The servers, and after them the old processes of those that were started elsewhere. */
   readonly places: readonly SimServer[];
   readonly network: SimNetwork;
+  readonly configurations: Configurations;
+  readonly operator: Operator;
+  /** Whether all members are voters that have lost nothing, and no membership change is under way. */
+  readonly isComplete: boolean;
   /** A server that leads right now, if any. */
   currentLeader(): SimServer | undefined;
   /** The last entry that is committed so far; index 0 when there is none. */
@@ -37,8 +42,6 @@ export interface FaultContext {
    * keeps running, unless it has since been promoted again, in which case it gets its address back.
    */
   resolveDuplicates(mayLoseDisk: (server: SimServer) => boolean): void;
-  /** Whether the promotion of another directory, committed or not, has taken the vote from this server's directory. */
-  isDisplaced(server: SimServer): boolean;
   /** Does something later; the returned function cancels it. */
   after(delayMs: number, run: () => void): () => void;
 }
@@ -58,13 +61,12 @@ export function healAll(context: FaultContext): void {
     server.start();
     server.process?.node.restore();
   }
+  context.operator.followMembers();
 }
 
 /** At most a minority of disks may be lost at a time; otherwise no algorithm could keep all acknowledged writes. */
 function mayLoseDisk(context: FaultContext, server: SimServer): boolean {
-  const { servers } = context;
-  const lost = servers.filter((each) => each !== server && !isEstablished(context, each)).length;
-  return lost + 1 <= servers.length - majorityOf(servers.length);
+  return context.configurations.haveQuorum((each) => each !== server && isEstablished(context, each));
 }
 
 export function loseDisk(context: FaultContext, fault: FaultTimes, server: SimServer): () => void {
@@ -154,7 +156,8 @@ export function moveServer(
   old: SimServer,
 ): () => void {
   const { network, servers } = context;
-  if (!old.isAlive || !servers.every((each) => isEstablished(context, each))) return () => undefined;
+  if (!old.isAlive || !context.isComplete || (way !== 'withDisk' && !mayLoseDisk(context, old)))
+    return () => undefined;
   if (way !== 'besideOld') old.kill();
   if (way === 'emptyDisk') old.replaceDisk(undefined, context.lastCommitted);
   const moved = way === 'besideOld' ? context.replace(old) : old;
@@ -228,5 +231,9 @@ export function slowLinks({ servers, network }: FaultContext, id: NodeId, extraM
 
 /** Whether the server counts towards a majority: its disk was not lost, and it is a voter. */
 export function isEstablished(context: FaultContext, server: SimServer): boolean {
-  return !server.isLost && server.disk.durableMemberStatus === 'voter' && !context.isDisplaced(server);
+  return (
+    !server.isLost &&
+    server.disk.durableMemberStatus === 'voter' &&
+    !context.configurations.isDisplaced(server)
+  );
 }

@@ -53,7 +53,8 @@ function define<Members extends object>(definition: Definition<Members>): Defini
 
 const serverId = integer(0, SERVERS_MAX - 1);
 const serverIds = listOf(serverId);
-const targets = listOf(either(serverId, (value) => value === 'leader'));
+const target = either(serverId, (value) => value === 'leader');
+const targets = listOf(target);
 const serverIdOrNull = either(serverId, isNull);
 const msOrNull = either(ms, isNull);
 const places = { order: serverIds, leaderAt: serverIdOrNull };
@@ -291,6 +292,26 @@ const definitions = {
       }),
     describe: ({ targets, isOlder }) =>
       `${namesOf(targets)} starts with the ${isOlder ? 'older' : 'newer'} version`,
+  }),
+
+  // The next three are membership changes; see `Operator`. A number selects among the servers that qualify.
+  addMember: define({
+    members: { choice: serverId, startAfterMs: msOrNull, isOldKept: isBoolean },
+    begin: ({ operator }, { choice, startAfterMs, isOldKept }) =>
+      operator.add(choice, startAfterMs, isOldKept),
+    describe: ({ startAfterMs }) => `a server is added${startAfterMs === null ? ', but not started' : ''}`,
+  }),
+
+  moveMember: define({
+    members: { target },
+    begin: ({ operator }, { target }) => operator.move(target),
+    describe: ({ target }) => `${target === 'leader' ? 'the leader' : 'a member'} gets another address`,
+  }),
+
+  removeMember: define({
+    members: { target, isStopped: isBoolean },
+    begin: ({ operator }, { target, isStopped }) => operator.remove(target, isStopped),
+    describe: ({ target }) => `${target === 'leader' ? 'the leader' : 'a member'} is removed`,
   }),
 };
 

@@ -1,9 +1,10 @@
-import { majorityOf } from '../../src/raft/config.js';
 import type { Entry, NodeId } from '../../src/raft/types.js';
+import type { Configurations } from './configurations.js';
 import { SafetyViolation } from './safety.js';
 import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
+import { isQuorum, type Voters } from './voters.js';
 
 /**
  * A quality of links and disks, and the deadlines that apply to a majority which has that quality without interruption.
@@ -69,6 +70,7 @@ interface CheckedCluster {
   /** These and the old processes of servers that were started elsewhere. */
   readonly places: readonly SimServer[];
   readonly network: SimNetwork;
+  readonly configurations: Configurations;
   readonly safety: { readonly committedEntries: readonly Entry[] };
 }
 
@@ -78,6 +80,9 @@ interface CheckedCluster {
  * grade's duration. Then within that time some server must have been a leader that is up and connected to a majority,
  * whether this majority or another one. Within the grade's longer duration, a command must have been committed. Stale
  * leaders elsewhere are not checked.
+ *
+ * A majority consists of the directories in the voter slots. During a membership change, it must be a majority of both
+ * configurations.
  */
 export class Liveness {
   /**
@@ -86,7 +91,9 @@ export class Liveness {
    */
   private readonly since: number[][];
   /** The pairs within each smallest majority. */
-  private readonly majorities: readonly (readonly number[])[];
+  private majorities: readonly (readonly number[])[] = [];
+  /** The voter slots from which those majorities were formed, and since when. */
+  private slots = { key: '', sinceMs: 0 };
   private readonly connectedSince: number[];
   private ledMs = 0;
   private committedMs = 0;
@@ -94,6 +101,7 @@ export class Liveness {
   private probedMs = Number.NEGATIVE_INFINITY;
   private isChecking = false;
   private awaitsMembers = false;
+  private configurationsKey = '';
   readonly counts: LivenessCounts = { connectedMs: 0, probes: 0 };
 
   /**
@@ -109,7 +117,6 @@ export class Liveness {
     const count = cluster.servers.length;
     this.since = grades.map(() => Array.from({ length: count * count }, () => NEVER));
     this.connectedSince = grades.map(() => NEVER);
-    this.majorities = smallestMajorities(count).map((members) => pairsWithin(members, count));
   }
 
   /** Starts checking. */
@@ -127,14 +134,23 @@ export class Liveness {
   /** A link, a disk or a server has changed. */
   changed(): void {
     if (!this.isChecking) return;
-    const { servers } = this.cluster;
+    const { servers, configurations } = this.cluster;
+    const { current } = configurations;
     this.awaitsMembers = servers.some(({ isLost, isNewcomer }) => isLost || isNewcomer);
+    this.configurationsKey = keyOf(current);
+    this.formMajorities(current);
+    // An older version cannot read a configuration.
+    const isConfigured = current.some(({ index }) => index > 0);
+    const counting = servers.filter(
+      (server) =>
+        server.isMember && !(isConfigured && (server.isOlder || configurations.isDisplaced(server))),
+    );
     grades.forEach((grade, g) => {
       const since = this.since[g] ?? [];
       for (const a of servers) {
         for (const b of servers.slice(a.id)) {
           const pair = a.id * servers.length + b.id;
-          if (!this.isPair(a, b, grade)) since[pair] = NEVER;
+          if (!this.isPair(a, b, grade) || (a === b && !counting.includes(a))) since[pair] = NEVER;
           else if (since[pair] === NEVER) since[pair] = this.time.nowMs;
         }
       }
@@ -142,11 +158,19 @@ export class Liveness {
         (best, pairs) =>
           Math.min(
             best,
-            pairs.reduce((latest, pair) => Math.max(latest, since[pair] ?? NEVER), 0),
+            pairs.reduce((latest, pair) => Math.max(latest, since[pair] ?? NEVER), this.slots.sinceMs),
           ),
         NEVER,
       );
     });
+  }
+
+  private formMajorities(current: readonly Voters[]): void {
+    const key = [...new Set(current.map(({ slots }) => [...slots.keys()].join()))].sort().join(' ');
+    if (key === this.slots.key) return;
+    const count = this.cluster.servers.length;
+    this.slots = { key, sinceMs: this.time.nowMs };
+    this.majorities = smallestMajorities(current, count).map((members) => pairsWithin(members, count));
   }
 
   private scheduleCheck(): void {
@@ -159,8 +183,9 @@ export class Liveness {
 
   private check(): void {
     const { nowMs } = this.time;
-    // No event reports that a server has caught up, so poll for it.
-    if (this.awaitsMembers) this.changed();
+    // No event reports that a server has caught up, or that the configuration has changed, so poll for both.
+    if (this.awaitsMembers || keyOf(this.cluster.configurations.current) !== this.configurationsKey)
+      this.changed();
     const leader = this.servingLeader();
     if (leader !== undefined) this.ledMs = nowMs;
     if (this.hasCommitted()) this.committedMs = nowMs;
@@ -189,17 +214,15 @@ export class Liveness {
 
   /** Among the leaders that are up and reach a majority in both directions, the one with the highest term. */
   private servingLeader(): SimServer | undefined {
-    const { servers, places, network } = this.cluster;
-    const needed = majorityOf(servers.length);
+    const { servers, places, network, configurations } = this.cluster;
     const areConnected = (a: NodeId, b: NodeId): boolean =>
       !network.isCut(a, b) && !network.isCutForAnswers(b, a) && network.oldPlaceOf(b, a) === undefined;
     let best: { readonly server: SimServer; readonly term: number } | undefined;
     for (const server of places) {
       if (!server.isAlive || server.process?.node.isLeader !== true) continue;
-      const reached = servers.filter(
-        (other) => other.id === server.id || (other.isAlive && areConnected(server.place, other.id)),
-      );
-      if (reached.length < needed) continue;
+      const isReached = (id: NodeId): boolean =>
+        id === server.id || (servers[id]?.isAlive === true && areConnected(server.place, id));
+      if (!isQuorum(configurations.of(server.log), isReached)) continue;
       const { term } = server.process.node.status.core;
       if (best === undefined || term > best.term) best = { server, term };
     }
@@ -207,7 +230,7 @@ export class Liveness {
   }
 
   private isPair(a: SimServer, b: SimServer, grade: Grade): boolean {
-    if (a === b) return a.isMember && a.disk.syncMaxMs <= grade.syncMaxMs;
+    if (a === b) return a.disk.syncMaxMs <= grade.syncMaxMs;
     return this.isLink(a.id, b.id, grade) && this.isLink(b.id, a.id, grade);
   }
 
@@ -236,11 +259,10 @@ const LEADS = 'a connected majority has a leader';
 const COMMITS = 'a connected majority commits';
 
 /** A set of servers that is a majority contains one of these, and is connected only when that one is. */
-function smallestMajorities(count: number): NodeId[][] {
-  const needed = majorityOf(count);
+function smallestMajorities(configurations: readonly Voters[], count: number): NodeId[][] {
   const sets: NodeId[][] = [];
   const extend = (members: readonly NodeId[], next: NodeId): void => {
-    if (members.length === needed) {
+    if (configurations.every((voters) => isQuorum(voters, (id) => members.includes(id)))) {
       sets.push([...members]);
       return;
     }
@@ -248,6 +270,10 @@ function smallestMajorities(count: number): NodeId[][] {
   };
   extend([], 0);
   return sets;
+}
+
+function keyOf(configurations: readonly Voters[]): string {
+  return configurations.map(({ index }) => index).join();
 }
 
 function pairsWithin(members: readonly NodeId[], count: number): number[] {

@@ -66,6 +66,8 @@ export interface RevisionsPlan {
 export interface Plan {
   readonly seed: number;
   readonly servers: number;
+  /** The size of the first cluster file. The other servers run only once they are added. @default all servers */
+  readonly initialServers?: number;
   /** Length of the first phase, in which faults happen. */
   readonly chaosMs: number;
   readonly network: NetworkBehaviour;

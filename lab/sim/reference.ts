@@ -12,6 +12,7 @@ import type { Command, KeyValueChange } from '../../src/server/stateMachine/comm
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import type { NamedChange, NameSpace, Step } from '../../src/protocol/records.js';
+import { changeIn } from './voters.js';
 
 /** The effect of one entry. */
 interface Effect {
@@ -77,6 +78,7 @@ export class Reference {
   apply(entry: Entry): Effect {
     const { index, kind, command: text } = entry;
     this.index = index;
+    if (changeIn(entry) === 'remove') this.epoch += 1;
     const command = kind === 'command' ? decodeCommand(text) : undefined;
     if (command === undefined) return NOTHING_DONE;
     if (command.type === 'openSession') {

@@ -137,6 +137,8 @@ const LINKS_MAX = 10;
 /** The same with revisions, whose readers and clients add async functions to the chain. */
 const REVISION_LINKS_MAX = 20;
 
+class MissedDeadline extends SafetyViolation {}
+
 /** A cluster with its clients, and the steps that a run is made of. */
 export class Run {
   readonly cluster: SimCluster;
@@ -206,6 +208,17 @@ export class Run {
     for (const client of this.clients) client.stop();
     this.revisions?.heal();
     this.liveness?.stop();
+    try {
+      await this.recovery();
+      this.readAllKeys();
+    } catch (error) {
+      if (!(error instanceof MissedDeadline) || !this.cluster.configurations.needsRecovery) throw error;
+      this.cluster.counts.stalls = 1;
+    }
+    this.checkOutcomes();
+  }
+
+  private async recovery(): Promise<void> {
     const quietAt = this.time.nowMs + QUIET_WITHIN_MS + catchUpMs(this.plan);
     const left = (): number => quietAt - this.time.nowMs;
     await this.until(
@@ -218,13 +231,16 @@ export class Run {
       this.operations.every(({ returnedAt }) => returnedAt !== null),
     );
     await this.until(left(), 'equal logs and states within 10 s of healing', () => this.isQuiet());
+    await this.until(
+      QUIET_WITHIN_MS + catchUpMs(this.plan),
+      'all members become voters after healing',
+      () => this.cluster.isComplete && this.isQuiet(),
+    );
     if (this.plan.levels !== undefined) await this.levelRises(this.plan.levels.afterMs);
     if (this.revisions !== undefined) {
       await this.revisions.finish((withinMs, rule, holds) => this.until(withinMs, rule, holds));
       await this.until(QUIET_WITHIN_MS, 'equal logs and states in the end', () => this.isQuiet());
     }
-    this.readAllKeys();
-    this.checkOutcomes();
   }
 
   /**
@@ -234,7 +250,7 @@ export class Run {
   async rollBack(): Promise<void> {
     const { plan, time, trace, cluster, revisions } = this;
     const restored = revisions?.rollback;
-    if (revisions === undefined || restored === undefined) return;
+    if (revisions === undefined || restored === undefined || cluster.counts.stalls > 0) return;
     cluster.counts.faults.set('rollbackAll', 1);
     trace.note('fault', null, [], () => `all disks are put back to entry ${restored.copy.committed.length}`);
     for (const server of cluster.places) server.kill();
@@ -244,26 +260,32 @@ export class Run {
     await next.healing();
   }
 
-  private levelRises(afterMs: number): Promise<void> {
-    const { servers } = this.cluster;
-    return this.until(
+  private async levelRises(afterMs: number): Promise<void> {
+    const { cluster } = this;
+    await this.until(
       afterMs + QUIET_WITHIN_MS,
       'the level rises once all servers run the newer version',
-      () => servers.every(({ process }) => process?.state.level.current === LEVEL) && this.isQuiet(),
+      () => cluster.members.every(({ process }) => process?.state.level.current === LEVEL) && this.isQuiet(),
+    );
+    await this.until(
+      QUIET_WITHIN_MS,
+      'an upgraded cluster gets a configuration',
+      () => cluster.configurations.committed.index > 0 && cluster.isComplete && this.isQuiet(),
     );
   }
 
   private isQuiet(): boolean {
-    const [first] = this.cluster.servers;
+    const { members } = this.cluster;
+    const [first] = members;
     if (first === undefined) return true;
     const logOf = (server: typeof first): string => `${server.log.length} ${server.log.at(-1)?.term ?? 0}`;
-    const areApplied = this.cluster.servers.every(
+    const areApplied = members.every(
       (server) => logOf(server) === logOf(first) && server.process?.state.lastApplied === server.log.length,
     );
     // Their states may be large, so they are compared last.
     if (!areApplied || first.process === undefined) return false;
     const contents = contentsOf(first.process.state);
-    return this.cluster.servers.every(
+    return members.every(
       ({ process }) =>
         process !== undefined &&
         contentsOf(process.state) === contents &&
@@ -318,7 +340,7 @@ export class Run {
 
   /** Adds a read of every key's final value to the history. */
   private readAllKeys(): void {
-    const state = this.cluster.servers[0]?.process?.state;
+    const state = this.cluster.members[0]?.process?.state;
     if (state === undefined) return;
     for (const key of this.cluster.effects.keys) {
       if (key.startsWith(REVISION_PREFIX)) continue;
@@ -337,7 +359,7 @@ export class Run {
     const endsAt = this.time.nowMs + withinMs;
     while (!holds()) {
       if (this.time.nowMs >= endsAt)
-        throw new SafetyViolation(rule, `still not satisfied after ${Math.round(withinMs)} ms`);
+        throw new MissedDeadline(rule, `still not satisfied after ${Math.round(withinMs)} ms`);
       await this.advance(Math.min(endsAt, this.time.nowMs + 50));
     }
   }

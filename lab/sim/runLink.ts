@@ -96,6 +96,7 @@ const revisions = objectWith({
 const hasPlanParts = objectWith({
   seed,
   servers: integer(1, SERVERS_MAX),
+  initialServers: optional(integer(1, SERVERS_MAX)),
   chaosMs: ms,
   network,
   disk: objectWith({ writeMinMs: ms, writeMaxMs: ms }),
@@ -127,5 +128,7 @@ const hasPlanParts = objectWith({
 
 /** Whether the value has all properties of a plan, with numbers in the supported ranges. */
 export function isPlan(value: unknown): value is Plan {
-  return hasPlanParts(value);
+  if (!hasPlanParts(value)) return false;
+  const { servers, initialServers = servers } = value as Plan;
+  return initialServers <= servers;
 }

@@ -1,8 +1,7 @@
-import { readPromotion } from '../../src/raft/membership/legacy.js';
-import { majorityOf } from '../../src/raft/config.js';
 import type { StorageBatch } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId } from '../../src/raft/types.js';
 import { counted } from '../../src/util/format.js';
+import { fillsSlot, isConfiguration, isQuorum, votersIn, votersOfLog, type Voters } from './voters.js';
 
 /** The five properties of the paper's figure 3, and linearizability, which they exist to provide. */
 export type Property =
@@ -26,6 +25,12 @@ export class SafetyViolation extends Error {
   }
 }
 
+/** What a data directory held when it was lost, or got another id. A leader may still count its acknowledgements. */
+export interface FormerDirectory {
+  readonly directory: string | null;
+  readonly durableLog: readonly Entry[];
+}
+
 /** The watched parts of a server, which survive its process. */
 export interface WatchedServer {
   readonly id: NodeId;
@@ -40,6 +45,8 @@ export interface WatchedServer {
   readonly isDown: boolean;
   /** Whether its disk was lost, and it has not caught up since. */
   readonly isLost: boolean;
+  /** @default none */
+  readonly formerDirectories?: readonly FormerDirectory[];
 }
 
 /**
@@ -65,13 +72,17 @@ export class Safety {
   private readonly committedIn: number[] = [];
   private readonly applied = new Map<NodeId, number>();
 
-  /** How many servers there are, whatever is added to `servers` later. */
-  private readonly count: number;
+  /** Every configuration entry that was ever written. */
+  readonly configurations: Entry[] = [];
 
-  /** @param servers by place: two processes of one server have two, see `AtPlace` */
-  constructor(private readonly servers: readonly WatchedServer[]) {
-    this.count = servers.length;
-  }
+  /**
+   * @param servers by place: two processes of one server have two, see `AtPlace`
+   * @param count the size of the first cluster file, whatever is added to `servers` later
+   */
+  constructor(
+    private readonly servers: readonly WatchedServer[],
+    private readonly count = servers.length,
+  ) {}
 
   /** Everything committed so far, in order. */
   get committedEntries(): readonly Entry[] {
@@ -80,6 +91,7 @@ export class Safety {
 
   /** The servers begin with these entries committed, in this term or earlier. */
   beginsWith(committed: readonly Entry[], term: number): void {
+    this.configurations.push(...committed.filter(isConfiguration));
     for (const entry of committed) {
       this.committed.push(entry);
       this.committedIn.push(term);
@@ -254,30 +266,40 @@ export class Safety {
           'committed entries are held',
           `server ${id} commits entry ${next} without having it`,
         );
-      const holders = this.holdersOf(entry, log);
-      const enough = holders >= majorityOf(this.count);
-      this.require(
-        enough,
-        'committed entries are on a majority',
-        `entry ${next} of term ${entry.term} is durable on only ${counted(holders, 'server')}`,
-      );
+      this.checkMajority(entry, log);
       this.committed.push(entry);
       this.committedIn.push(term);
       this.onCommitted(id, entry);
     }
   }
 
-  private holdersOf({ index, term }: Entry, log: readonly Entry[]): number {
-    const named = new Map(
-      log.filter(({ kind }) => kind === 'admit').map(({ command }) => readPromotion(command)),
+  /** The configuration that has committed an entry is the one before that entry, or one that was appended since. */
+  private checkMajority(entry: Entry, log: readonly Entry[]): void {
+    const { index, term } = entry;
+    const before = votersOfLog(log.slice(0, index), this.count);
+    const later = this.configurations.filter((each) => each.index > index && each.term >= term).map(votersIn);
+    const candidates = [before.index > 0 ? before : votersOfLog(log.filter(isLegacy), this.count), ...later];
+    if (candidates.some((voters) => isQuorum(voters, (id) => this.holds(voters, id, entry, log)))) return;
+    const holders = before.members.filter((id) => this.holds(before, id, entry, log)).length;
+    throw new SafetyViolation(
+      'committed entries are on a majority',
+      `entry ${index} of term ${term} is durable on only ${counted(holders, 'server')}`,
     );
-    const holders = this.servers.filter(({ id, directory, durableLog, isLost }) => {
-      // What a server acknowledged before its disk was lost still counts at the leader.
-      if (isLost) return true;
-      const counted = named.get(id) ?? directory;
-      return counted === directory && durableLog[index - 1]?.term === term;
-    });
-    return new Set(holders.map(({ id }) => id)).size;
+  }
+
+  /** Whether the directory in this server's voter slot holds the entry of this log, or held it when it was lost. */
+  private holds(voters: Voters, id: NodeId, { index, term }: Entry, log: readonly Entry[]): boolean {
+    // Index and term do not tell the entries of two bootstraps apart, but the cluster id in the first entry does.
+    const isHolder = ({ directory = null, durableLog }: Partial<FormerDirectory>): boolean =>
+      fillsSlot(voters, id, directory) &&
+      durableLog?.[index - 1]?.term === term &&
+      durableLog[0]?.command === log[0]?.command;
+    return this.servers.some(
+      (server) =>
+        server.id === id &&
+        (isHolder(server) ||
+          (voters.index === 0 ? server.isLost : server.formerDirectories?.some(isHolder) === true)),
+    );
   }
 
   private noteWritten(id: NodeId, entry: Entry, previousTerm: number): void {
@@ -285,6 +307,7 @@ export class Safety {
     const known = this.written.get(key);
     if (known === undefined) {
       this.written.set(key, { command: entry.command, previousTerm });
+      if (isConfiguration(entry)) this.configurations.push(entry);
       return;
     }
     const same = known.command === entry.command && known.previousTerm === previousTerm;
@@ -304,4 +327,8 @@ export class Safety {
   private require(holds: boolean, rule: string, detail: string): void {
     if (!holds) throw new SafetyViolation(rule, detail);
   }
+}
+
+function isLegacy({ kind }: Entry): boolean {
+  return kind === 'admit';
 }

@@ -1,12 +1,13 @@
-import { readPromotion } from '../../src/raft/membership/legacy.js';
-import { defaultRaftConfig, majorityOf } from '../../src/raft/config.js';
+import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { TraceRecord } from '../../src/raft/output.js';
 import type { Entry, EntryId, Message, NodeId, RequestMessage } from '../../src/raft/types.js';
 import { counted } from '../../src/util/format.js';
 import { describeMessage, hashOf, type Trace } from './trace.js';
+import { Configurations } from './configurations.js';
 import { checkSnapshot, Effects } from './effects.js';
 import { definitionOfFault, type Fault } from './faults.js';
 import { healAll, isEstablished, type FaultContext, type FaultTimes } from './faultContext.js';
+import { Operator } from './operator.js';
 import type { Plan } from './plan.js';
 import { Prng } from './prng.js';
 import { LevelReports } from './versions.js';
@@ -17,6 +18,7 @@ import { SimDisk, type DiskCopy } from './simDisk.js';
 import { SimNetwork } from './simNetwork.js';
 import { SimServer, type SimProcess, type SimServerEvents, type SimServerSettings } from './simServer.js';
 import type { VirtualTime } from './simHost.js';
+import { changeIn, fillsSlot, isConfiguration, isQuorum } from './voters.js';
 
 const TICK_MS = 10;
 const ELECTION_MIN_TICKS = 60;
@@ -31,6 +33,10 @@ export interface ClusterCounts {
   /** Snapshots taken, and state machines replaced by one. */
   snapshots: number;
   installed: number;
+  /** The committed configurations after the first, by the kind of change. */
+  readonly changes: Map<string, number>;
+  /** 1 if the run has ended in a stall that only `surfstore recover` ends, because too many disks were lost. */
+  stalls: number;
   readonly faults: Map<string, number>;
 }
 
@@ -64,6 +70,8 @@ export class SimCluster implements FaultContext {
   readonly network: SimNetwork;
   readonly safety: Safety;
   readonly effects: Effects;
+  readonly configurations: Configurations;
+  readonly operator = new Operator(this);
   /** The first broken rule, once there is one. */
   violation: Error | undefined;
   /** Called with every message that leaves a server. */
@@ -83,6 +91,8 @@ export class SimCluster implements FaultContext {
     messages: 0,
     snapshots: 0,
     installed: 0,
+    changes: new Map(),
+    stalls: 0,
     faults: new Map(),
   };
   private readonly random: Prng;
@@ -95,6 +105,7 @@ export class SimCluster implements FaultContext {
   private readonly copies = new Map<FaultTimes, readonly DiskCopy[]>();
   /** When each server was last up; Infinity while it is. */
   private readonly upUntilMs = new Map<NodeId, number>();
+  private isHealed = false;
 
   constructor(
     private readonly plan: Plan,
@@ -104,7 +115,8 @@ export class SimCluster implements FaultContext {
     own: Partial<SimServerSettings> = {},
   ) {
     this.random = new Prng(plan.seed);
-    this.levelReports = new LevelReports(plan.servers);
+    const { initialServers = plan.servers } = plan;
+    this.levelReports = new LevelReports(initialServers, this.operator.excused);
     this.network = new SimNetwork(time, this.random.fork(1), plan.network, {
       sent: (message, place) => {
         this.safety.sent(message, place);
@@ -124,11 +136,12 @@ export class SimCluster implements FaultContext {
       },
       linksChanged: () => this.onChange(),
     });
-    this.settings = { ...settingsOf(plan), ...own };
+    this.settings = { ...settingsOf(plan), mayStart: (id) => this.operator.mayStart(id), ...own };
     this.servers = Array.from({ length: plan.servers }, (_, id) => this.newServer(id));
     this.places = [...this.servers];
-    this.safety = new Safety(this.places);
-    this.safety.onCommitted = (id, entry) => this.observer?.committed(id, entry);
+    this.safety = new Safety(this.places, initialServers);
+    this.safety.onCommitted = (id, entry) => this.noteCommitted(id, entry);
+    this.configurations = new Configurations(this, initialServers, time);
     this.effects = new Effects(plan.sessionsMax, plan.revisions && REMOVED_NAMES_MAX);
   }
 
@@ -150,8 +163,10 @@ export class SimCluster implements FaultContext {
     server.isOlder = plan.levels?.older.includes(id) === true;
     server.olderLevel = plan.levels?.olderLevels?.[id] ?? 0;
     disk.onSubmitted = (batch) => {
-      if (server.process?.node.isLeader === true)
-        this.violation ??= this.levelReports.appended(id, batch.appended);
+      if (server.process?.node.isLeader === true) {
+        this.violation ??= this.levelReports.appended(id, batch.appended, server.log);
+        if (batch.appended.some(isConfiguration)) this.configurations.noteChange();
+      }
       this.trace.include(server.place, batch);
       this.safety.batchSubmitted(server.place, batch);
     };
@@ -165,6 +180,7 @@ export class SimCluster implements FaultContext {
     fresh.replaceDisk(undefined, this.lastCommitted);
     this.settle(old, this.places.length);
     this.settle(fresh, id);
+    this.configurations.noteLoss();
     return fresh;
   }
 
@@ -175,6 +191,7 @@ export class SimCluster implements FaultContext {
     this.settle(fresh, place);
     this.settle(old, id);
     old.hasMissed(this.lastCommitted);
+    this.configurations.noteLoss();
     old.start();
   }
 
@@ -182,30 +199,37 @@ export class SimCluster implements FaultContext {
     for (const old of this.places.slice(this.plan.servers)) {
       const fresh = this.servers[old.id];
       if (fresh === undefined || old.process === undefined) continue;
+      const { committed } = this.configurations;
+      // A retired process is left running, to see that it does no harm.
+      if (committed.retired.includes(old.directory ?? '')) continue;
       if (fresh.disk.durableMemberStatus === 'voter') {
-        // The new process may have been replaced in turn, and restarted before the operator saw it report that.
-        if (lastPromoted(old.id, [this.safety.committedEntries]) === old.directory) this.takeBack(old, fresh);
+        // Without a configuration, a directory that was replaced may be promoted again.
+        if (committed.slots.get(old.id) === old.directory) this.takeBack(old, fresh);
       } else if (mayLoseDisk(fresh)) old.kill();
       else this.takeBack(old, fresh);
     }
   }
 
-  isDisplaced({ id, directory }: SimServer): boolean {
-    const logs = [this.safety.committedEntries, ...this.places.map(({ log }) => log)];
-    return (lastPromoted(id, logs) ?? directory) !== directory;
+  get members(): SimServer[] {
+    const { members } = this.configurations.committed;
+    return this.servers.filter(({ id }) => members.includes(id));
   }
 
-  /**
-   * An operator stops a process that reports that it was replaced, and gives its address to the other process, if any.
-   */
-  private stopReplaced(server: SimServer): void {
-    if (!server.isReplaced || this.servers[server.id] !== server) return;
-    const old = this.places.find((other) => other.id === server.id && other.isAlive);
-    if (old !== undefined) this.takeBack(old, server);
-    else {
-      server.kill();
-      server.start();
-    }
+  /** Whether all members are voters that have lost nothing, and no membership change is under way. */
+  get isComplete(): boolean {
+    const { current, committed } = this.configurations;
+    const isVoter = (server: SimServer): boolean =>
+      isEstablished(this, server) && fillsSlot(committed, server.id, server.directory);
+    return current.length === 1 && this.members.every(isVoter);
+  }
+
+  private noteCommitted(id: NodeId, entry: Entry): void {
+    this.observer?.committed(id, entry);
+    this.configurations.noteCommitted(entry);
+    if (!isConfiguration(entry) || entry.index === 1) return;
+    const kind = changeIn(entry) ?? 'upgrade';
+    this.counts.changes.set(kind, (this.counts.changes.get(kind) ?? 0) + 1);
+    if (this.isHealed) this.time.after(0, () => this.operator.followMembers());
   }
 
   /** The server is found at this place from now on. */
@@ -226,6 +250,7 @@ export class SimCluster implements FaultContext {
   }
 
   startAll(): void {
+    this.operator.followMembers();
     for (const server of this.servers) server.start();
     this.noteWhoIsUp();
   }
@@ -245,7 +270,7 @@ export class SimCluster implements FaultContext {
 
   /** Undefined while a server is not a voter, or lacks entries that were lost with its disk. */
   copy(): ClusterCopy | undefined {
-    if (!this.servers.every((server) => isEstablished(this, server))) return undefined;
+    if (!this.isComplete) return undefined;
     return {
       disks: this.servers.map(({ disk }) => disk.copy()),
       committed: [...this.safety.committedEntries],
@@ -257,6 +282,7 @@ export class SimCluster implements FaultContext {
     disks.forEach((disk, id) => this.servers[id]?.disk.putBack(disk));
     this.safety.beginsWith(committed, Math.max(...disks.map(({ hardState }) => hardState.term)));
     this.effects.beginsWith(committed);
+    for (const server of this.servers) this.operator.setUp(server);
   }
 
   copyDisksAt(atMs: number, fault: FaultTimes): void {
@@ -306,6 +332,7 @@ export class SimCluster implements FaultContext {
       latencyMaxMs: 2,
       latencyMinMs: 0.1,
     });
+    this.isHealed = true;
     healAll(this);
     this.noteWhoIsUp();
   }
@@ -315,8 +342,9 @@ export class SimCluster implements FaultContext {
    * message waits for a server that is paused.
    */
   checkAnswer(server: number, arrivedMs: number): void {
-    const seen = [...this.upUntilMs.values()].filter((untilMs) => untilMs >= arrivedMs);
-    if (seen.length >= majorityOf(this.servers.length)) return;
+    const wasUp = (id: NodeId): boolean => (this.upUntilMs.get(id) ?? -1) >= arrivedMs;
+    if (this.configurations.since(arrivedMs).some((voters) => isQuorum(voters, wasUp))) return;
+    const seen = this.servers.filter(({ id }) => wasUp(id));
     this.violation ??= new SafetyViolation(
       'no reply without a majority',
       `server ${server} answers a call that arrived at ${arrivedMs.toFixed(3)} ms, with only ${counted(seen.length, 'server')} up since then`,
@@ -393,11 +421,15 @@ export class SimCluster implements FaultContext {
         const { process } = this.places[id] ?? {};
         if (process !== undefined) this.onStarted(process, id);
       },
+      diskReplaced: (server) => {
+        this.operator.setUp(server);
+        this.configurations.noteLoss();
+      },
       lifecycle: (id, state) => {
         this.trace.note('lifecycle', id, [], () => state);
         const server = this.places[id];
         if (state === 'replaced' && server !== undefined)
-          this.time.after(REACTION_MS, () => this.stopReplaced(server));
+          this.time.after(REACTION_MS, () => this.operator.stopRetired(server));
         this.observerOf(id)?.lifecycle(id, state);
         this.noteWhoIsUp();
       },
@@ -409,7 +441,7 @@ export class SimCluster implements FaultContext {
 
 function settingsOf(plan: Plan): SimServerSettings {
   return {
-    serverCount: plan.servers,
+    serverCount: plan.initialServers ?? plan.servers,
     raft: {
       ...defaultRaftConfig,
       // Peer-list hashes are compared only in plans where they can differ, because every message carries its sender's.
@@ -433,12 +465,3 @@ function settingsOf(plan: Plan): SimServerSettings {
 
 /** How long it takes until a process that asks to be stopped is stopped. */
 const REACTION_MS = 1_000;
-
-/** The directory that the newest promotion of this server in any of these logs names. */
-function lastPromoted(id: NodeId, logs: readonly (readonly Entry[])[]): string | undefined {
-  const promotions = logs
-    .flat()
-    .filter(({ kind, command }) => kind === 'admit' && readPromotion(command)[0] === id);
-  const last = promotions.sort((a, b) => a.term - b.term || a.index - b.index).at(-1);
-  return last && readPromotion(last.command)[1];
-}

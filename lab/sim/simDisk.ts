@@ -3,8 +3,9 @@ import type { Entry, EntryId, HardState, Identity, Snapshot, MemberStatus } from
 import { StagedSnapshots } from '../../src/server/storage/storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../src/node/storage.js';
 import type { Prng } from './prng.js';
-import { SafetyViolation } from './safety.js';
+import { SafetyViolation, type FormerDirectory } from './safety.js';
 import type { SimHost } from './simHost.js';
+import { fillsSlot, isConfiguration, votersIn } from './voters.js';
 
 /** The log on a simulated disk. It also keeps the compacted entries, which the safety checker still needs. */
 export class DiskLog {
@@ -121,6 +122,7 @@ export class SimDisk {
   onSubmitted: (batch: StorageBatch, log: readonly Entry[]) => void = () => undefined;
   /** The entries committed in the cluster so far, for which a snapshot from another server stands. */
   committed: () => readonly Entry[] = () => [];
+  readonly formerDirectories: FormerDirectory[] = [];
 
   private hardState: HardState = nothingStored.hardState;
   private identity: Identity | null = nothingStored.identity;
@@ -178,7 +180,12 @@ export class SimDisk {
 
   /** The member status of this disk's directory; null before the first write. */
   get durableMemberStatus(): MemberStatus | null {
-    return this.identity?.standing ?? null;
+    const { identity } = this;
+    const configuration = this.durableLog.findLast(isConfiguration);
+    if (identity === null || identity.cluster === null || configuration === undefined)
+      return identity?.standing ?? null;
+    const voters = votersIn(configuration);
+    return voters.members.some((id) => fillsSlot(voters, id, identity.directory)) ? 'voter' : 'learner';
   }
 
   /** The id of this disk's directory; null before it was written to. */
@@ -248,6 +255,7 @@ export class SimDisk {
 
   /** Forgets everything, as a disk that was replaced; only while no process uses it. */
   wipe(): void {
+    this.endDirectory();
     this.hardState = nothingStored.hardState;
     this.identity = nothingStored.identity;
     this.snapshot = null;
@@ -269,6 +277,11 @@ export class SimDisk {
     this.snapshot = snapshot;
     this.durable.copyFrom(log);
     this.submitted.copyFrom(log);
+  }
+
+  private endDirectory(): void {
+    const directory = this.durableDirectory;
+    if (directory !== null) this.formerDirectories.push({ directory, durableLog: [...this.durableLog] });
   }
 
   private stored(): StoredState {
@@ -343,6 +356,7 @@ export class SimDisk {
     }
     const { batch } = write;
     if (batch.hardState !== null) this.hardState = batch.hardState;
+    if (batch.identity !== null && batch.identity.directory !== this.durableDirectory) this.endDirectory();
     if (batch.identity !== null) this.identity = batch.identity;
     if (batch.snapshot !== null) this.snapshot = this.staged.take(batch.snapshot);
     this.durable.apply(batch, this.committed());

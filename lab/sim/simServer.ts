@@ -15,15 +15,18 @@ import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
-import { levelOfLog, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
-import type { WatchedServer } from './safety.js';
+import { levelToOpen, versionOfLevel, versionWithoutLevels, type ServerVersion } from './versions.js';
+import type { FormerDirectory, WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
 import { SimLeaderCalls } from './simLeaderCalls.js';
 
 /** Settings shared by all servers of a run. */
 export interface SimServerSettings {
+  /** The size of the first cluster file. */
   readonly serverCount: number;
+  /** Whether a process of this server may be started now. @default always */
+  readonly mayStart?: (id: NodeId) => boolean;
   readonly raft: Omit<RaftConfig, 'id' | 'servers'>;
   readonly tickMs: number;
   /** The number of ticks that may be put off; 0 where each is to be seen. @default as in production */
@@ -79,6 +82,7 @@ export interface SimServerEvents {
   /** A snapshot up to `index` that came from the leader is stored and in use. */
   snapshotReceived?(id: NodeId, index: number): void;
   started(id: NodeId): void;
+  diskReplaced?(server: SimServer): void;
   lifecycle(id: NodeId, state: string): void;
   /** It may take part now, or not any more. */
   changed(): void;
@@ -105,6 +109,8 @@ export class SimServer implements WatchedServer, AtPlace {
   olderLevel = 0;
   /** Whether its next processes have `--join`. */
   joins = false;
+  /** The servers of its cluster file, if that was written after a membership change. It then has `--join` too. */
+  editedFile: readonly NodeId[] | undefined;
   /** The same server with its data directory, if this one was started without `--data-dir` in its place. */
   withDirectory: SimServer | undefined;
   private current: SimProcess | undefined;
@@ -134,6 +140,10 @@ export class SimServer implements WatchedServer, AtPlace {
 
   get directory(): string | null {
     return this.disk.durableDirectory;
+  }
+
+  get formerDirectories(): readonly FormerDirectory[] {
+    return this.disk.formerDirectories;
   }
 
   get log(): readonly Entry[] {
@@ -207,6 +217,7 @@ export class SimServer implements WatchedServer, AtPlace {
     if (copy !== undefined) this.disk.putBack(copy);
     this.isBlank = copy === undefined;
     this.lost = committed;
+    this.events.diskReplaced?.(this);
   }
 
   /** The others have continued without it, up to this entry, with another disk in place of its own. */
@@ -236,6 +247,7 @@ export class SimServer implements WatchedServer, AtPlace {
   start(): void {
     if (this.current !== undefined || this.place !== this.id) return;
     const { settings, random } = this;
+    if (settings.mayStart?.(this.id) === false) return;
     const host = new SimHost(this.time, this.clockRate);
     const pieces = random.fork(PIECE_FORK);
     const ids = random.fork(IDS_FORK + this.starts);
@@ -251,10 +263,10 @@ export class SimServer implements WatchedServer, AtPlace {
         // As in production: a server that starts on an empty disk may have forgotten a vote.
         ...(this.isBlank ? { voteDelayTicks: settings.raft.electionMaxTicks } : {}),
         roster: settings.raft.roster + (knownMoves === 0 ? '' : `.${knownMoves}`),
-        joins: this.joins,
+        joins: this.joins || this.editedFile !== undefined,
         hasDirectory: this.hasDirectory,
         id: this.id,
-        servers: Array.from({ length: settings.serverCount }, (_, id) => id),
+        servers: this.editedFile ?? Array.from({ length: settings.serverCount }, (_, id) => id),
       },
       storage: this.disk.open(host),
       transport: this.network.transportFor(this, host, settings.exchange),
@@ -319,7 +331,7 @@ export class SimServer implements WatchedServer, AtPlace {
   private versionOn(host: SimHost): ServerVersion {
     const { sessionsMax, levelAfterMs, stateLimits } = this.settings;
     if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
-    const level = this.isOlder ? Math.max(this.olderLevel, levelOfLog(this.durableLog)) : LEVEL;
+    const level = this.isOlder ? Math.max(this.olderLevel, levelToOpen(this.durableLog)) : LEVEL;
     this.isOlder = level < LEVEL;
     return versionOfLevel(level, sessionsMax, host, levelAfterMs, stateLimits);
   }

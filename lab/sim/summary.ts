@@ -13,6 +13,8 @@ export class Summary {
   private events = 0;
   private operations = 0;
   private searched = 0;
+  private stalls = 0;
+  private readonly changes = new Map<string, number>();
   private readonly conditions = { slowSyncs: 0, limited: 0 };
   private readonly liveness = { runs: 0, connectedMs: 0, probes: 0 };
   private readonly clients = { repeats: 0, repeatedAndDone: 0, routed: 0, opened: 0, expired: 0 };
@@ -43,6 +45,8 @@ export class Summary {
     this.snapshots += counts.snapshots;
     this.installed += counts.installed;
     this.events += traceEvents;
+    this.stalls += counts.stalls;
+    for (const [kind, times] of counts.changes) count(this.changes, kind, times);
     this.operations += operations.length;
     if (historyResult === 'searched') this.searched += 1;
     this.clients.repeats += clientCounts.repeats;
@@ -79,8 +83,10 @@ export class Summary {
       `events             ${this.events} (${this.messages} messages, ${this.elections} elections)`,
       `snapshots          ${this.snapshots} taken, ${this.installed} installed or loaded`,
       `faults             ${list(this.faults)}`,
+      `membership changes ${list(this.changes) || 'none'}`,
       `slow disks, links  ${this.conditions.slowSyncs} runs with slow disks, ${this.conditions.limited} with limited bandwidth`,
       `liveness           checked in ${this.liveness.runs} runs, ${hours(this.liveness.connectedMs)} h with a connected majority, ${this.liveness.probes} probes`,
+      `excused stalls     ${this.stalls} (a configuration lost a majority of its disks)`,
       `operations         ${this.operations} (${list(this.outcomes)})`,
       `sent to any server ${this.clients.routed} attempts`,
       `write retries      ${this.clients.repeats} attempts; ${this.clients.repeatedAndDone} writes were answered after an attempt with an unknown outcome`,

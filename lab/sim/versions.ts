@@ -8,13 +8,20 @@ import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '..
 import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
 import { LevelledNode, needsRevisions } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
-import { LEVEL, levelIn, withoutOpening, type CommandResult } from '../../src/protocol/command.js';
+import {
+  LEVEL,
+  levelIn,
+  MEMBERSHIP_LEVEL,
+  withoutOpening,
+  type CommandResult,
+} from '../../src/protocol/command.js';
 import { ServiceError } from '../../src/protocol/errors.js';
 import { ServiceState, type StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import { NewerVersionError } from '../../src/server/stateMachine/stateMachine.js';
 import { listed } from '../../src/util/format.js';
 import { SafetyViolation } from './safety.js';
 import type { SimHost } from './simHost.js';
+import { isConfiguration } from './voters.js';
 
 /** The parts of a server that differ between versions. */
 export interface ServerVersion {
@@ -45,7 +52,10 @@ export function versionOfLevel(
   limits?: StateLimits,
 ): ServerVersion {
   if (level === 0)
-    return { state: new LevelZeroState(sessionsMax), node: (options) => new LevelZeroNode(options) };
+    return {
+      state: new LevelZeroState(sessionsMax),
+      node: (options) => new LevelZeroNode(legacyOptions(options)),
+    };
   const state = level === 1 ? new LevelOneState(sessionsMax) : new ServiceState(sessionsMax, limits);
   const nowMs = (): number => host.clock.now();
   return {
@@ -62,7 +72,10 @@ export function versionOfLevel(
           options.listener?.roleChanged?.(change);
         },
       };
-      const node = new (level === 1 ? LevelOneNode : LevelledNode)({ ...options, listener }, levels);
+      const node =
+        level === 1
+          ? new LevelOneNode(legacyOptions({ ...options, listener }), levels)
+          : new LevelledNode({ ...options, listener }, levels);
       const check = (): void => {
         node.raiseIfDue();
         host.after(CHECK_MS, check);
@@ -74,8 +87,40 @@ export function versionOfLevel(
 }
 
 /** The level of the oldest version that opens a directory with this log. */
-export function levelOfLog(log: readonly Entry[]): number {
+export function levelToOpen(log: readonly Entry[]): number {
+  return log.some(isConfiguration) ? MEMBERSHIP_LEVEL : levelOfLog(log);
+}
+
+function levelOfLog(log: readonly Entry[]): number {
   return log.reduce((level, { command }) => Math.max(level, levelIn(command)), 0);
+}
+
+/** Releases up to 0.3 know no configurations. */
+function legacyOptions(options: RaftNodeOptions<CommandResult>): RaftNodeOptions<CommandResult> {
+  const { raft, transport } = options;
+  return {
+    ...options,
+    raft: { ...raft, isLegacyRelease: true },
+    transport: {
+      ...transport,
+      send: (request, done, late) =>
+        transport.send(
+          request,
+          (outcome) => done('response' in outcome ? { response: legacyMessage(outcome.response) } : outcome),
+          (response) => late(legacyMessage(response)),
+        ),
+    },
+  };
+}
+
+/** A message as those releases decode it: without the fields that they do not know. */
+function legacyMessage<Received extends Message>(message: Received): Received {
+  const sender = message.sender && without(message.sender, 'configuration', 'nameHash', 'isReconfigured');
+  return { ...without(message, 'addressee', 'retired', 'configuration'), ...(sender && { sender }) };
+}
+
+function without<Fields extends object>(fields: Fields, ...names: readonly string[]): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name))) as Fields;
 }
 
 /** The state machine of release 0.3, which stops at anything of level 2. */
@@ -99,32 +144,44 @@ class LevelZeroState extends LevelOneState {
 
 /** The node of release 0.3. It accepts the entry kind `level` for any level. */
 class LevelOneNode extends LevelledNode {
+  override changeMembers(): never {
+    throw olderLeader();
+  }
+
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     return super.propose(withoutRevisions(command), replyAfter);
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 1, [...FIRST_KINDS, 'level'])) super.receive(request, reply);
+    if (canRead(request, 1, [...FIRST_KINDS, 'level'])) super.receive(legacyMessage(request), reply);
     else reply(null);
   }
 }
 
 /** The node of release 0.2. It reports no feature level, and cannot read an entry or a snapshot that sets one. */
 class LevelZeroNode extends RaftNode<CommandResult> {
+  override changeMembers(): never {
+    throw olderLeader();
+  }
+
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
     return super.propose(withoutOpening(withoutRevisions(command)), replyAfter);
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 0, FIRST_KINDS)) super.receive(request, reply);
+    if (canRead(request, 0, FIRST_KINDS)) super.receive(legacyMessage(request), reply);
     else reply(null);
   }
 }
 
 /** @throws ServiceError for a command of level 2, which an older version neither creates nor accepts from a peer */
 function withoutRevisions(command: string): string {
-  if (needsRevisions(command)) throw new ServiceError('levelTooLow', 'the leader runs an older version');
+  if (needsRevisions(command)) throw olderLeader();
   return command;
+}
+
+function olderLeader(): ServiceError {
+  return new ServiceError('levelTooLow', 'the leader runs an older version');
 }
 
 /** Whether a version of this level, which knows these entry kinds on the wire, accepts the request. */
@@ -138,7 +195,7 @@ function canRead(request: RequestMessage, level: number, kinds: readonly string[
 
 /**
  * Checks that no leader proposes a level before every server has reported it to that leader, except in a cluster that
- * this version has bootstrapped.
+ * this version has bootstrapped, and that an upgraded cluster gets no configuration before the level has risen.
  */
 export class LevelReports {
   /** The highest level that was reported, by `FROM TO`. */
@@ -148,7 +205,11 @@ export class LevelReports {
   /** The level of the version that bootstrapped each cluster. */
   private readonly bootstrapLevels = new Map<string, number>();
 
-  constructor(private readonly servers: number) {}
+  /** @param excused the servers that an operator moves or removes, which need not report */
+  constructor(
+    private readonly servers: number,
+    private readonly excused: ReadonlySet<NodeId>,
+  ) {}
 
   sent({ from, to, sender }: Message): void {
     if (sender === undefined) return;
@@ -160,11 +221,17 @@ export class LevelReports {
     this.reported.set(link, Math.max(level, this.reported.get(link) ?? 0));
   }
 
-  /** The rule that a leader breaks by appending these entries, if any. */
-  appended(leader: NodeId, entries: readonly Entry[]): SafetyViolation | undefined {
+  /** The rule that a leader breaks by appending these entries, with which its log now ends, if any. */
+  appended(leader: NodeId, entries: readonly Entry[], log: readonly Entry[]): SafetyViolation | undefined {
+    if (log[0]?.kind === 'configuration') return undefined;
+    if (entries.some(isConfiguration) && levelOfLog(log) < MEMBERSHIP_LEVEL)
+      return new SafetyViolation(
+        'a configuration waits for the level',
+        `server ${leader} appends a configuration that older versions in the cluster cannot read`,
+      );
     const level = levelOfLog(entries);
     if (level === 0 || this.bootstrapLevels.get(this.clusters.get(leader) ?? '') === LEVEL) return undefined;
-    const ids = Array.from({ length: this.servers }, (_, id) => id);
+    const ids = Array.from({ length: this.servers }, (_, id) => id).filter((id) => !this.excused.has(id));
     const silent = ids.filter((id) => id !== leader && (this.reported.get(`${id} ${leader}`) ?? 0) < level);
     if (silent.length === 0) return undefined;
     return new SafetyViolation(

@@ -1,4 +1,3 @@
-import { majorityOf } from '../../../src/raft/config.js';
 import { catchUpMs } from '../conditions.js';
 import type { Plan } from '../plan.js';
 import { SafetyViolation } from '../safety.js';
@@ -82,7 +81,9 @@ export class ExpiryCheck {
       !cluster.hasFaults &&
       latencyMaxMs <= GOOD_LATENCY_MS &&
       loss + tail === 0 &&
-      cluster.servers.filter(({ isMember }) => isMember).length >= majorityOf(cluster.servers.length);
+      cluster.configurations.haveQuorum(
+        (server) => server.isMember && !cluster.configurations.isDisplaced(server),
+      );
     const leader = isCalm ? cluster.currentLeader()?.process : undefined;
     const term = leader?.node.status.core.term ?? 0;
     if (leader !== steady?.leader || term !== steady?.term)
