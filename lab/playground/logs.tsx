@@ -142,6 +142,7 @@ function Cell({ view, index, x }: { view: ServerPicture; index: number; x: numbe
 /** More than the label says, as a tooltip. */
 function toldOf({ kind }: Entry, label: string): string | undefined {
   if (kind === 'noop') return 'no-op: a new leader begins its term with an empty entry';
+  if (kind === 'configuration') return 'a configuration: the servers that vote from here on';
   if (kind === 'cluster') return 'the first leader’s no-op, which also gives the cluster an id';
   return label.length > LABEL_SHOWN ? label : undefined;
 }
@@ -151,7 +152,8 @@ function labelOf(entry: Entry): string {
   const known = labels.get(entry);
   if (known !== undefined) return known;
   // For a student, the bootstrap entry is just another no-op.
-  const label = entry.kind === 'cluster' ? 'no-op' : entryLabel(entry);
+  const label =
+    entry.kind === 'cluster' ? 'no-op' : entry.kind === 'configuration' ? 'members' : entryLabel(entry);
   const told = label.length > TOLD_CHARS ? `${label.slice(0, TOLD_CHARS)}…` : label;
   labels.set(entry, told);
   return told;

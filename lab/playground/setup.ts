@@ -58,7 +58,9 @@ export function settingsOf(
   const isPaper = mode === 'paper';
   return {
     serverCount: servers,
-    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0 },
+    // The members never change here. A bootstrap with a configuration takes another round of messages, after which
+    // the links of earlier releases would show other runs.
+    raft: { ...defaultRaftConfig, paperElections: isPaper, tailEntriesMax: 0, isLegacyRelease: true },
     tickMs: TICK_MS,
     deferredTicksMax: 0,
     electionMinTicks: defaultRaftConfig.electionMinTicks,
