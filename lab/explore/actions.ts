@@ -1,4 +1,5 @@
 import type { ClusterState, Move } from './cluster.js';
+import { removals, type LocalKind } from './hostInput.js';
 import { affords, type Budget, type Place, type Prices } from './model.js';
 import { GONE, type Packet } from './packets.js';
 import type { HostState } from './space.js';
@@ -49,6 +50,8 @@ export function choicesIn(cluster: ClusterState, budget: Budget, termMax: number
     }
     for (const echo of echoes) if (echo.place === place) offer(echo, price.echoes);
     if (host.role !== 'down') offerLocal(host, termMax, price, offer);
+    if (host.role === 'leader' && model.directories)
+      for (const kind of commandsFor(host, servers)) offer({ kind, place }, price.changes);
   }
   return choices;
 }
@@ -78,6 +81,15 @@ function offerLocal(
   offer({ kind: 'wipe', place }, price.wipes);
   if (host.hasBackup) offer({ kind: 'rollback', place }, price.rollbacks);
   if (!host.isDiskless) offer({ kind: 'diskless', place }, price.diskless);
+}
+
+/** The membership commands that this leader would not refuse at once. */
+function commandsFor({ place, members, isConfigured }: HostState, servers: number): LocalKind[] {
+  return [
+    ...(isConfigured ? [] : (['upgrade'] as const)),
+    ...(members.length < servers ? (['add'] as const) : []),
+    ...removals.filter((_, id) => id !== place % servers && members.includes(id)),
+  ];
 }
 
 /** The place that the loss of a packet belongs to. */

@@ -1,20 +1,30 @@
 import { majorityOf } from '../../src/raft/config.js';
+import type { ConfigurationRecord } from '../../src/raft/membership/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { StoredState } from '../../src/node/storage.js';
 import { Safety, SafetyViolation, type WatchedServer } from '../sim/safety.js';
 import type { Fingerprints } from './digest.js';
 import { checkCommit, watch } from './fields.js';
-import type { Place } from './model.js';
+import { mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { Numbering } from './numbering.js';
 import { copyOf, digestOf, numbersIn, tokenOf } from './objects.js';
 import type { DiskContents, HostEvent } from './hostInput.js';
+
+/** The checker of the cluster with this id. */
+interface Fork {
+  readonly cluster: string;
+  readonly safety: Safety;
+}
 
 /** The simulator's safety checker with everything that it remembers of a run. This history is part of a state. */
 export interface SafetyHistory {
   readonly id: number;
   readonly fingerprints: Fingerprints;
+  /** The number of committed entries, in all clusters. */
   readonly committed: number;
   readonly safety: Safety;
+  /** If the model may bootstrap two clusters, each cluster id has its own history, and `safety` checks the rest. */
+  readonly forks: readonly Fork[];
   /** The history after an event, by the event's id. Null if the event commits, because that depends on all disks. */
   readonly next: Map<number | string, SafetyHistory | null>;
 }
@@ -40,19 +50,20 @@ export class Checks {
   private readonly disks = new Map<string, DiskView>();
   private readonly events = new Map<string, CheckedEvent>();
 
+  private readonly servers: number;
+
   constructor(
-    private readonly servers: number,
+    private readonly model: ClusterModel,
     renamings: readonly (readonly number[])[],
   ) {
+    this.servers = model.servers;
     this.histories = new Numbering(renamings);
-    this.beginning = this.historyOf(
-      new Safety(Array.from({ length: servers }, (_, place) => this.watched(place, undefined, []))),
-    );
+    this.beginning = this.historyOf(this.newSafety(), []);
   }
 
   diskOf(place: Place, { durable, submitted, lost }: DiskContents): DiskView {
-    const log = ({ base, entries }: StoredState): string =>
-      `${base.index} ${entries.map(({ term, command }) => `${term}${command}`).join()}`;
+    const log = ({ base, entries, snapshot }: StoredState): string =>
+      `${base.index} ${snapshot?.configuration?.command ?? ''} ${entries.map(({ term, command }) => `${term}${command}`).join()}`;
     const { term, votedFor } = durable.hardState;
     const stored = [durable, ...lost].flatMap((each) => [each.identity?.directory, log(each)]);
     const key = [place, term, votedFor, log(submitted), ...stored].join('/');
@@ -96,21 +107,20 @@ export class Checks {
     disks: readonly (DiskView | undefined)[],
   ): SafetyHistory {
     const { place } = disk;
-    const { committedEntries: committed } = history.safety;
+    const cluster = mayBootstrapTwice(this.model) ? clusterOf(disk.submitted) : undefined;
+    const fork = history.forks.find((each) => each.cluster === cluster);
+    const safety = copyOf(cluster === undefined ? history.safety : (fork?.safety ?? this.newSafety()));
+    const committed = [...safety.committedEntries];
     const present = disks.with(place, disk);
     const watched = present.map((each, at) => this.watched(at, each, committed));
     // An acknowledgement may be counted after its disk was lost.
     for (const [at, each] of present.entries())
       for (const durable of each?.lost ?? [])
         watched.push(this.watched(at, { durable, submitted: durable }, committed));
-    const safety = copyOf(history.safety);
     watch(safety, watched);
     switch (observed.kind) {
       case 'started':
-        safety.startedAnew(place);
-        // Forget the votes of the lost disk, by moving in the empty record of a place that does not exist.
-        if (observed.isDiskLost) safety.moved(NOWHERE, place);
-        break;
+        return this.afterStart(history, place, observed.isDiskLost);
       case 'submitted':
         safety.batchSubmitted(place, { ...observed.batch, appended: observed.batch.appended.map(inOrder) });
         break;
@@ -136,15 +146,36 @@ export class Checks {
         break;
     }
     watch(safety, []);
-    for (const entry of safety.committedEntries.slice(committed.length))
-      this.checkVoters(entry, watched, committed);
-    return this.historyOf(safety);
+    if (safety.configurations.length === 0)
+      for (const entry of safety.committedEntries.slice(committed.length))
+        this.checkVoters(entry, watched, committed);
+    if (cluster === undefined) return this.historyOf(safety, history.forks);
+    const forks = history.forks.map((each) => (each === fork ? { cluster, safety } : each));
+    return this.historyOf(history.safety, fork === undefined ? [...forks, { cluster, safety }] : forks);
+  }
+
+  private afterStart({ safety, forks }: SafetyHistory, place: Place, isDiskLost: boolean): SafetyHistory {
+    const restarted = (before: Safety): Safety => {
+      const after = copyOf(before);
+      after.startedAnew(place);
+      // Forget the votes of the lost disk, by moving in the empty record of a place that does not exist.
+      if (isDiskLost) after.moved(NOWHERE, place);
+      return after;
+    };
+    return this.historyOf(
+      restarted(safety),
+      forks.map((fork) => ({ ...fork, safety: restarted(fork.safety) })),
+    );
+  }
+
+  private newSafety(): Safety {
+    return new Safety([], this.servers - this.model.spare);
   }
 
   /**
-   * A commit must not depend on a disk that was added after bootstrap and has not been promoted yet, because the others
-   * could still elect a leader with the previous disk. This check finds such a bug one election earlier than Leader
-   * Completeness would.
+   * Without a configuration, a commit must not depend on a disk that was added after bootstrap and has not been
+   * promoted yet, because the others could still elect a leader with the previous disk. This check finds such a bug one
+   * election earlier than Leader Completeness would.
    */
   private checkVoters(
     { index, term }: Entry,
@@ -157,20 +188,24 @@ export class Checks {
       const isNewcomer = generation > 0 && isNamed(tokenOf(id)) && !isNamed(tokenOf(id, generation));
       return !isNewcomer && durableLog[index - 1]?.term === term;
     });
-    if (new Set(voters.map(({ id }) => id)).size >= majorityOf(this.servers)) return;
+    if (new Set(voters.map(({ id }) => id)).size >= majorityOf(this.servers - this.model.spare)) return;
     throw new SafetyViolation(
       'committed entries are on a majority of voters',
       `entry ${index} of term ${term} depends on a directory that has not been promoted to voter`,
     );
   }
 
-  private historyOf(safety: Safety): SafetyHistory {
-    const committed = safety.committedEntries.length;
-    return this.histories.of(digestOf(safety, this.servers), (id, fingerprints) => ({
+  private historyOf(safety: Safety, forks: readonly Fork[]): SafetyHistory {
+    const committed = [{ safety }, ...forks].reduce(
+      (sum, each) => sum + each.safety.committedEntries.length,
+      0,
+    );
+    return this.histories.of(digestOf({ safety, forks }, this.servers), (id, fingerprints) => ({
       id,
       fingerprints,
       committed,
       safety,
+      forks,
       next: new Map(),
     }));
   }
@@ -191,6 +226,20 @@ export class Checks {
       isLost: false,
     };
   }
+}
+
+/** The id in the configurations of this log; undefined if it holds none. */
+function clusterOf({ entries, snapshot }: StoredState): string | undefined {
+  const entry = snapshot?.configuration ?? entries.find(({ kind }) => kind === 'configuration');
+  return entry && (JSON.parse(entry.command) as ConfigurationRecord).cluster;
+}
+
+/** The committed entries of the cluster that this disk's log belongs to. */
+export function committedFor(
+  { safety, forks }: SafetyHistory,
+  { submitted }: Pick<DiskContents, 'submitted'>,
+): readonly Entry[] {
+  return (forks.find(({ cluster }) => cluster === clusterOf(submitted))?.safety ?? safety).committedEntries;
 }
 
 /** With the entries that a snapshot stands for; another check has shown them to be the committed ones. */

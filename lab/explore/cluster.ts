@@ -1,4 +1,4 @@
-import type { SafetyHistory } from './checks.js';
+import { committedFor, type SafetyHistory } from './checks.js';
 import { hasDuplicateProcess, type Place } from './model.js';
 import { GONE, type Packet } from './packets.js';
 import { RuleBroken, type HostState, type HostStep, type StateSpace } from './space.js';
@@ -68,7 +68,9 @@ export class ClusterState {
     if (packet === undefined) {
       const host = this.hostAt(place);
       this.take(
-        move.kind === 'read' ? space.read(host, this.history.committed) : space.local(host, move.kind),
+        move.kind === 'read'
+          ? space.read(host, committedFor(this.history, host.disk).length)
+          : space.local(host, move.kind),
       );
     } else {
       if (move.kind === 'deliver' || move.kind === 'lose') this.remove(this.packets.indexOf(packet));

@@ -1,4 +1,5 @@
 import { RaftCore } from '../../src/raft/core.js';
+import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import { answersRequest, type Input, type StorageBatch } from '../../src/raft/output.js';
 import { isRequest, type RequestMessage, type ResponseMessage, type Snapshot } from '../../src/raft/types.js';
 import { ELECTION_TICKS } from './fields.js';
@@ -76,8 +77,17 @@ export class CoreHost extends Host {
     else this.input({ type: 'propose', proposals: [{ request, command: COMMAND }], isDiskSlow });
   }
 
+  protected changeMembers(change: RequestedChange, index: number): void {
+    this.input({ type: 'changeMembers', request: (this.calls += 1), change, index });
+  }
+
   protected takeSnapshot(): void {
-    this.staging.push({ last: this.applied, chunks: this.chunksOf(this.applied) });
+    const { applied: last } = this;
+    const { entries, snapshot } = this.submitted;
+    const configuration =
+      entries.findLast(({ kind, index }) => kind === 'configuration' && index <= last.index) ??
+      snapshot?.configuration;
+    this.staging.push({ last, chunks: this.chunksOf(last), ...(configuration && { configuration }) });
   }
 
   protected written({ number: batch, last }: StorageBatch): void {

@@ -4,6 +4,7 @@ import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
 import type { LeadershipTransfer } from '../../src/raft/leadershipTransfer.js';
 import type { Leader } from '../../src/raft/leader.js';
+import type { Bootstrap } from '../../src/raft/membership/bootstrap.js';
 import type { Membership } from '../../src/raft/membership/membership.js';
 import type { Candidacy, Roles } from '../../src/raft/roles.js';
 import type { RaftState } from '../../src/raft/state.js';
@@ -77,6 +78,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('kept', 'term', 'votedFor', 'log', 'snapshot', 'commitIndex', 'applyingIndex', 'role', 'leaderId'),
     ...all('kept', 'electionTimer', 'isDiskSlow'),
     ...all('ignored', 'config', 'peers', 'majority', 'draft', 'changes', 'leaderHeardAt', 'persistedBatch'),
+    ...all('ignored', 'configuration', 'configurationEntry'),
     ...all({ as: writesUntil }, 'batchNumber', 'voteBatch'),
     ticksSinceStart: always(0),
     leaderContactTicks: always(Number.POSITIVE_INFINITY),
@@ -98,7 +100,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all('ignored', 'state', 'membership', 'catchUpTo'),
   },
   Leader: {
-    ...all('kept', 'followers', 'reads', 'pacing', 'promotions'),
+    ...all('kept', 'followers', 'reads', 'pacing', 'changes', 'isBootstrapping'),
     ...all(
       'kept',
       'termStartIndex',
@@ -126,27 +128,37 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
     ...all({ atRest: (_index, core) => overdueIn(core) }, 'overdueIndex', 'tickLastIndex'),
   },
   Membership: {
+    ...all('kept', 'stored', 'rollback', 'rejectedPeers', 'bootstrap', 'legacy'),
+    ...all('kept', 'followedCluster', 'committedIndex', 'retiredSenders'),
+    ...all('ignored', 'state', 'generateId', 'mismatches', 'retired'),
+  },
+  StoredIdentity: { ...all('kept', 'identity', 'durable'), batch: { as: writesUntil } },
+  RollbackDetection: {
+    ...all('kept', 'isRecognised', 'acknowledgements'),
+    ...all('ignored', 'state', 'stored'),
+  },
+  Bootstrap: {
+    state: 'ignored',
+    // Only the first entry of a log reads them.
     ...all(
-      'kept',
-      'identity',
-      'incarnation',
-      'promotions',
-      'identityIndex',
-      'acknowledgements',
-      'rejectedPeers',
+      {
+        as: (value: unknown, { membership }) => (membership.identity?.standing === 'founder' ? value : null),
+      },
+      'hasLegacyPeer',
+      'seen',
     ),
-    ...all('kept', 'isRecognised', 'isReplaced'),
-    ...all('ignored', 'state', 'generateId', 'mismatches'),
-    identityBatch: { as: writesUntil },
-    // Only the bootstrap entry reads it.
-    sighted: {
-      as: (sighted: unknown, { membership }) =>
-        membership.identity?.standing === 'founder' ? sighted : null,
-    },
+  },
+  LegacyProtocol: all('ignored', 'state', 'stored', 'cached'),
+  MembershipChanges: {
+    isUpgradeDue: 'kept',
+    ...all('ignored', 'state', 'membership', 'leader'),
+    request: { as: (request: object | null) => request && without(request, 'request') },
+    requestTicks: always(0),
+    confirmation: { atRest: (confirmation: object | null) => confirmation && { ...confirmation, ticks: 0 } },
   },
   RaftLog: {
     ...all('kept', 'entries', 'base', 'stable'),
-    ...all('ignored', 'identityEntries', 'identityEntriesVersion', 'completedBatch'),
+    ...all('ignored', 'membershipEntries', 'completedBatch'),
     barrier: {
       as: ({ batch, index }: { batch: number; index: number }, core) =>
         writesUntil(batch, core) === 0 ? null : [writesUntil(batch, core), index],
@@ -163,7 +175,8 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
       'sentRound',
       'replication',
     ),
-    ...all('kept', 'isVoter', 'directory', 'catchUpIndex'),
+    ...all('kept', 'isVoter', 'isUnnamed', 'directory', 'knowsConfigurations', 'isCaughtUp'),
+    catchUpRound: { atRest: (round: object | null) => round && { ...round, ticksLeft: ELECTION_TICKS } },
     // Sequence numbers grow for ever, and are only compared with that of the append in flight: see `AwaitedRequest`.
     sequence: 'ignored',
     inFlight: { as: (inFlight: object | null) => inFlight && without(inFlight, 'sequence', 'ticks') },
@@ -189,7 +202,6 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
         waiting.slice(head).map((read) => without(read, 'request')),
     },
   },
-  Promotions: { stored: 'kept', ...all('ignored', 'log', 'latest', 'founders', 'version') },
   RejectedPeers: {
     known: {
       as: (known: Map<NodeId, object>) =>
@@ -199,7 +211,7 @@ export const treatments: Readonly<Record<string, Readonly<Record<string, Treatme
   },
   Safety: {
     ...all('kept', 'written', 'committed', 'committedIn'),
-    ...all('ignored', 'servers', 'count', 'onCommitted'),
+    ...all('ignored', 'servers', 'count', 'onCommitted', 'configurations'),
     applied: { as: (applied: Map<number, number>) => new Map([...applied].filter(([, index]) => index > 0)) },
     leaders: { as: byTerm },
     votes: {
@@ -230,6 +242,8 @@ export const changedInPlace: ReadonlySet<string> = new Set([
   'candidacy',
   'incoming',
   'inFlight',
+  'confirmation',
+  'catchUpRound',
 ]);
 
 /** The sequence number of the append or chunk in flight to this peer. */
@@ -264,6 +278,11 @@ export function expire(core: RaftCore, timer: 'timeout' | 'heartbeat' | 'overdue
 export function silenceFollowers(core: RaftCore): void {
   for (const progress of partsOf(core).roles.leader?.followers.values() ?? [])
     progress.silentTicks = SILENT_TICKS;
+}
+
+/** Makes the core bootstrap its cluster as if it had met a release without configurations. */
+export function meetLegacyPeer(core: RaftCore): void {
+  (partsOf(core).membership as unknown as { readonly bootstrap: Bootstrap }).bootstrap.hasLegacyPeer = true;
 }
 
 /** The checks look at these servers from now on. */

@@ -54,6 +54,8 @@ const countedTexts: Readonly<Record<CountedKind, string>> = {
     'restarts on a rolled-back data directory, which the core cannot always detect; implies --directories',
   diskless:
     'restarts without --data-dir, each lasting until the next kill of that server; implies --directories',
+  changes:
+    'commands that add or remove a server, or give a --legacy cluster its first configuration; implies --directories and --no-symmetry',
 };
 
 function between(least: number, most: number): (text: string) => number {
@@ -72,7 +74,7 @@ function choice(flag: string, text: string, names: readonly string[]): Option {
 export function exploreCommand(): Command {
   const command = new Command('explore')
     .description(
-      'bounded model checker: visit every interleaving of the production Raft core, and check every step.\nThe options from --timeouts to --diskless limit how often each action may occur in a run.',
+      'bounded model checker: visit every interleaving of the production Raft core, and check every step.\nThe options from --timeouts to --changes limit how often each action may occur in a run.',
     )
     .option(
       '--servers <n>',
@@ -110,6 +112,15 @@ export function exploreCommand(): Command {
     .option(
       '--moved',
       'a restarted server reads a cluster file in which an address has changed; implies --directories',
+    )
+    .option(
+      '--spare <n>',
+      'the last n servers are not members at first, and wait with --join; implies --directories and --no-symmetry',
+      between(0, SERVERS_MAX - 1),
+    )
+    .option(
+      '--legacy',
+      'the cluster begins without a configuration, as in releases up to 0.3; implies --directories',
     )
     .option('--large', 'every entry is larger than the size limit of an append')
     .option('--in-flight <n>', 'skip states with more than n messages in flight', wholeNumber)
@@ -170,15 +181,19 @@ export function exploreCommand(): Command {
 export function readFlags(command: Command, words: readonly string[]): ExploreFlags {
   const given = command.parse(words, { from: 'user' }).opts();
   const model = modelWith(Object.fromEntries(Object.entries(given).filter(([name]) => name in defaultModel)));
+  const members = model.servers - model.spare;
+  if (members < 1) command.error('error: a cluster needs a member; use a lower --spare, or more --servers');
+  if (model.spare > 0 && !['empty', 'leader'].includes(model.start))
+    command.error(`error: the initial state "${model.start}" needs all servers as members; omit --spare`);
   if (model.servers < 3 && !['empty', 'leader'].includes(model.start))
     command.error(
       `error: the initial state "${model.start}" needs a majority while one server is missing; use --servers 3 or more`,
     );
-  if (model.servers < 3 && model.twin)
+  if (members < 3 && model.twin)
     command.error(
       'error: promoting a duplicate process needs a majority without that server; use --servers 3 or more',
     );
-  if (model.servers < 3 && model.wipes + model.rollbacks + model.diskless > 0)
+  if (members < 3 && model.wipes + model.rollbacks + model.diskless > 0)
     command.error(
       'error: recovering from a lost disk needs a majority without that server; use --servers 3 or more',
     );

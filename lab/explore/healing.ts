@@ -1,9 +1,11 @@
 import { SafetyViolation } from '../sim/safety.js';
+import { isConfiguration, votersIn } from '../sim/voters.js';
 import { lossOf } from './actions.js';
 import { isBusy, type ClusterState } from './cluster.js';
 import type { Place } from './model.js';
 import { GONE } from './packets.js';
 import { RuleBroken, type HostState } from './space.js';
+import { needsRecovery } from './stalls.js';
 
 export const LIVENESS = 'liveness';
 
@@ -51,20 +53,23 @@ export function settle(cluster: ClusterState, among: readonly Place[], isDone = 
 /**
  * The liveness check. From now on there are no faults and no bounds: every server runs on its directory, every message
  * is delivered, leaders send heartbeats, and without a leader the servers time out in turn. That must lead to a leader
- * whose new entry is acknowledged and applied by all servers, and whose reads are answered.
+ * whose new entry is acknowledged and applied by all members, which are all voters, and whose reads are answered. A
+ * server whose directory is retired starts again on an empty one.
  *
  * @throws RuleBroken
  */
 export function heal(cluster: ClusterState): void {
   let proposed = { term: 0, index: 0 };
   let turn = 0;
+  const { servers } = cluster.space.model;
   for (const { place, isDiskless } of activeIn(cluster))
     if (isDiskless) cluster.make({ kind: 'kill', place });
-  for (let round = 0; round < ROUNDS_PER_SERVER * cluster.space.model.servers; round += 1) {
+  for (let round = 0; round < ROUNDS_PER_SERVER * servers; round += 1) {
     settle(
       cluster,
       activeIn(cluster).map(({ place }) => place),
     );
+    restartRetired(cluster);
     const active = activeIn(cluster);
     const leaders = active.filter(({ role }) => role === 'leader').sort((a, b) => b.term - a.term);
     const [leader] = leaders;
@@ -82,15 +87,32 @@ export function heal(cluster: ClusterState): void {
       proposed = { term: leader.term, index: leader.lastIndex + 1 };
     } else {
       const isDone = leader.acknowledged >= proposed.index && leader.waitingReads === 0;
-      if (isDone && active.every(({ applied }) => applied >= proposed.index)) return;
+      const members = active.filter(({ place }) => leader.members.includes(place % servers));
+      if (isDone && members.every((host) => host.applied >= proposed.index && isVoterFor(leader, host)))
+        return;
       for (const { place } of leaders) cluster.make({ kind: 'heartbeat', place });
     }
   }
+  if (needsRecovery(cluster, activeIn(cluster))) return;
   throw stuck(
     proposed.term === 0
       ? 'no leader is elected after all faults have ended'
-      : 'after all faults have ended, a new entry does not reach every server',
+      : 'after all faults have ended, a new entry does not reach every server, or a member is not promoted',
   );
+}
+
+function restartRetired(cluster: ClusterState): void {
+  const { servers } = cluster.space.model;
+  const active = activeIn(cluster);
+  for (let place = 0; place < servers; place += 1)
+    if (!active.some((host) => host.place % servers === place)) cluster.make({ kind: 'wipe', place });
+}
+
+/** Always true without a configuration. */
+function isVoterFor({ disk: { submitted } }: HostState, { disk }: HostState): boolean {
+  const configuration = submitted.entries.findLast(isConfiguration) ?? submitted.snapshot?.configuration;
+  const { directory = '' } = disk.durable.identity ?? {};
+  return configuration === undefined || [...votersIn(configuration).slots.values()].includes(directory);
 }
 
 function stuck(detail: string): RuleBroken {

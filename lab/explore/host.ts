@@ -1,7 +1,7 @@
 import { defaultRaftConfig, type RaftConfig } from '../../src/raft/config.js';
 import type { RaftCore } from '../../src/raft/core.js';
+import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { Input, Output, StorageBatch } from '../../src/raft/output.js';
-import type { CoreStatus } from '../../src/raft/status.js';
 import type {
   Entry,
   EntryId,
@@ -14,10 +14,17 @@ import type {
 import { nothingStored, type StoredState } from '../../src/node/storage.js';
 import { SafetyViolation } from '../sim/safety.js';
 import type { Digest } from './digest.js';
-import { expire, isTransferring, sequenceInFlight, silenceFollowers } from './fields.js';
+import {
+  expire,
+  isTransferring,
+  meetLegacyPeer,
+  partsOf,
+  sequenceInFlight,
+  silenceFollowers,
+} from './fields.js';
 import { FOREIGN_PEER_LIST, type ClusterModel, type Place } from './model.js';
 import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
-import { emptyReaction, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
+import { emptyReaction, removals, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
 
 /**
  * A request whose sender waits for the outcome. Its sequence number stays here: on the network all requests have the
@@ -179,12 +186,15 @@ export abstract class Host {
 
   /** Starts a new process on the durable contents of the disk, or, after the crash hook, a new core in the old one. */
   protected abstract boot(isNewProcess: boolean): void;
-  protected abstract input(input: Input & { type: 'tick' | 'diskStuck' | 'handOver' }): void;
+  protected abstract input(
+    input: Input & { type: 'tick' | 'diskStuck' | 'handOver' | 'upgradeMembership' },
+  ): void;
   protected abstract receive(request: RequestMessage, number: number): void;
   /** @param exchange undefined for an answer that is no longer awaited */
   protected abstract answered(answer: ResponseMessage, exchange: AwaitedRequest | undefined): void;
   protected abstract failed(exchange: AwaitedRequest): void;
   protected abstract call(kind: 'propose' | 'read'): void;
+  protected abstract changeMembers(change: RequestedChange, index: number): void;
   protected abstract takeSnapshot(): void;
   protected abstract written(batch: StorageBatch): void;
   protected abstract staged(snapshot: Snapshot): void;
@@ -194,14 +204,17 @@ export abstract class Host {
   protected abstract driverFacts(): unknown;
 
   protected get config(): RaftConfig {
-    const { directories, join, large } = this.model;
-    const servers = Array.from({ length: this.model.servers }, (_, id) => id);
+    const { directories, join, large, spare, changes } = this.model;
+    const members = this.model.servers - spare;
+    // A new directory in a cluster whose members may have changed needs the current cluster file, and `--join`.
+    const isAdded = this.id >= members || (changes > 0 && this.generation > 0);
+    const servers = Array.from({ length: isAdded ? this.model.servers : members }, (_, id) => id);
     return {
       ...defaultRaftConfig,
       id: this.id,
       servers,
       roster: this.peerListHash,
-      joins: join && this.generation > 0 && this.id > 0,
+      joins: isAdded || (join && this.generation > 0 && this.id > 0),
       ...(large ? { appendBytesMax: 1 } : {}),
       hasDirectory: directories && this.unusedDirectory === undefined,
       // Without a directory only time protects a forgotten vote. None passes, so this delay never ends.
@@ -375,7 +388,26 @@ export abstract class Host {
       case 'rollback':
         this.restartWithDirectory(this.backup);
         return;
+      case 'upgrade':
+        this.input({ type: 'upgradeMembership' });
+        return;
+      case 'add':
+      case 'remove0':
+      case 'remove1':
+      case 'remove2':
+      case 'remove3':
+      case 'remove4':
+        if (core !== undefined) this.command(input.kind, core);
+        return;
     }
+  }
+
+  private command(kind: 'add' | (typeof removals)[number], core: RaftCore): void {
+    const { index, members } = core.status.configuration;
+    const gap = members.findIndex(({ id }, position) => id !== position);
+    if (kind === 'add')
+      this.changeMembers({ kind, id: gap < 0 ? members.length : gap, address: 'host:1' }, index);
+    else this.changeMembers({ kind: 'remove', id: removals.indexOf(kind) }, index);
   }
 
   private end(outcome: HostInput & { kind: 'answer' | 'failure' }): void {
@@ -429,6 +461,7 @@ export abstract class Host {
     } else this.durable = this.submitted;
     this.writes = [];
     this.boot(isNewProcess);
+    if (this.model.legacy && this.core !== undefined) meetLegacyPeer(this.core);
     // The first tick persists the directory's new incarnation.
     this.input({ type: 'tick' });
   }
@@ -452,10 +485,10 @@ export abstract class Host {
     const hasUnanswered = this.proposals.length > 0 || (role !== 'leader' && this.reads.length > 0);
     if (hasUnanswered && !isTransferring(core))
       throw new SafetyViolation('every call ends', `server ${this.id} never answers a read or a write`);
-    if (!isStoredIn(this.submitted, status))
+    if (!isStoredIn(this.submitted, core))
       throw new SafetyViolation(
         'the persistent state goes to the disk',
-        `server ${this.id} would recover a different term, vote, log or member status`,
+        `server ${this.id} would recover a different term, vote, log or identity`,
       );
   }
 
@@ -478,10 +511,8 @@ function onNetwork<Sent extends Message>(message: Sent): Sent {
   return 'sequence' in message ? { ...message, sequence: SEQUENCE_ON_NETWORK } : message;
 }
 
-function isStoredIn(
-  { hardState, identity, snapshot, base, entries }: StoredState,
-  status: CoreStatus,
-): boolean {
+function isStoredIn({ hardState, identity, snapshot, base, entries }: StoredState, core: RaftCore): boolean {
+  const { status } = core;
   const hasVote = hardState.term === status.term && hardState.votedFor === status.votedFor;
   const hasLog =
     base.index + 1 === status.firstIndex &&
@@ -491,7 +522,7 @@ function isStoredIn(
     hasVote &&
     hasLog &&
     (snapshot?.last.index ?? 0) === status.snapshotIndex &&
-    (identity?.standing ?? null) === status.standing
+    JSON.stringify(identity) === JSON.stringify(partsOf(core).membership.identity)
   );
 }
 

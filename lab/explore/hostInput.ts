@@ -2,6 +2,9 @@ import type { Output, StorageBatch } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import type { StoredState } from '../../src/node/storage.js';
 
+/** The commands that remove a server, by its id. */
+export const removals = ['remove0', 'remove1', 'remove2', 'remove3', 'remove4'] as const;
+
 /**
  * The things that happen to one process without the network.
  * - `write`, `stage`: its oldest batch, or snapshot, becomes durable.
@@ -12,6 +15,8 @@ import type { StoredState } from '../../src/node/storage.js';
  * - `wipe`: a new process, and all that was stored is lost. `backup`: its directory is copied. `rollback`: a new process
  *   on that copy.
  * - `diskless`: a new process without the directory, which the next `kill` brings back.
+ * - `add`: a leader is asked to add the first server that is not a member. `remove2`: to remove server 2. `upgrade`: to
+ *   append the first configuration.
  */
 export const localKinds = [
   'write',
@@ -32,6 +37,9 @@ export const localKinds = [
   'backup',
   'rollback',
   'diskless',
+  'add',
+  ...removals,
+  'upgrade',
 ] as const;
 export type LocalKind = (typeof localKinds)[number];
 

@@ -1,4 +1,4 @@
-import { wholeLog } from './checks.js';
+import { committedFor, wholeLog } from './checks.js';
 import type { ClusterState } from './cluster.js';
 import type { Place } from './model.js';
 import { endsOf } from './notation.js';
@@ -41,7 +41,9 @@ export function linkedTraceOf({ start, lines, broken }: ReplayedTrace): LinkedTr
 const ABOUT_DIRECTORIES = [
   'sender',
   'met',
-  'founder',
+  'addressee',
+  'retired',
+  'configuration',
   'admitted',
   'admissions',
   'lives',
@@ -51,7 +53,7 @@ const ABOUT_DIRECTORIES = [
 
 function serverAt(cluster: ClusterState, place: Place): LinkedServer {
   const { core, submitted, durable, applied } = cluster.space.hostIn(cluster.hostAt(place));
-  const { committedEntries } = cluster.history.safety;
+  const committedEntries = committedFor(cluster.history, { submitted });
   const log = wholeLog(submitted, committedEntries);
   const stored = wholeLog(durable, committedEntries);
   const { role = null, leader = null, commitIndex = 0, peers = [] } = core?.status ?? {};

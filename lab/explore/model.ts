@@ -15,6 +15,7 @@ export const countedKinds = [
   'wipes',
   'rollbacks',
   'diskless',
+  'changes',
 ] as const;
 export type CountedKind = (typeof countedKinds)[number];
 
@@ -47,6 +48,10 @@ export const drivers = ['core', 'node'] as const;
  */
 export interface ClusterModel extends Readonly<Record<CountedKind, number>> {
   readonly servers: number;
+  /** How many of the last servers are missing from the first cluster file, and wait with `--join` to be added. */
+  readonly spare: number;
+  /** Whether the cluster is bootstrapped without a configuration, as by releases up to 0.3. */
+  readonly legacy: boolean;
   /** The number of terms after the highest one of the start. */
   readonly terms: number;
   /** Whether one server may get a duplicate process on an empty directory while its first process keeps running. */
@@ -101,6 +106,9 @@ export const defaultModel: ClusterModel = {
   wipes: 0,
   rollbacks: 0,
   diskless: 0,
+  changes: 0,
+  spare: 0,
+  legacy: false,
   twin: false,
   stranger: false,
   join: false,
@@ -120,22 +128,40 @@ export const defaultModel: ClusterModel = {
 /** The default model with these changes. Unless they say otherwise, there is one timeout for each term. */
 export function modelWith(changes: Partial<ClusterModel>): ClusterModel {
   const model = { ...defaultModel, timeouts: changes.terms ?? defaultModel.terms, ...changes };
-  const { twin, stranger, join, moved, start, rollbacks, diskless } = model;
+  const { twin, stranger, join, moved, start, rollbacks, diskless, changes: commands, spare, legacy } = model;
   const needsDirectories =
-    (twin && !stranger) || join || moved || rollbacks + diskless > 0 || directoryStarts.includes(start);
+    (twin && !stranger) ||
+    join ||
+    moved ||
+    legacy ||
+    rollbacks + diskless + commands + spare > 0 ||
+    directoryStarts.includes(start);
   return {
     ...model,
     twin: twin || stranger,
     directories: model.directories || needsDirectories,
     // These distinguish servers by id. For example, a leader transfers its leadership to the first server that is
     // ready.
-    symmetry: model.symmetry && !join && model.echoes === 0 && model.handovers === 0,
+    symmetry: model.symmetry && !join && model.echoes + model.handovers + commands + spare === 0,
   };
 }
 
 /** Whether a server has a second process at the start, or may get one. */
 export function hasDuplicateProcess({ twin, start }: ClusterModel): boolean {
   return twin || duplicateStarts.includes(start);
+}
+
+/** How many voters may lose their directories, or their slots to a duplicate process. */
+export function lossesIn({ wipes, rollbacks, twin, stranger, start }: ClusterModel): number {
+  return wipes + rollbacks + Number(twin && !stranger) + Number(start === 'joining' || start === 'restored');
+}
+
+/** Whether empty directories may be a majority twice, and so bootstrap two clusters with different ids. */
+export function mayBootstrapTwice(model: ClusterModel): boolean {
+  const losses = lossesIn(model);
+  return (
+    model.directories && !model.legacy && (model.start === 'empty' ? losses > 0 : 2 * losses > model.servers)
+  );
 }
 
 /** The peer-list hash of a process that belongs to another cluster. */

@@ -2,6 +2,7 @@ import type { NodeListener, WaitingCall } from '../../src/node/listener.js';
 import { RaftNode } from '../../src/node/raftNode.js';
 import type { SendOutcome, Transport } from '../../src/node/transport.js';
 import type { RaftCore } from '../../src/raft/core.js';
+import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { Input, StorageBatch } from '../../src/raft/output.js';
 import {
   isRequest,
@@ -89,6 +90,10 @@ export class NodeHost extends Host {
     call?.promise.catch(() => undefined);
   }
 
+  protected changeMembers(change: RequestedChange, index: number): void {
+    this.node?.changeMembers(change, index).promise.catch(() => undefined);
+  }
+
   protected takeSnapshot(): void {
     this.internals?.snapshots.taker.take(this.applied);
   }
@@ -171,8 +176,8 @@ export class NodeHost extends Host {
         this.completions.set(batch, () => done(null));
         this.submit(batch);
       },
-      stage: ({ last, chunks }, done) => {
-        const staged = { last, chunks: [...chunks] };
+      stage: (snapshot, done) => {
+        const staged = { ...snapshot, chunks: [...snapshot.chunks] };
         this.completions.set(staged, () => done(null, staged));
         this.staging.push(staged);
       },

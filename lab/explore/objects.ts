@@ -91,13 +91,24 @@ const hashedTexts = new Map<string, readonly HashedText[]>();
 function hashesOf(text: string): readonly HashedText[] {
   let hashes = hashedTexts.get(text);
   if (hashes === undefined) {
-    const tokens = [...text.matchAll(/#(\d+)(\S*)/g)].map(([, server, rest = '']) =>
+    const tokens = [...withTokens(text).matchAll(/#(\d+)([^\s,\]]*)/g)].map(([, server, rest = '']) =>
       hashed(rest, Number(server)),
     );
     hashes = tokens.length > 0 ? tokens : [hashed(text, NO_SERVER)];
     hashedTexts.set(text, hashes);
   }
   return hashes;
+}
+
+/** Turns each member of a configuration, and its change, into a token of the server that it is about. */
+function withTokens(text: string): string {
+  return text
+    .replaceAll('"', '')
+    .replace(
+      /\{id:(\d+),([^}]*)\}/g,
+      (_, id: string, rest: string) => `#${id}:${rest.replace(/#\d+|,/g, '')}`,
+    )
+    .replace(/\{kind:(\w+),id:(\d+)\}/g, '#$2:$1 ');
 }
 
 function hashed(text: string, server: number): HashedText {

@@ -20,8 +20,8 @@ const FAULTS = [
 ] as const;
 
 /**
- * The faults that a bootstrapped cluster survives one at a time. In combination, or before bootstrap, they reach the
- * known gaps that the manual lists. So does a rollback by itself.
+ * The faults and membership changes of a bootstrapped cluster. A rollback is left out, because it reaches a known gap
+ * that the manual lists.
  */
 const IDENTITY_FAULTS: readonly Partial<ClusterModel>[] = [
   { twin: true },
@@ -31,6 +31,9 @@ const IDENTITY_FAULTS: readonly Partial<ClusterModel>[] = [
   { moved: true },
   { echoes: 1 },
   { diskless: 1 },
+  { changes: 2 },
+  { changes: 1, wipes: 1 },
+  { changes: 1, legacy: true },
 ];
 
 /**

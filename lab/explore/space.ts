@@ -1,6 +1,6 @@
 import { errorOf } from '../../src/util/errors.js';
 import type { CoreStatus } from '../../src/raft/status.js';
-import { isRequest, type Role } from '../../src/raft/types.js';
+import { isRequest, type NodeId, type Role } from '../../src/raft/types.js';
 import { Checks, type CheckedEvent, type DiskView } from './checks.js';
 import { CoreHost } from './coreHost.js';
 import { renamingsOf, type Fingerprints } from './digest.js';
@@ -33,6 +33,9 @@ export interface HostState {
   readonly isTransferring: boolean;
   readonly hasBackup: boolean;
   readonly isDiskless: boolean;
+  /** The members according to its log. */
+  readonly members: readonly NodeId[];
+  readonly isConfigured: boolean;
   readonly disk: DiskView;
   /** The transition by which the state was first reached, and can be rebuilt. */
   readonly origin: { readonly state: HostState; readonly input: HostInput } | undefined;
@@ -111,7 +114,7 @@ export class StateSpace {
     this.prices = pricesOf(model);
     this.hosts = new Numbering(this.renamings);
     this.packets = new Packets(model.servers, this.renamings);
-    this.checks = new Checks(model.servers, this.renamings);
+    this.checks = new Checks(model, this.renamings);
   }
 
   /** The state of a place before its process starts. */
@@ -242,7 +245,7 @@ export class StateSpace {
   private stateOf(host: Host, origin: HostState['origin']): HostState {
     return this.hosts.of(host.digest(), (id, fingerprints) => {
       const { core, place, applied, submitted, staging } = host;
-      const { role = 'down', term = 0, lastIndex = 0, acknowledged = 0 } = core?.status ?? {};
+      const { role = 'down', term = 0, lastIndex = 0, acknowledged = 0, configuration } = core?.status ?? {};
       const state: HostState = {
         id,
         fingerprints,
@@ -263,6 +266,8 @@ export class StateSpace {
         isTransferring: core !== undefined && isTransferring(core),
         hasBackup: host.backup !== undefined,
         isDiskless: host.unusedDirectory !== undefined,
+        members: configuration?.members.map((member) => member.id) ?? NONE,
+        isConfigured: (configuration?.index ?? 0) > 0,
         disk: this.checks.diskOf(place, host),
         steps: new Map(),
         checkpoint: undefined,

@@ -96,7 +96,7 @@ export const starts: Readonly<Record<StartName, { readonly text: string; play(pr
       play: (prelude) => prelude.leader().play('propose', 0).play('read', 0).play('stuck', 0).leader(),
     },
     joining: {
-      text: 'server 0 leads, and has just proposed to promote a duplicate process of the last server',
+      text: 'server 0 leads, and has just vacated the voter slot of the last server for a duplicate process',
       play: (prelude) => {
         const { cluster, withDuplicate } = prelude.duplicate();
         const { lastIndex } = cluster.hostAt(0);

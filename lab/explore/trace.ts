@@ -1,10 +1,12 @@
 import { traceText } from '../../src/raft/output.js';
 import type { Entry, Message, RefusalReason } from '../../src/raft/types.js';
+import { votersIn } from '../sim/voters.js';
 import type { ClusterState, Move } from './cluster.js';
 import type { Goal } from './goals.js';
 import { heal, LIVENESS } from './healing.js';
 import { flagsOf, type ClusterModel } from './model.js';
 import { endNames, movesIn, placeName, wordOf } from './notation.js';
+import { numbersIn } from './objects.js';
 import type { Finding } from './search.js';
 import { RuleBroken, StateSpace, type HostState, type HostStep } from './space.js';
 import { startOf } from './starts.js';
@@ -32,6 +34,8 @@ export class ImpossibleMove extends Error {
 }
 
 const TICK_MS = 10;
+/** By `Host.generation`: `2b` is the directory of the second process of server 2, and `2c` that after a wipe. */
+const DIRECTORY_LETTERS = ['', 'b', 'c', 'd', 'e', 'f'];
 
 /**
  * Plays the moves from the start of the model on, without its bounds, until one breaks a rule.
@@ -148,7 +152,17 @@ function serverLines({ hosts, space }: ClusterState): string[] {
   });
 }
 
-function entryText({ kind, command, term }: Entry): string {
+/** A configuration is shown as its voter slots, such as `{0,1,_}` with a vacant slot, followed by its learners. */
+function entryText(entry: Entry): string {
+  const { kind, command, term } = entry;
+  if (kind === 'configuration') {
+    const { slots, members } = votersIn(entry);
+    const voters = [...slots].map(([id, directory]) =>
+      typeof directory === 'string' ? `${id}${DIRECTORY_LETTERS[numbersIn(directory)[1] ?? 0] ?? '*'}` : '_',
+    );
+    const learners = members.filter((id) => !slots.has(id)).map((id) => `+${id}`);
+    return `{${voters.join()}}${learners.join('')}@${term}`;
+  }
   return `${kind === 'command' ? command : kind}@${term}`;
 }
 
@@ -194,6 +208,13 @@ const localTexts: Readonly<Record<Exclude<Move, { packet: object }>['kind'], str
   backup: 'has its directory backed up',
   rollback: 'is killed, and restarts on the backup of its directory',
   diskless: 'is killed, and restarts without --data-dir',
+  add: 'is asked to add a server',
+  remove0: 'is asked to remove server 0',
+  remove1: 'is asked to remove server 1',
+  remove2: 'is asked to remove server 2',
+  remove3: 'is asked to remove server 3',
+  remove4: 'is asked to remove server 4',
+  upgrade: 'finds that all servers can read a configuration',
 };
 
 function moveText({ space }: ClusterState, move: Move): string {
