@@ -71,7 +71,7 @@ export class SimCluster implements FaultContext {
   readonly safety: Safety;
   readonly effects: Effects;
   readonly configurations: Configurations;
-  readonly operator = new Operator(this);
+  readonly operator: Operator = new Operator(this);
   /** The first broken rule, once there is one. */
   violation: Error | undefined;
   /** Called with every message that leaves a server. */
