@@ -1288,6 +1288,8 @@ components:
         - cluster
         - standing
         - learners
+        - configuration_idx
+        - members
         - estranged
         - files
         - keys
@@ -1382,6 +1384,28 @@ components:
           description: The servers whose directories are learners; known to the leader only.
           items:
             type: integer
+        configuration_idx:
+          type: integer
+          description: The log index of the newest configuration on this server, committed or not; 0 if the cluster has none, and its cluster file counts.
+        members:
+          type: array
+          description: The members in that configuration, by ascending id. Ids may have gaps.
+          items:
+            type: object
+            required: [id, state, address, directory]
+            properties:
+              id:
+                type: integer
+              state:
+                type: string
+                enum: [voter, learner, vacant]
+                description: A vacant voter slot names no data directory, and counts like a voter that is down.
+              address:
+                type: string
+                description: The address in the configuration, else that in this server's cluster file; empty if neither has one.
+              directory:
+                type: string
+                description: The id of the data directory that may vote for this member; empty if there is none.
         estranged:
           type: array
           description: The servers that this one refuses, and why.

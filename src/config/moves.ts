@@ -11,3 +11,26 @@ export function isMove(before: readonly string[], after: readonly string[]): boo
   if (before.length !== after.length || fresh.some((address) => placeOf(address) >= 0)) return false;
   return fresh.length > 0 && 2 * fresh.length < after.length;
 }
+
+/**
+ * Whether a cluster file describes the cluster of a data directory whose log holds a configuration. The length of the
+ * file does not matter, because the configuration decides who the members are, and the file may be older or newer than
+ * it. As for {@link isMove}, most members that the file lists must be at a known address, and none at another's.
+ *
+ * @param known the addresses of each member, from the file that the directory was last used with and from the log
+ * @param lines the addresses in the cluster file, by server id; undefined for a placeholder
+ */
+export function listsMembers(
+  known: ReadonlyMap<number, readonly string[]>,
+  lines: readonly (string | undefined)[],
+): boolean {
+  const isAmong = (addresses: readonly string[], line: string): boolean =>
+    addresses.some((address) => areSameServers([address], [line]));
+  const listed = [...known].flatMap(([id, addresses]) => {
+    const line = lines[id];
+    return line === undefined || addresses.length === 0 ? [] : { line, isKnown: isAmong(addresses, line) };
+  });
+  const fresh = listed.filter(({ isKnown }) => !isKnown);
+  const all = [...known.values()].flat();
+  return 2 * fresh.length < listed.length && !fresh.some(({ line }) => isAmong(all, line));
+}

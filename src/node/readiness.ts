@@ -1,5 +1,5 @@
 import { cutOffText } from '../protocol/errors.js';
-import { mismatchText } from './peerProblems.js';
+import { mismatchText, WITHOUT_DIRECTORY } from './peerProblems.js';
 import { REPLACED } from './lifecycle.js';
 import type { NodeStatus } from './nodeOptions.js';
 
@@ -21,12 +21,14 @@ export function whyNotReady(
     if (core.leader === null || (reason === 'history' && peer === core.leader))
       return `estranged: ${mismatchText(peer, reason)}`;
   if (core.isWaiting)
-    return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files?';
+    return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files? A new server must be added with surfstore member add';
   if (core.standing === 'learner')
     return 'learner: the data directory of this server is new to its cluster; it does not vote or count towards a quorum until the leader has promoted it';
   const cutOff = unreachableFrom.length === 0 ? undefined : `; it is ${cutOffText(unreachableFrom)}`;
   if (core.role === 'leader' && !core.hasQuorum)
     return `no majority: this server leads, but hears from no majority of the servers${cutOff ?? ''}`;
+  if (core.leader === null && core.standing === null && core.configuration.index > 0)
+    return `no leader: this server knows of none${cutOff ?? ''}; it ${WITHOUT_DIRECTORY}`;
   if (core.leader === null)
     return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election in progress'}`;
   const denial = deniedCalls?.get(core.leader);

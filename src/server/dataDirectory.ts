@@ -1,6 +1,9 @@
 import { randomBytes } from 'node:crypto';
+import { parseAddress } from '../config/address.js';
 import { areSameServers, type ClusterConfig, type ServerAddress } from '../config/clusterFile.js';
-import { isMove } from '../config/moves.js';
+import { isMove, listsMembers } from '../config/moves.js';
+import { isPlaceholder } from '../config/placeholder.js';
+import type { ConfigurationRecord } from '../raft/membership/configuration.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { DirectoryOwner } from './storage/directory.js';
 import { LEVEL, levelIn } from '../protocol/command.js';
@@ -33,7 +36,7 @@ export async function openDirectory(
 
 /**
  * Describes the server that a data directory must belong to. A minority of the addresses may differ from the stored
- * ones, or all of them if the cluster has a name.
+ * ones, or all of them if the cluster has a name. With a configuration in the log, the number of servers may differ too.
  */
 export function ownerOf(
   cluster: ClusterConfig,
@@ -46,8 +49,22 @@ export function ownerOf(
     ...(clusterName === undefined
       ? { areSame: areSameServers, isMove }
       : { areSame: (stored, own) => stored.length === own.length }),
+    fits: (stored, configuration) => clusterName !== undefined || describes(cluster, stored, configuration),
     isKnown: ({ kind, command }) => kind !== 'command' || !isNewerCommand(command),
     level: LEVEL,
     levelIn,
   };
+}
+
+function describes(
+  { servers }: ClusterConfig,
+  stored: readonly string[],
+  { members }: ConfigurationRecord,
+): boolean {
+  const addressIn = (line: string | undefined): string | undefined =>
+    line === undefined || isPlaceholder(parseAddress(line)) ? undefined : line;
+  const known = members.map(
+    ({ id, address }) => [id, [addressIn(stored[id]), address].filter((each) => each !== undefined)] as const,
+  );
+  return listsMembers(new Map(known), servers.map(addressOf).map(addressIn));
 }

@@ -15,6 +15,7 @@ import type { StatusSource } from './api/adminStatus.js';
 import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
 import { ElectionLog } from './health/electionLog.js';
+import { MembershipLog } from './health/membershipLog.js';
 import { generateId } from './dataDirectory.js';
 import { ChecksumComparison } from './health/checksumComparison.js';
 import { LevelledNode } from './upgrade/levelledNode.js';
@@ -96,6 +97,7 @@ export function buildReplica(
       metrics,
       peers.members,
       setup.listener,
+      new MembershipLog(log, peers.members, options.dataDir !== undefined),
       trace,
       elections,
       stored.listener,

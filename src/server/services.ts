@@ -63,7 +63,7 @@ export async function buildServices(
   );
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
-  const restart = new RestartCheck(setup, storage, peers.probes);
+  const restart = new RestartCheck(setup, storage, peers.probes, members);
   const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blockService, restart);
   const checkRestart = async (): Promise<FailedCall[]> =>
     (await Promise.all([restart.run(), blockService.checkStore()]))[0];

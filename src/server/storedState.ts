@@ -67,7 +67,12 @@ export async function openStorage({ cluster, server, options, log }: ServerSetup
   const disk = new DiskWatch(dataDir);
   const { storage, isEmpty } = await openDirectory(cluster, server, dataDir, clusterName, disk.segmentSizes);
   if (storage.formerServers !== null)
-    log.info({ from: storage.formerServers, to: cluster.servers.map(addressOf) }, 'servers have moved');
+    log.info(
+      { from: storage.formerServers, to: cluster.servers.map(addressOf) },
+      storage.formerServers.length === cluster.servers.length
+        ? 'servers have moved'
+        : 'the cluster file has another number of servers',
+    );
   disk.storage = storage;
   await disk.measure();
   const diskLimit = new DiskLimit({

@@ -16,7 +16,7 @@ import { transfer } from './transfer.js';
 import { flag, serverId, text, wholeNumber } from './validate.js';
 
 /** What the membership methods need to know about blocks and peers. */
-export interface MemberParts {
+interface MemberParts {
   /** Whether this server has completed a backfill pass under the present members; `refresh` starts a new pass first. */
   readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
   /** The same from a peer. Never rejects. */

@@ -3,7 +3,7 @@ import { mismatchText } from '../../node/peerProblems.js';
 import { type LifecycleState, REPLACED } from '../../node/lifecycle.js';
 import type { NodeListener } from '../../node/listener.js';
 import { type PeerMismatch, type RoleChange, type TraceRecord, traceText } from '../../raft/output.js';
-import type { EntryId, Identity, NodeId } from '../../raft/types.js';
+import type { EntryId, NodeId } from '../../raft/types.js';
 import { NewerVersionError } from '../stateMachine/stateMachine.js';
 import { StorageError } from '../storage/storage.js';
 
@@ -21,7 +21,6 @@ export class NodeLog implements NodeListener {
   private leadership: RoleChange | undefined;
   private announced: RoleChange | undefined;
   private isHeldBack = false;
-  private wasLearner = false;
 
   constructor(
     private readonly log: Logger,
@@ -78,16 +77,6 @@ export class NodeLog implements NodeListener {
   peerMismatchChanged({ peer, reason }: PeerMismatch): void {
     if (reason === null) this.log.warn({ peer }, 'the peer belongs to this cluster again');
     else this.log.warn({ peer, reason }, mismatchText(peer, reason));
-  }
-
-  identityChanged({ cluster, directory, standing }: Identity): void {
-    const isLearner = standing === 'learner';
-    const isNews = isLearner && !this.wasLearner;
-    this.wasLearner = isLearner;
-    const text = isLearner
-      ? 'this data directory is new or was rolled back: the server is a non-voting learner until the leader promotes it'
-      : 'the directory belongs to a cluster';
-    this.log[isNews ? 'info' : 'debug']({ cluster, directory, standing }, text);
   }
 
   diskSlow(): void {

@@ -5,9 +5,12 @@ import {
   ConfigError,
   parseClusterFile,
   type ClusterConfig,
+  type ServerAddress,
 } from '../../config/clusterFile.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
 import { decodeText } from '../../config/savedText.js';
 import { WatchedFiles } from '../../config/watchedFiles.js';
+import type { Members } from '../peers/members.js';
 import type { PeerProbes } from '../peers/peerProbes.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { FailedCall } from './sample.js';
@@ -33,11 +36,12 @@ export class RestartCheck {
     private readonly setup: ServerSetup,
     storage: Storage | undefined,
     private readonly probes: Pick<PeerProbes, 'probeAll'>,
+    private readonly members: Members,
   ) {
     const { options, log } = setup;
     if (options.dataDir !== undefined && storage instanceof WriteAheadLog)
       this.directory = this.watchDirectory(options.dataDir, storage);
-    this.clusterFile = watchClusterFile(setup);
+    this.clusterFile = watchClusterFile(setup, members);
     this.stopWatching = this.clusterFile?.watch({
       changed: () => {
         log.info('the cluster file has changed: the next start will use it');
@@ -56,9 +60,12 @@ export class RestartCheck {
       ['the TLS files in use are not those on disk', tls],
       ['the data directory on disk is not usable', this.directory],
     ] as const;
-    return findings.flatMap(([what, check]) =>
-      check?.problem === undefined ? [] : `${what}: ${check.problem}`,
-    );
+    return [
+      ...findings.flatMap(([what, check]) =>
+        check?.problem === undefined ? [] : `${what}: ${check.problem}`,
+      ),
+      ...this.unlistedMembers(),
+    ];
   }
 
   /** Updates {@link problems}, and probes the peers. Concurrent callers share one run. Never rejects. */
@@ -76,12 +83,32 @@ export class RestartCheck {
     return this.clusterFile?.current ?? this.setup.cluster;
   }
 
+  /**
+   * A server with an empty data directory takes its cluster file for the members. If that file is out of date, a
+   * majority of it may be a minority of the cluster, and bootstraps a second one.
+   */
+  private unlistedMembers(): string[] {
+    const listed = withoutPlaceholders(this.clusterOnDisk.servers).map(({ id }) => id);
+    const unlisted = this.members.configuration.members.filter(({ id }) => !listed.includes(id));
+    const isUnreachable = unlisted.some(({ address }) => address === undefined);
+    if (unlisted.length === 0 || (this.setup.options.join && !isUnreachable)) return [];
+    const whom = `${unlisted.length === 1 ? 'server' : 'servers'} ${unlisted.map(({ id }) => id).join(', ')}`;
+    const advice = 'write the file that surfstore member list --file prints';
+    return [
+      isUnreachable
+        ? `its cluster file does not list ${whom}, so after a restart it could not call every member: ${advice}`
+        : `its cluster file does not list ${whom}, so on an empty disk it could bootstrap a second cluster: ${advice}, or start it with --join`,
+    ];
+  }
+
   private async runNow(): Promise<FailedCall[]> {
-    const { cluster, tokens, tls } = this.setup;
+    const { tokens, tls } = this.setup;
+    const { members } = this;
     await Promise.all([this.clusterFile?.refresh(), tokens?.refresh(), tls?.refresh()]);
-    const inUse = cluster.servers.map(addressOf);
-    const moved = this.clusterOnDisk.servers.filter(
-      (server) => !areSameServers([addressOf(server)], [inUse[server.id] ?? '']),
+    const isKnown = (line: ServerAddress): boolean =>
+      members.addressesOf(line.id).some((known) => areSameServers([addressOf(known)], [addressOf(line)]));
+    const moved = withoutPlaceholders(this.clusterOnDisk.servers).filter(
+      (line) => members.has(line.id) && !isKnown(line),
     );
     const [failedCalls] = await Promise.all([this.probes.probeAll(moved), this.directory?.run()]);
     return failedCalls;
@@ -125,16 +152,16 @@ export class RestartCheck {
 }
 
 /** Undefined when the list of servers came from something that cannot be read again, such as a pipe. */
-function watchClusterFile({
-  clusterFile: path,
-  cluster,
-}: ServerSetup): WatchedFiles<ClusterConfig> | undefined {
+function watchClusterFile(
+  { clusterFile: path, cluster }: ServerSetup,
+  members: Members,
+): WatchedFiles<ClusterConfig> | undefined {
   if (path === undefined) return undefined;
   try {
     return new WatchedFiles([path], ([bytes = Buffer.alloc(0)]) => {
       const onDisk = parseClusterFile(decodeText(bytes), path);
       const [size, sizeInUse] = [onDisk.servers.length, cluster.servers.length];
-      if (size === sizeInUse) return onDisk;
+      if (size === sizeInUse || members.configuration.index > 0) return onDisk;
       throw new ConfigError(
         `${path} lists ${size} servers, but the cluster has ${sizeInUse}: a rolling restart cannot resize a cluster`,
       );

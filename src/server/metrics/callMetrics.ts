@@ -2,6 +2,7 @@ import type { Registry } from 'prom-client';
 import type { CallEvents, ClientCall } from '../../wire/http/httpCall.js';
 import { ServiceError, errorKindOf, errorTable } from '../../protocol/errors.js';
 import type { NodeListener, RequestInFlight, WaitingCall } from '../../node/listener.js';
+import type { Configuration } from '../../raft/membership/configuration.js';
 import type { RoleChange } from '../../raft/output.js';
 import type { NodeId, RequestMessage } from '../../raft/types.js';
 import { FAULT_CODES, XmlRpcFault } from '../../wire/xmlrpc/index.js';
@@ -112,8 +113,7 @@ export class NodeMetrics implements NodeListener {
   private readonly calls: Readonly<Record<'write' | 'read', Series>>;
   private readonly entriesApplied: CheapCounter;
   private readonly persists: CheapHistogram;
-  /** The requests to one peer, by their type. */
-  private readonly requestsTo: (peer: NodeId) => (type: RequestMessage['type']) => Series;
+  private readonly requests: RequestSeries;
   private readonly leaderChanges: CheapCounter;
   private readonly electionsWon: CheapCounter;
   private readonly snapshotsTaken: CheapCounter;
@@ -141,7 +141,7 @@ export class NodeMetrics implements NodeListener {
       EXCHANGE_SECONDS,
       registry,
     ).labels();
-    this.requestsTo = requestSeries(registry);
+    this.requests = requestSeries(registry);
     const counter = (name: string, help: string): CheapCounter =>
       new CheapCounters({ name, help }, registry).labels();
     this.leaderChanges = counter(
@@ -196,11 +196,11 @@ export class NodeMetrics implements NodeListener {
   requestSent(sent: RequestInFlight): void {
     sent.startedAt = this.now();
     // Create the series now, so that monitoring can see their first increase.
-    this.requestsTo(sent.request.to)(sent.request.type);
+    this.requests.to(sent.request.to)(sent.request.type);
   }
 
   requestEnded({ request, startedAt }: RequestInFlight, outcome: 'answered' | 'failed' | 'abandoned'): void {
-    const { countOf, durations } = this.requestsTo(request.to)(request.type);
+    const { countOf, durations } = this.requests.to(request.to)(request.type);
     countOf(outcome).inc();
     if (outcome === 'answered') durations.observe(this.secondsSince(startedAt));
   }
@@ -215,6 +215,10 @@ export class NodeMetrics implements NodeListener {
     const isLeading = role === 'leader';
     if (isLeading && !this.wasLeading) this.electionsWon.inc();
     this.wasLeading = isLeading;
+  }
+
+  configurationChanged({ members }: Configuration): void {
+    this.requests.keepOnly(members.map(({ id }) => id));
   }
 
   lifecycleChanged(): void {
@@ -261,7 +265,15 @@ function callSeries(
   return { countOf: onceForEach((outcome) => counts.labels(outcome)), durations };
 }
 
-function requestSeries(registry: Registry): (peer: NodeId) => (type: RequestMessage['type']) => Series {
+/** The series of the requests to peers. */
+interface RequestSeries {
+  /** The requests to one peer, by their type. */
+  to(peer: NodeId): (type: RequestMessage['type']) => Series;
+  /** Drops the series of all other servers. */
+  keepOnly(members: readonly NodeId[]): void;
+}
+
+function requestSeries(registry: Registry): RequestSeries {
   const sent = new CheapCounters(
     {
       name: 'surfstore_network_peer_sent_total',
@@ -279,13 +291,26 @@ function requestSeries(registry: Registry): (peer: NodeId) => (type: RequestMess
     EXCHANGE_SECONDS,
     registry,
   );
-  return onceForEach((peer) => {
+  const known = new Map<NodeId, ReturnType<RequestSeries['to']>>();
+  const create = (peer: NodeId): ReturnType<RequestSeries['to']> => {
     const durations = roundTrips.labels(String(peer));
     for (const type of REQUEST_TYPES)
       for (const outcome of ['answered', 'failed', ABANDONED]) sent.labels(String(peer), type, outcome);
-    return onceForEach((type) => ({
-      countOf: onceForEach((outcome) => sent.labels(String(peer), type, outcome)),
+    const series = onceForEach((type: RequestMessage['type']) => ({
+      countOf: onceForEach((outcome: string) => sent.labels(String(peer), type, outcome)),
       durations,
     }));
-  });
+    known.set(peer, series);
+    return series;
+  };
+  return {
+    to: (peer) => known.get(peer) ?? create(peer),
+    keepOnly: (members) => {
+      for (const peer of known.keys()) {
+        if (members.includes(peer)) continue;
+        known.delete(peer);
+        for (const metric of [sent, roundTrips]) metric.remove('peer', String(peer));
+      }
+    },
+  };
 }

@@ -64,6 +64,11 @@ export class CheapCounters {
       },
     };
   }
+
+  /** Drops the series in which a label has this value. */
+  remove(label: string, value: string): void {
+    removeFrom(this.tallies, label, value);
+  }
 }
 
 interface HistogramSeries {
@@ -120,6 +125,11 @@ export class TallyHistogram {
     };
   }
 
+  /** Drops the series in which a label has this value. */
+  remove(label: string, value: string): void {
+    removeFrom(this.series, label, value);
+  }
+
   get(): Promise<object> {
     const { name, help, type, aggregator } = this;
     const values = [...this.series.values()].flatMap((series) => this.samplesOf(series));
@@ -140,6 +150,14 @@ export class TallyHistogram {
       { metricName: `${this.name}_count`, labels, value: total },
     ];
   }
+}
+
+function removeFrom(
+  series: Map<string, { readonly labels: Record<string, string> }>,
+  label: string,
+  value: string,
+): void {
+  for (const [key, { labels }] of series) if (labels[label] === value) series.delete(key);
 }
 
 function keyOf(values: readonly string[]): string {

@@ -1,5 +1,6 @@
 import { parseAddress } from '../../config/address.js';
 import { areSameServers } from '../../config/clusterFile.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
 import {
   configurationOfFile,
@@ -41,8 +42,8 @@ export class Members {
     readonly self: NodeId,
     file: readonly LeaderAddress[],
   ) {
-    this.lines = new Map(file.map(({ id, host, port }) => [id, { id, host, port }]));
-    this.current = configurationOfFile([...this.lines.keys()]);
+    this.lines = new Map(withoutPlaceholders(file).map(({ id, host, port }) => [id, { id, host, port }]));
+    this.current = configurationOfFile(file.map(({ id }) => id));
   }
 
   /** The newest configuration in this server's log, committed or not. */
@@ -77,7 +78,7 @@ export class Members {
     });
   }
 
-  /** The ids of the cluster file, which need not be those of the members. */
+  /** The ids that have an address in the cluster file, which need not be those of the members. */
   get idsOfFile(): NodeId[] {
     return [...this.lines.keys()];
   }

@@ -3,6 +3,7 @@ import { mkdir, open, readdir, readFile, readlink, rename, stat } from 'node:fs/
 import { dirname, join, resolve } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { decodeText } from '../../config/savedText.js';
+import type { ConfigurationRecord } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { codeOf } from '../../util/errors.js';
 import {
@@ -31,6 +32,8 @@ export interface DirectoryOwner {
   readonly areSame?: (stored: readonly string[], own: readonly string[]) => boolean;
   /** Whether the lists differ only because servers have moved, so that the new list is stored. By default never. */
   readonly isMove?: (stored: readonly string[], own: readonly string[]) => boolean;
+  /** Whether another list is acceptable for a log with this configuration, and is stored. By default never. */
+  readonly fits?: (stored: readonly string[], configuration: ConfigurationRecord) => boolean;
   /** Whether the server's state machine knows the command of an entry; by default it knows all. */
   readonly isKnown?: (entry: Entry) => boolean;
   /** The highest feature level that this version supports. @default 0 */
@@ -124,34 +127,46 @@ export async function readOwner(path: string): Promise<StoredOwner | null> {
   return JSON.parse(json) as StoredOwner;
 }
 
+/** What a log says about the cluster of its directory. */
+export interface LogSummary {
+  /** Whether the directory never joined a cluster and holds no entry. */
+  readonly isUnused: boolean;
+  /** The newest configuration, if the directory belongs to a cluster that has one. */
+  readonly configuration?: ConfigurationRecord | undefined;
+}
+
 /**
  * Verifies that the stored owner of a directory is this server.
- * @param isUnused whether the directory never joined a cluster and holds no entry; used only to choose the advice
+ * @param summarize reads the log; called only if the lists of servers differ
+ * @returns whether the new list should be stored, as the baseline for the next change
  * @throws StorageError
  */
 export async function requireOwner(
   path: string,
   { server, servers }: Pick<DirectoryOwner, 'server' | 'servers'>,
   own: DirectoryOwner,
-  isUnused: () => Promise<boolean> = () => Promise.resolve(false),
-): Promise<void> {
+  summarize: () => Promise<LogSummary> = () => Promise.resolve({ isUnused: false }),
+): Promise<boolean> {
   const areSame = own.areSame ?? ((stored, given) => stored.join() === given.join());
-  if (!areSame(servers, own.servers) && own.isMove?.(servers, own.servers) !== true)
-    throw unusable(
-      path,
-      `it belongs to a cluster of ${servers.join(', ')}, not of ${own.servers.join(', ')}`,
-      (await isUnused())
-        ? NEVER_JOINED
-        : servers.length === own.servers.length
-          ? OTHER_ADDRESSES
-          : OTHER_SIZE,
-    );
+  const hasChanged = !areSame(servers, own.servers);
+  if (hasChanged && own.isMove?.(servers, own.servers) !== true) {
+    const { isUnused, configuration } = await summarize();
+    const isResized = configuration === undefined && servers.length !== own.servers.length;
+    const advice = isResized ? OTHER_SIZE : configuration === undefined ? OTHER_ADDRESSES : OTHER_MEMBERS;
+    if (configuration === undefined || own.fits?.(servers, configuration) !== true)
+      throw unusable(
+        path,
+        `it belongs to a cluster of ${servers.join(', ')}, not of ${own.servers.join(', ')}`,
+        isUnused ? NEVER_JOINED : advice,
+      );
+  }
   if (server !== own.server)
     throw unusable(
       path,
       `it belongs to server ${server} and this is server ${own.server}`,
       'give every server a directory of its own',
     );
+  return hasChanged;
 }
 
 /** The advice spares `blocks`: a server accepts blocks even without a cluster, and may have the only copy. */
@@ -159,22 +174,22 @@ const NEVER_JOINED =
   'it never joined a cluster, and its log is empty: if this cluster file is the right one, remove everything in the ' +
   'directory but the folder blocks, and start again';
 
-const OTHER_SIZE = 'give the cluster file it was made with: the number of servers of a cluster cannot change';
+const OTHER_SIZE =
+  'give the cluster file it was made with: the number of servers of a cluster cannot change by its file alone, but ' +
+  'only with surfstore member add and surfstore member remove';
 
 const OTHER_ADDRESSES =
   'give the cluster file it was last used with, in the same order, and change fewer than half of the addresses at a ' +
   'time; if more servers have moved, or that file was wrong, start all of them with the same --cluster-name';
 
+const OTHER_MEMBERS =
+  'give the cluster file it was last used with, or the one that surfstore member list --file prints, in the same ' +
+  'order; run surfstore member move before a server changes its address, or change fewer than half of the addresses ' +
+  'at a time; if more servers have moved, start all of them with the same --cluster-name';
+
 /** Generates a random id for a log, which no other log will ever have. */
 export function newLogId(): string {
   return randomBytes(LOG_ID_BYTES).toString('base64url');
-}
-
-/** If servers have moved, stores the new list as the baseline for the next move. Returns whether they have. */
-export async function storeMove(path: string, stored: StoredOwner, own: DirectoryOwner): Promise<boolean> {
-  if (own.isMove?.(stored.servers, own.servers) !== true) return false;
-  await writeOwner(path, own, stored.log, stored.format);
-  return true;
 }
 
 /** Writes the `owner` file atomically. This is the last step of creating a directory. */

@@ -1,5 +1,6 @@
 import { access, constants } from 'node:fs/promises';
 import { MEMBERSHIP_LEVEL } from '../../protocol/command.js';
+import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { StorageBatch } from '../../raft/output.js';
 import type { Snapshot } from '../../raft/types.js';
 import {
@@ -9,7 +10,7 @@ import {
   raiseFormat,
   readOwner,
   requireOwner,
-  storeMove,
+  type LogSummary,
   writeOwner,
   type DirectoryOwner,
 } from './directory.js';
@@ -410,7 +411,9 @@ async function openDirectory(
   lock: DirectoryLock,
 ): Promise<OpenDirectory> {
   const stored = await readOwner(directory);
-  if (stored !== null) await requireOwner(directory, stored, owner, () => isUnused(directory, stored.log));
+  const hasMoved =
+    stored !== null &&
+    (await requireOwner(directory, stored, owner, () => summaryOf(readLog(directory, stored.log, 0))));
   const logId = stored?.log ?? (await create(directory, owner, sizes));
   const acknowledged = AcknowledgedFile.open(acknowledgedPathOf(directory), logId);
   try {
@@ -419,7 +422,7 @@ async function openDirectory(
     const record = reading.meta.snapshot;
     const snapshot = record === null ? null : await openSnapshot(directory, record);
     // From here on the directory is written to.
-    const hasMoved = stored !== null && (await storeMove(directory, stored, owner));
+    if (hasMoved) await writeOwner(directory, owner, stored.log, stored.format);
     const formerServers = hasMoved ? stored.servers : null;
     const writer = await openWriter(directory, reading, sizes);
     const lastSnapshotId = await deleteOtherSnapshots(directory, record?.id ?? null);
@@ -440,19 +443,21 @@ async function verifyDirectory(
 ): Promise<void> {
   const stored = await readOwner(directory);
   if (stored?.log !== logId) throw new Corruption('the file owner is missing, or belongs to another log');
-  await requireOwner(directory, stored, owner);
+  await requireOwner(directory, stored, owner, () => summaryOf(readLog(directory, logId, groups, end)));
   AcknowledgedFile.open(acknowledgedPathOf(directory), logId).close();
   const { snapshot } = (await readLog(directory, logId, groups, end)).meta;
   if (snapshot !== null) (await openSnapshot(directory, snapshot)).close();
   for (const path of [directory, segmentPathOf(directory, end.segment)]) await access(path, constants.W_OK);
 }
 
-/** Whether the directory never joined a cluster and holds no entry. A log that cannot be read may hold anything. */
-function isUnused(directory: string, logId: string): Promise<boolean> {
-  return readLog(directory, logId, 0).then(
-    ({ meta }) => (meta.identity?.cluster ?? null) === null && meta.last.index === 0,
-    () => false,
-  );
+/** A log that cannot be read may hold anything. */
+async function summaryOf(reading: Promise<RecoveredLog>): Promise<LogSummary> {
+  const log = await reading.catch(() => undefined);
+  if (log === undefined) return { isUnused: false };
+  const { identity, last, snapshot } = log.meta;
+  if ((identity?.cluster ?? null) === null) return { isUnused: last.index === 0 };
+  const entry = log.entries.findLast(({ kind }) => kind === 'configuration') ?? snapshot?.configuration;
+  return { isUnused: false, configuration: entry && readConfiguration(entry) };
 }
 
 /** Creates an empty log. A process that was killed while doing so may have left parts behind. */
