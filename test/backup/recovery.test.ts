@@ -1,6 +1,7 @@
 import { expect } from 'chai';
-import { recoveryOf } from '../../src/backup/recovery.js';
+import { recoveryOf as recoveryOfServer } from '../../src/backup/recovery.js';
 import type { StoredState } from '../../src/node/storage.js';
+import { readConfiguration } from '../../src/raft/membership/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
 import { encodeCommand, entryLabel } from '../../src/server/stateMachine/commandText.js';
@@ -35,11 +36,15 @@ function directoryWith(commands: readonly Command[], compacted = 0): StoredState
   };
 }
 
+function recoveryOf(stored: StoredState, firstRevision?: number): ReturnType<typeof recoveryOfServer> {
+  return recoveryOfServer(stored, 1, [0, 1, 2], firstRevision);
+}
+
 /** The state of a server that applies the recovered log. */
 function recovered(stored: StoredState, firstRevision?: number): ServiceState {
   const state = new ServiceState();
   const recovery = recoveryOf(stored, firstRevision);
-  for (const entry of recovery.batch.appended) state.apply(entry);
+  for (const entry of [...stored.entries, ...recovery.batch.appended]) state.apply(entry);
   expect(recovery.firstRevision).to.equal(state.revisions.current);
   return state;
 }
@@ -51,8 +56,22 @@ describe('recovering a directory', () => {
 
   it('raises a log of a lower level to level 2, with revisions from the clock', () => {
     const stored = directoryWith([put]);
-    expect(recoveryOf(stored).batch.appended.map(entryLabel)).to.deep.equal(['no-op', 'k=1', 'level 2']);
+    expect(recoveryOf(stored).batch.appended.slice(0, 1).map(entryLabel)).to.deep.equal(['level 2']);
     expect(recovered(stored).revisions.current).to.equal(1_000 * NOW);
+  });
+
+  it('makes the directory the only voter of a new cluster, and the other servers its learners', () => {
+    const { identity, appended } = recoveryOf(directoryWith([put])).batch;
+    expect(readConfiguration(appended.at(-1) ?? expect.fail())).to.deep.equal({
+      index: 4,
+      cluster: identity?.cluster,
+      members: [
+        { id: 0, isVoter: false, directory: null },
+        { id: 1, isVoter: true, directory: identity?.directory },
+        { id: 2, isVoter: false, directory: null },
+      ],
+      retired: [],
+    });
   });
 
   for (const compacted of [0, 3])
@@ -84,6 +103,6 @@ describe('recovering a directory', () => {
       hardState: { term: 0, votedFor: null },
       entries: [],
     });
-    expect([batch.hardState?.term, batch.last]).to.deep.equal([1, { term: 1, index: 1 }]);
+    expect([batch.hardState?.term, batch.last]).to.deep.equal([1, { term: 1, index: 2 }]);
   });
 });

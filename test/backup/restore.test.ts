@@ -6,6 +6,7 @@ import { restoreBackup, type RestoreTarget } from '../../src/backup/restore.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
 import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
+import { names, readConfiguration, votersOf } from '../../src/raft/membership/configuration.js';
 import { homesOf } from '../../src/server/blocks/clusterBlocks.js';
 import { openDirectory } from '../../src/server/dataDirectory.js';
 import {
@@ -76,7 +77,7 @@ describe('restoring a backup', () => {
     return hashes.filter((_hash, at) => blocks[at] !== undefined);
   }
 
-  it('gives one server the state and all blocks, as the bootstrap member of a new cluster', async () => {
+  it('gives one server the state and all blocks, as the only voter of a new cluster', async () => {
     const result = await restore();
     expect(readdirSync(path)).to.have.members([
       'acknowledged',
@@ -85,8 +86,11 @@ describe('restoring a backup', () => {
       'owner',
       'snapshot-1',
     ]);
-    const { identity, hardState, base, state } = await contentOf(first, path);
-    expect(identity).to.include({ cluster: result.cluster, standing: 'founder' });
+    const { identity, hardState, base, state, snapshot } = await contentOf(first, path);
+    expect(identity).to.include({ cluster: result.cluster });
+    const configuration = readConfiguration(snapshot?.configuration ?? expect.fail());
+    expect([votersOf(configuration), configuration.members.length]).to.deep.equal([[first.id], 3]);
+    expect(names(configuration, first.id, identity?.directory ?? null)).to.equal(true);
     expect(result.cluster).not.to.equal('old');
     expect([hardState.term, base]).to.deep.equal([3, { term: 3, index: old.state.lastApplied + 1 }]);
     expect(state.files.list()).to.deep.equal(old.state.files.list());
@@ -98,8 +102,11 @@ describe('restoring a backup', () => {
     const result = await restore({ directories });
     const ids = new Set<unknown>();
     for (const [server, directory] of directories) {
-      const { identity } = await contentOf(server, directory);
-      expect(identity).to.include({ cluster: result.cluster, standing: 'voter' });
+      const { identity, snapshot } = await contentOf(server, directory);
+      expect(identity).to.include({ cluster: result.cluster });
+      const configuration = readConfiguration(snapshot?.configuration ?? expect.fail());
+      expect(votersOf(configuration)).to.deep.equal([0, 1, 2]);
+      expect(names(configuration, server.id, identity?.directory ?? null)).to.equal(true);
       ids.add(identity?.directory);
       const own = hashes.filter((hash) => homesOf(hash, [0, 1, 2]).includes(server.id));
       expect(await blocksIn(directory)).to.deep.equal(own);

@@ -1,8 +1,7 @@
 import { expect } from 'chai';
-import { defaultRaftConfig } from '../../src/raft/config.js';
 import type { Identity, Message, NodeId, MemberStatus } from '../../src/raft/types.js';
 import { accept, append, entriesOf, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
-import { from, leader, member, Server } from '../support/directories.js';
+import { admit, agree, caughtUp, from, leader, member, Server } from '../support/directories.js';
 
 /** The fields of an identity that tests compare. */
 function told({ identity }: { readonly identity: Identity | null }): object {
@@ -10,7 +9,7 @@ function told({ identity }: { readonly identity: Identity | null }): object {
   return { cluster, directory, standing };
 }
 
-describe('a directory and its cluster', () => {
+describe('a directory in a cluster without a configuration', () => {
   describe('bootstrap members', () => {
     it('a new directory generates an id, and bootstraps a cluster with other new directories', () => {
       const server = new Server(0);
@@ -58,55 +57,9 @@ describe('a directory and its cluster', () => {
       expect(server.identity).to.include({ cluster: 'X', standing: 'voter' });
     });
 
-    it('a member listed in the bootstrap entry is a voter even if it missed that entry: it has lost nothing since', () => {
+    it('a bootstrap member that has missed the bootstrap entry is a learner', () => {
       const founder = new Server(1);
       founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
-      const met = { directory: 'drawn1', starts: 1, run: 'drawn2' };
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met }));
-      expect(founder.identity).to.include({ standing: 'learner' });
-      const named = { met: { ...met, directory: 'emptied' }, founder: 'emptied' };
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, named));
-      expect(founder.identity).to.include({ standing: 'learner' });
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), { cluster: 'Y' }, { met, founder: 'drawn1' }));
-      expect(founder.identity).to.include({ standing: 'learner' });
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met, founder: 'drawn1' }));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'voter' });
-    });
-
-    it('a member tells a peer which directory the peer had at bootstrap, until it has seen a different one', () => {
-      const server = new Server(0);
-      const entries = [
-        { term: 1, index: 1, kind: 'cluster', command: 'X 0:drawn1 1:seen 2:theirs' },
-      ] as const;
-      server.receive(from(append({ id: 0, term: 1 }, 2, { entries }), { cluster: 'X', standing: 'founder' }));
-      server.receive(from(heartbeat({ id: 0, term: 1 }, 2, { commit: { term: 1, index: 1 } }), {}));
-      const toldTo = (peer: number, directory: string): string | undefined => {
-        const request = preVote({ id: 0, term: 1 }, peer);
-        const { all } = server.receive(from(request, { directory }));
-        return all.find(({ to }) => to === peer)?.founder;
-      };
-      expect(toldTo(2, 'theirs')).to.equal('theirs');
-      // A pre-vote is not remembered.
-      expect(toldTo(1, 'seen')).to.equal('seen');
-      const lives = { 1: { directory: 'another', starts: 1, run: 'r1' } };
-      const last = { prevLogIndex: 1, prevLogTerm: 1 };
-      server.receive(from(append({ id: 0, term: 1 }, 2, { ...last, lives }), {}));
-      expect(toldTo(1, 'another')).to.equal(undefined);
-    });
-
-    it('a bootstrap member that only its leader has seen is a voter for servers that know the bootstrap entry', () => {
-      const founder = new Server(1);
-      founder.receive(from(preVote({ id: 1, term: 1 }, 2), {}));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
-      founder.receive(from(preVote({ id: 1, term: 1 }, 2), {}, { founder: 'drawn1' }));
-      expect(founder.identity).to.include({ cluster: 'X', standing: 'voter' });
-    });
-
-    it('a bootstrap member that was restarted is still a learner: its directory may have been rolled back', () => {
-      const founder = new Server(1, member(null, 'drawn1', 'founder'));
-      const met = { directory: 'drawn1', starts: 1, run: 'r1' };
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met, founder: 'drawn1' }));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
     });
 
@@ -123,7 +76,7 @@ describe('a directory and its cluster', () => {
     it('a rolled-back directory of a bootstrap member is a learner', () => {
       const founder = new Server(1);
       const met = { directory: 'drawn1', starts: 2, run: 'later' };
-      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met, founder: 'drawn1' }));
+      founder.receive(from(heartbeat({ id: 1, term: 1 }, 0), {}, { met }));
       expect(founder.identity).to.include({ cluster: 'X', standing: 'learner' });
       expect(founder.identity?.directory).to.not.equal('drawn1');
     });
@@ -195,26 +148,13 @@ describe('a directory and its cluster', () => {
       expect([commitOf('voter'), commitOf('learner')]).to.deep.equal([1, 0]);
     });
 
-    it('is not proposed while the voters that can be reached could not commit that', () => {
-      const admissionsWith = (third: 'answers' | 'unreachable' | 'tried again' | 'silent'): number => {
+    it('is not proposed until the voters that could commit that have answered', () => {
+      const lastIndexWith = (followers: readonly NodeId[]): number => {
         const server = leader();
-        const { all } = server.step({ type: 'propose', proposals: [{ request: 1, command: 'x' }] });
-        if (third === 'unreachable' || third === 'tried again') server.step({ type: 'unreachable', peer: 2 });
-        const ticks = {
-          answers: 0,
-          unreachable: 0,
-          'tried again': defaultRaftConfig.heartbeatTicks,
-          silent: 100,
-        }[third];
-        for (let tick = 0; tick < ticks; tick += 1) server.step({ type: 'tick' });
-        server.receive(
-          from(accept(only(all, 'appendEntries', 1)), { directory: 'new', standing: 'learner' }),
-        );
-        return server.core.status.lastIndex - 2;
+        agree(server, caughtUp(server, 1, 'new'), followers, { 1: { directory: 'new', standing: 'learner' } });
+        return server.core.status.lastIndex;
       };
-      expect(
-        (['answers', 'unreachable', 'tried again', 'silent'] as const).map(admissionsWith),
-      ).to.deep.equal([1, 0, 0, 0]);
+      expect([lastIndexWith([1, 2]), lastIndexWith([1])]).to.deep.equal([2, 1]);
     });
 
     it('confirms no read, though it echoes the round', () => {
@@ -246,7 +186,7 @@ describe('a directory and its cluster', () => {
       const learner = { directory: 'new', standing: 'learner' } as const;
       const progress = { type: 'appendEntriesResponse', from: 1, to: 0, term: 1, success: true } as const;
       const rest = { matchIndex: 1, commitIndex: 1, sequence: 0, readRound: 0, conflict: null };
-      server.receive(from({ ...progress, ...rest }, learner));
+      admit(server, 1, 'new');
       expect(server.core.entryAt(2)).to.deep.equal({ term: 1, index: 2, kind: 'admit', command: '1 new' });
       server.receive(from({ ...progress, ...rest, matchIndex: 2 }, learner));
       expect(server.core.status.commitIndex, 'the learner alone').to.equal(1);
@@ -255,10 +195,10 @@ describe('a directory and its cluster', () => {
     });
 
     it('is a voter once the entry that names its directory is committed, and by no other', () => {
-      const admit = (index: number, directory: string) =>
+      const admission = (index: number, directory: string) =>
         ({ term: 1, index, kind: 'admit', command: `1 ${directory}` }) as const;
       const server = new Server(1, member('X', 'mine', 'learner'));
-      const entries = [admit(1, 'before'), admit(2, 'mine')];
+      const entries = [admission(1, 'before'), admission(2, 'mine')];
       server.receive(from(append({ id: 1, term: 1 }, 0, { entries, leaderCommit: 1 }), {}));
       expect(server.identity?.standing).to.equal('learner');
       const more = { prevLogIndex: 2, prevLogTerm: 1, leaderCommit: 2, sequence: 2 };

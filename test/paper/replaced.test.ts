@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { Identity, Message, Sender } from '../../src/raft/types.js';
+import type { Message, Sender } from '../../src/raft/types.js';
 import {
   append,
   chunkOf,
@@ -9,7 +9,7 @@ import {
   requestVote,
   snapshotOf,
 } from '../support/coreHarness.js';
-import { agree, from, leader, member, Server } from '../support/directories.js';
+import { admit, agree, from, leader, member, Server } from '../support/directories.js';
 
 const admission = (index: number, command: string) => ({ term: 1, index, kind: 'admit', command }) as const;
 
@@ -39,17 +39,14 @@ function roleAfterVote(server: Server, sender: Partial<Sender>): string {
 /** A leader whose log promotes `new2` at index 2; of that entry only server 1 may have heard. */
 function admittingLeader(isCommitted: boolean): Server {
   const server = leader();
-  const answer = { type: 'appendEntriesResponse', to: 0, term: 1, success: true, conflict: null } as const;
-  const rest = { commitIndex: 1, sequence: 0, readRound: 0 };
-  const learner = { ...fresh, standing: 'learner' } as const;
-  const { all } = server.receive(from({ ...answer, ...rest, from: 2, matchIndex: 1 }, learner));
+  const all = admit(server, 2, 'new2');
   expect(server.core.entryAt(2)).to.include({ kind: 'admit', command: '2 new2' });
   if (isCommitted) agree(server, all, [1]);
   expect(server.core.status.commitIndex).to.equal(isCommitted ? 2 : 1);
   return server;
 }
 
-describe('a directory that was replaced while its process is still running', () => {
+describe('a directory that was replaced while its process is still running, in a cluster without a configuration', () => {
   for (const [what, commitIndex] of [
     ['as soon as the entry is there that names the other one', 0],
     ['when that entry is committed', 1],
@@ -183,20 +180,11 @@ describe('a directory that was replaced while its process is still running', () 
       expect(server.identity).to.include({ standing: 'learner' });
     });
 
-    it('started again it is a learner under a new id, and comes back by itself', () => {
-      const stored: Identity = {
-        ...member('X', 'old2'),
-        admitted: { 2: { directory: 'new2', index: 1 } },
-      };
-      const server = new Server(2, stored);
-      server.step({ type: 'tick' });
-      expect(server.identity).to.include({ standing: 'learner' });
-      expect(server.identity?.directory).to.not.equal('old2');
-
+    it('does not return when it is restarted', () => {
       const unaware = new Server(2, member('X', 'old2'));
       unaware.receive(from(heartbeat({ id: 2, term: 1 }, 0), {}, isCommitted(true)));
-      expect(unaware.identity).to.include({ standing: 'learner' });
-      expect(unaware.core.isReplaced).to.equal(false);
+      expect(unaware.core.isReplaced).to.equal(true);
+      expect(new Server(2, unaware.identity).core.isReplaced).to.equal(true);
     });
   });
 });

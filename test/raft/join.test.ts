@@ -1,11 +1,9 @@
 import { expect } from 'chai';
-import { newIdentity } from '../../src/raft/membership/bootstrap.js';
 import type { Identity, Message } from '../../src/raft/types.js';
-import { append, heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
+import { heartbeat, only, preVote, requestVote } from '../support/coreHarness.js';
 import { from, member, Server } from '../support/directories.js';
 
 const founder = { cluster: null, standing: 'founder' } as const;
-const recovered = { cluster: 'R', standing: 'founder' } as const;
 
 function joining(id = 1, identity: Identity | null = null): Server {
   const server = new Server(id, identity, [], { joins: true });
@@ -18,7 +16,7 @@ function sentAlone(server: Server): Message[] {
   return Array.from({ length: 300 }, () => server.step({ type: 'tick' }).all).flat();
 }
 
-function ballots(server: Server, sender: typeof founder | typeof recovered | object): boolean[] {
+function ballots(server: Server, sender: object): boolean[] {
   const asked = server.receive(from(preVote({ id: 1, term: 0 }, 0, { term: 1 }), sender));
   const voted = server.receive(from(requestVote({ id: 1, term: 0 }, 0, { term: 1 }), sender));
   return [only(asked.all, 'preVoteResponse', 0).granted, only(voted.all, 'requestVoteResponse', 0).granted];
@@ -56,23 +54,7 @@ describe('a server that may only join a cluster', () => {
     expect(server.identity).to.include({ directory: 'drawn2', standing: 'learner' });
   });
 
-  it('elects a recovered server, but does not campaign before it has the bootstrap entry', () => {
-    const server = joining();
-    expect(ballots(server, recovered)).to.deep.equal([true, true]);
-    const old = [{ term: 1, index: 1, kind: 'noop', command: '' }] as const;
-    server.receive(from(append({ id: 1, term: 1 }, 0, { entries: old }), recovered));
-    expect(sentAlone(server)).to.deep.equal([]);
-
-    const entries = [{ term: 1, index: 2, kind: 'cluster', command: 'R 0:theirs 1:drawn1' }] as const;
-    const after = { prevLogIndex: 1, prevLogTerm: 1, entries };
-    server.receive(from(append({ id: 1, term: 1 }, 0, after), recovered));
-    expect(sentAlone(server)[0]).to.include({ type: 'preVote' });
-    server.receive(from(heartbeat({ id: 1, term: 1 }, 0), { cluster: 'R' }));
-    expect(server.identity).to.include({ cluster: 'R', standing: 'voter' });
-  });
-
-  it('campaigns as ever with the directory of a cluster, or a recovered one', () => {
-    for (const identity of [member('X', 'mine'), newIdentity('mine', 'R')])
-      expect(sentAlone(joining(1, identity))[0]).to.include({ type: 'preVote' });
+  it('campaigns as ever with the directory of a cluster', () => {
+    expect(sentAlone(joining(1, member('X', 'mine')))[0]).to.include({ type: 'preVote' });
   });
 });

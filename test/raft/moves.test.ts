@@ -34,10 +34,23 @@ describe('a server with another list of servers', () => {
   });
 
   it('is refused when either has a name: it may run on a copy of a directory', () => {
-    expect(answer(member('X', 'mine'), {}, { isNamed: true })).to.equal('roster');
-    const named = new Server(0, member('X', 'theirs'), [], { isNamed: true });
+    expect(answer(member('X', 'mine'), {}, { nameHash: 'name' })).to.equal('roster');
+    const named = new Server(0, member('X', 'theirs'), [], { nameHash: 'name' });
     const [request] = named.step({ type: 'campaign' }).all;
     expect(answer(member('X', 'mine'), { ...request?.sender, roster: 'name' })).to.equal('roster');
+  });
+
+  it('is followed when both have the same name and the same id, whatever the size of their files', () => {
+    const named = (nameHash: string) => ({ isNamed: true, nameHash, configuration: 1 });
+    expect(answer(member('X', 'mine'), named('name'), { nameHash: 'name' })).to.equal('heartbeatResponse');
+    expect(answer(member('X', 'mine'), named('copy'), { nameHash: 'name' })).to.equal('roster');
+    expect(answer(member('X', 'mine'), { isNamed: true })).to.equal('roster');
+  });
+
+  it('is joined by a new directory with the same name, once an operator has changed the members', () => {
+    const named = { isNamed: true, nameHash: 'name', configuration: 1 };
+    expect(answer(null, named, { nameHash: 'name' })).to.equal('roster');
+    expect(answer(null, { ...named, isReconfigured: true }, { nameHash: 'name' })).to.equal('heartbeatResponse');
   });
 
   it('is refused when the id is that of all migrated clusters of its size', () => {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { nothingStored } from '../../../src/node/storage.js';
+import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { snapshotUpTo, type WithStorage } from './batchWriter.js';
 
@@ -33,6 +34,16 @@ function itStages(withStorage: WithStorage): void {
         snapshot: snapshotUpTo(1, 2),
         entries: entriesOf([1, 1, 1]),
       });
+    }),
+  );
+
+  it(
+    'a snapshot keeps its configuration',
+    withStorage(async (writer) => {
+      const configuration = configurationEntry({ term: 1, index: 1 }, firstConfiguration('c', [0], () => 'd'));
+      await writer.persist({ appended: entriesOf([1, 1, 1]) });
+      await writer.adopt({ ...snapshotUpTo(1, 2), configuration });
+      expect((await writer.load()).snapshot?.configuration).to.deep.equal(configuration);
     }),
   );
 
