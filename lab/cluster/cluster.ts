@@ -166,7 +166,12 @@ export class Cluster extends LocalCluster<Program> {
    */
   async givePort(id: number): Promise<void> {
     const [port = 0] = await freePorts(1);
-    this.ports = this.ports.with(id, port);
+    this.list(this.ports.with(id, port));
+  }
+
+  /** Writes the cluster file with these ports. Running servers keep the list that they have read. */
+  list(ports: readonly number[]): void {
+    this.ports = ports;
     this.writeConfig();
   }
 

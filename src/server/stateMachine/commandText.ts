@@ -99,6 +99,7 @@ function commandIn(value: unknown): Command | undefined {
 /** A short label for an entry: `x=7`, `notes.txt v2`, `no-op`. Text that is not a command is returned unchanged. */
 export function entryLabel({ kind, command }: Pick<Entry, 'kind' | 'command'>): string {
   if (kind === 'noop') return 'no-op';
+  if (kind === 'configuration') return 'members';
   if (kind === 'cluster') return 'found';
   if (kind === 'admit') return 'admit';
   if (command.length > SLICE_CHARS) return longLabel(command);
