@@ -14,7 +14,7 @@ export const harmless: Readonly<Record<string, string>> = {
   'makes a leadership transfer fail, slow or needless; a leader remains or is elected':
     'ho04 ho05 ho06 ho07 ho08 ho09 ho10 ho11 ho12 ho13',
   'changes when a call is answered, but not with what': 't37 c08 c13 s02 s03a s03b s28 q07',
-  'demotes a voter to learner, which is promoted again': 'q37 q45 q47 q51 q59 q60',
+  'demotes a voter to learner, which is promoted again': 'q45 q51 q59 q60',
   'removes a redundant guard': 't16a t35b t42a t48a s58 s59 q09 q28',
   'removes a guard against messages that no correct server sends': 'c05 s06 s14 s56',
 };
@@ -34,19 +34,11 @@ export const harmlessByArgument: Readonly<Record<string, string>> = {
   'restarts a transfer': 's40',
   // Raft lets any server take a higher term at any moment. The message is still refused.
   'costs an election': 'q22',
-  // The read is stale only if another leader was elected with the new directory. The new directory votes only once a
-  // leader has committed its promotion, and the heartbeats of that leader say so. The old process then stops without an
-  // answer, or answers as a learner. Against any other election the old directory's answer is still valid.
-  'counts an answer that is not sent when it matters': 'q54',
-  // The promotion was committed by a majority of the others, in a later term than this leader's. That majority refuses
-  // it, so it commits nothing and confirms no read. It steps down at their next message, and stops at the one after.
-  'delays the end of a deposed leader': 'q58',
 };
 
 /** These do harm, but only after something that the model checker's model does not have. They count as not found. */
 export const beyondTheModel: Readonly<Record<string, string>> = {
   'two histories, as after the loss of a majority': 'q27',
-  'a recovered directory': 'mv07',
   'a second cluster with directories of its own': 'mv09 mv10 mv11',
 };
 

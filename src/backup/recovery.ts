@@ -32,8 +32,10 @@ export function recoveryOf(
   // A directory that has never taken part in an election has term 0, which no entry may have.
   const term = Math.max(1, hardState.term);
   const [cluster, directory] = [generateId(), generateId()];
+  const record = recoveredConfiguration(cluster, servers, server, directory);
+  const configuration = configurationEntry({ term, index: state.lastApplied + 1 }, record);
+  state.apply(configuration);
   const history = beginHistory(state, { term, firstRevision });
-  const last = { term, index: history.index + 1 };
   return {
     batch: {
       number: 1,
@@ -42,11 +44,8 @@ export function recoveryOf(
       snapshot: null,
       truncateFrom: null,
       compactTo: null,
-      appended: [
-        history,
-        configurationEntry(last, recoveredConfiguration(cluster, servers, server, directory)),
-      ],
-      last,
+      appended: [configuration, history],
+      last: { term, index: history.index },
     },
     firstRevision: state.revisions.current,
   };

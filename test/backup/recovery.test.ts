@@ -56,14 +56,14 @@ describe('recovering a directory', () => {
 
   it('raises a log of a lower level to level 2, with revisions from the clock', () => {
     const stored = directoryWith([put]);
-    expect(recoveryOf(stored).batch.appended.slice(0, 1).map(entryLabel)).to.deep.equal(['level 2']);
+    expect(recoveryOf(stored).batch.appended.map(entryLabel)).to.deep.equal(['members', 'level 2']);
     expect(recovered(stored).revisions.current).to.equal(1_000 * NOW);
   });
 
   it('makes the directory the only voter of a new cluster, and the other servers its learners', () => {
     const { identity, appended } = recoveryOf(directoryWith([put])).batch;
-    expect(readConfiguration(appended.at(-1) ?? expect.fail())).to.deep.equal({
-      index: 4,
+    expect(readConfiguration(appended[0] ?? expect.fail())).to.deep.equal({
+      index: 3,
       cluster: identity?.cluster,
       members: [
         { id: 0, isVoter: false, directory: null },

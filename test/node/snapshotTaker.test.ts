@@ -72,6 +72,24 @@ describe('snapshot taker', () => {
     expect(bench.taken.map(({ last }) => last)).to.deep.equal([{ term: 2, index: 5 }]);
   });
 
+  it('gives it the configuration as of its last entry, also after a restart', () => {
+    const bench = new Bench({ entriesMax: 5 });
+    const configurationAt = (index: number): Entry => ({
+      term: 2,
+      index,
+      kind: 'configuration',
+      command: '{}',
+    });
+    bench.taker.note(configurationAt(1));
+    bench.apply(4);
+    bench.taker.note(configurationAt(6));
+    bench.turns.workAll();
+    bench.taker.reset(bench.taken[0] ?? null, []);
+    bench.apply(10);
+    bench.turns.workAll();
+    expect(bench.taken.map(({ configuration }) => configuration?.index)).to.deep.equal([1, 1]);
+  });
+
   it('or after so many bytes of them', () => {
     const bench = new Bench({ bytesMax: 3 * ENTRY_BYTES });
     bench.apply(2);

@@ -10,7 +10,13 @@ export const commit: readonly Mutation[] = [
     id: 't12',
     title: 'replicas are counted for an entry of an older term',
     source: 'logcabin#44, async-raft#108, canonical#220',
-    edits: [{ file: leader, find: ' && state.log.termAt(index) === state.term ?', replace: ' ?' }],
+    edits: [
+      {
+        file: 'src/raft/leader.ts',
+        find: ' || state.log.termAt(index) !== state.term) return',
+        replace: ') return',
+      },
+    ],
   },
   {
     id: 't13a',
@@ -24,9 +30,9 @@ export const commit: readonly Mutation[] = [
     source: 'openraft d60f1e85',
     edits: [
       {
-        file: quorum,
-        find: 'descending[majorityOf(values.length) - 1]',
-        replace: 'descending[Math.max(0, majorityOf(values.length) - 2)]',
+        file: 'src/raft/config.ts',
+        find: 'descending[majority - 1]',
+        replace: 'descending[Math.max(0, majority - 2)]',
       },
     ],
   },
@@ -40,7 +46,13 @@ export const commit: readonly Mutation[] = [
     id: 't14',
     title: 'the leader counts itself before its write is durable',
     source: 'etcd 14370, d-engine#329',
-    edits: [{ file: leader, find: '[state.log.stableIndex]', replace: '[state.log.lastIndex]' }],
+    edits: [
+      {
+        file: 'src/raft/leader.ts',
+        find: 'isBindingPending ? 0 : stableIndex',
+        replace: 'isBindingPending ? 0 : state.log.lastIndex',
+      },
+    ],
   },
   {
     id: 't15',

@@ -204,8 +204,8 @@ export const crashes: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: node,
-        find: "    if (raft.servers.length === 1) this.post({ type: 'campaign' });\n",
+        file: 'src/node/raftNode.ts',
+        find: "    if (votersOf(configuration).length === 1) this.post({ type: 'campaign' });\n",
         replace: '',
       },
     ],

@@ -26,9 +26,9 @@ export const earlyCommits: readonly Mutation[] = [
     source,
     edits: [
       {
-        file: leader,
-        find: 'const matched = [state.log.stableIndex];',
-        replace: 'const matched = [follower === undefined ? state.log.stableIndex : state.log.lastIndex];',
+        file: 'src/raft/leader.ts',
+        find: 'isBindingPending ? 0 : stableIndex',
+        replace: 'isBindingPending ? 0 : follower === undefined ? stableIndex : state.log.lastIndex',
       },
     ],
   },
@@ -49,7 +49,11 @@ export const earlyCommits: readonly Mutation[] = [
     title: 'a learner commits as though it were a voter',
     source,
     edits: [
-      { file: follower, find: ' || !this.identityGuard.isVoter) return false;', replace: ') return false;' },
+      {
+        file: 'src/raft/follower.ts',
+        find: '    if (!this.membership.isAddressee(request)) return false;\n',
+        replace: '',
+      },
     ],
   },
   {

@@ -4,13 +4,15 @@ const core = 'src/raft/core.ts';
 const election = 'src/raft/election.ts';
 const follower = 'src/raft/follower.ts';
 const leader = 'src/raft/leader.ts';
-const membership = 'src/raft/identity/identityGuard.ts';
+const membership = 'src/raft/membership/membership.ts';
+const legacy = 'src/raft/membership/legacy.ts';
+const rollback = 'src/raft/membership/rollback.ts';
 const roles = 'src/raft/roles.ts';
 const state = 'src/raft/state.ts';
 const ours = 'our own rules';
 
 /** Bugs in liveness under partial connectivity, and in the rules for which directories belong to a cluster. */
-export const membershipMutations: readonly Mutation[] = [
+export const identityMutations: readonly Mutation[] = [
   {
     id: 'q01',
     title: 'a leader without a majority is protected like any other',
@@ -150,7 +152,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: "    if (!this.identityGuard.isVoter) return 'learner';\n    if (state.votedFor",
+        find: "    if (!this.membership.isAddressee(request)) return 'learner';\n    if (state.votedFor",
         replace: '    if (state.votedFor',
       },
     ],
@@ -162,7 +164,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: "    if (!this.identityGuard.isVoter) return 'learner';\n    // A higher",
+        find: "    if (!this.membership.isAddressee(request)) return 'learner';\n    // A higher",
         replace: '    // A higher',
       },
     ],
@@ -174,7 +176,7 @@ export const membershipMutations: readonly Mutation[] = [
     edits: [
       {
         file: election,
-        find: 'state.isVoting || !identityGuard.isVoter) return',
+        find: 'state.isVoting || !membership.isVoter) return',
         replace: 'state.isVoting) return',
       },
     ],
@@ -209,8 +211,8 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: 'entry.command === writePromotion(state.id, identity.directory)',
+        file: legacy,
+        find: 'entry.command === `${state.id} ${identity.directory}`',
         replace: 'entry.command.startsWith(`${state.id} `)',
       },
     ],
@@ -252,23 +254,17 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: 'sender?.roster !== roster;',
-        replace: 'sender?.roster !== roster && this.state.id < 0;',
+        file: 'src/raft/membership/clusterCheck.ts',
+        find: 'sender.roster === roster)',
+        replace: "sender.roster !== '')",
       },
     ],
   },
   {
     id: 'q24',
-    title: 'any server that holds a bootstrap entry is a voter',
+    title: 'a bootstrap member without the bootstrap entry joins as a voter',
     source: ours,
-    edits: [
-      {
-        file: membership,
-        find: 'this.bootstrapId === sender.cluster;',
-        replace: '(this.bootstrapId !== null || this.state.log.lastIndex === 0);',
-      },
-    ],
+    edits: [{ file: legacy, find: ' && this.cluster === cluster ?', replace: ' ?' }],
   },
   {
     id: 'q25',
@@ -276,9 +272,9 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: 'acknowledged > this.state.log.lastIndex;',
-        replace: 'acknowledged > this.state.log.lastIndex + 1e9;',
+        file: rollback,
+        find: 'acknowledged > this.state.log.lastIndex',
+        replace: 'acknowledged > this.state.log.lastIndex + 1e9',
       },
     ],
   },
@@ -288,9 +284,9 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: '(met.starts === identity.starts && met.run !== identity.run)',
-        replace: '(met.starts > identity.starts && met.run !== identity.run)',
+        file: rollback,
+        find: 'met.starts === starts && met.run !== run',
+        replace: 'met.starts > starts && met.run !== run',
       },
     ],
   },
@@ -312,9 +308,9 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: leader,
-        find: 'matchIndex < progress.catchUpIndex) continue;',
-        replace: 'matchIndex < 0) continue;',
+        file: 'src/raft/membership/changes.ts',
+        find: 'progress.isVoter || !progress.isCaughtUp',
+        replace: 'progress.isVoter',
       },
     ],
   },
@@ -322,14 +318,7 @@ export const membershipMutations: readonly Mutation[] = [
     id: 'q29',
     title: 'an incarnation is announced before it is durable',
     source: ours,
-    edits: [
-      {
-        file: membership,
-        find: '    this.identity = identity;\n',
-        replace:
-          '    this.identity = identity;\n    this.incarnation = { starts: identity.starts, run: identity.run };\n',
-      },
-    ],
+    edits: [{ file: membership, find: '= this.stored.durable ?? {};', replace: '= identity ?? {};' }],
   },
   {
     id: 'q30',
@@ -380,18 +369,6 @@ export const membershipMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 'q34',
-    title: 'a learner counts as soon as it is proposed',
-    source: ours,
-    edits: [
-      {
-        file: leader,
-        find: '      this.promotions.set(peer, { directory, index });',
-        replace: '      this.promotions.set(peer, { directory, index });\n      progress.isVoter = true;',
-      },
-    ],
-  },
-  {
     id: 'q35',
     title: 'a request of an older term holds back one of a newer',
     source: ours,
@@ -404,49 +381,14 @@ export const membershipMutations: readonly Mutation[] = [
     ],
   },
   {
-    id: 'q36',
-    title: 'a restarted bootstrap member counts at once',
-    source: ours,
-    edits: [{ file: membership, find: ' && identity.starts === 1;', replace: ';' }],
-  },
-  {
-    id: 'q37',
-    title: 'a member that the bootstrap entry names is a learner like any other',
-    source: ours,
-    edits: [
-      {
-        file: membership,
-        find: "const standing = isNamed || tookPart ? 'voter' : 'learner';",
-        replace: "const standing = tookPart ? 'voter' : 'learner';",
-      },
-      {
-        file: membership,
-        find: "      if (isNamed && identity.standing === 'learner' && identity.cluster === sender.cluster)\n",
-        replace: '      if (isNamed && identity.cluster !== sender.cluster)\n',
-      },
-    ],
-  },
-  {
-    id: 'q47',
-    title: 'a bootstrap member counts only for servers that have seen it',
-    source: 'ours, seen in the simulator',
-    edits: [
-      {
-        file: membership,
-        find: '(incarnation !== undefined && incarnation.directory !== founder)',
-        replace: 'incarnation?.directory !== founder',
-      },
-    ],
-  },
-  {
     id: 'q38',
     title: 'a leader does not pass on the incarnations that it has seen',
     source: ours,
     edits: [
       {
-        file: membership,
-        find: '    if (request.lives !== undefined) this.recordIncarnations(request.lives);\n',
-        replace: '',
+        file: rollback,
+        find: 'identity === null || lives === undefined',
+        replace: 'identity === null || lives !== null',
       },
     ],
   },
@@ -456,7 +398,7 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
+        file: rollback,
         find: 'known?.directory !== incarnation.directory || incarnation.starts > known.starts;',
         replace: 'known !== incarnation;',
       },
@@ -467,11 +409,7 @@ export const membershipMutations: readonly Mutation[] = [
     title: 'a pre-vote makes a server write, before the vote',
     source: ours,
     edits: [
-      {
-        file: membership,
-        find: '      this.sighted.set(from, directory);\n      return true;\n',
-        replace: '',
-      },
+      { file: rollback, find: "    if (type !== 'preVote' && type !== 'preVoteResponse')\n", replace: '' },
     ],
   },
   {
@@ -515,14 +453,18 @@ export const membershipMutations: readonly Mutation[] = [
     title: 'the bootstrap entry omits directories that were seen only in a pre-vote',
     source: ours,
     edits: [
-      { file: membership, find: 'this.sighted.set(from, directory);', replace: 'this.sighted.delete(from);' },
+      {
+        file: 'src/raft/membership/bootstrap.ts',
+        find: '    this.seen.set(from,',
+        replace: '    if (hasVoted) this.seen.set(from,',
+      },
     ],
   },
   {
     id: 'q46',
     title: 'a server campaigns before its incarnation is durable',
     source: ours,
-    edits: [{ file: election, find: ' || !identityGuard.isAnnounced', replace: '' }],
+    edits: [{ file: election, find: ' || !membership.isAnnounced', replace: '' }],
   },
   {
     id: 'q50',
@@ -530,9 +472,9 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: "return this.isMember && this.promotions.names(this.state.id, identity?.directory ?? '');",
-        replace: 'return this.isMember;',
+        file: legacy,
+        find: 'return this.counts(this.state.id, this.stored.identity ?? undefined);',
+        replace: "return this.stored.identity?.standing !== 'learner';",
       },
     ],
   },
@@ -544,43 +486,20 @@ export const membershipMutations: readonly Mutation[] = [
       {
         file: membership,
         find: "return isRequest(message) ? null : 'cluster';",
-        replace: "return isRequest(message) && this.meets(message, sender) ? null : 'cluster';",
+        replace: "return isRequest(message) && this.rollback.meets(message, sender) ? null : 'cluster';",
       },
     ],
   },
   {
     id: 'q52',
-    title: 'the vote of a replaced directory counts',
+    title: 'a directory that an admit entry has replaced counts',
     source: ours,
     edits: [
       {
-        file: membership,
-        find: 'if (this.isSuperseded(from, sender))',
-        replace: "if (this.isSuperseded(from, sender) && message.type !== 'requestVoteResponse')",
-      },
-    ],
-  },
-  {
-    id: 'q53',
-    title: 'the acknowledgement of a replaced directory counts',
-    source: ours,
-    edits: [
-      {
-        file: membership,
-        find: 'if (this.isSuperseded(from, sender))',
-        replace: "if (this.isSuperseded(from, sender) && message.type !== 'appendEntriesResponse')",
-      },
-    ],
-  },
-  {
-    id: 'q54',
-    title: 'a replaced directory confirms reads',
-    source: ours,
-    edits: [
-      {
-        file: membership,
-        find: 'if (this.isSuperseded(from, sender))',
-        replace: "if (this.isSuperseded(from, sender) && message.type !== 'heartbeatResponse')",
+        file: legacy,
+        find: 'return (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
+        replace:
+          'return server !== this.state.id || (promotions[server]?.directory ?? founders[server] ?? directory) === directory;',
       },
     ],
   },
@@ -590,10 +509,10 @@ export const membershipMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: membership,
-        find: 'if (this.isSuperseded(from, sender))',
+        file: legacy,
+        find: "entries.filter(({ kind }) => kind === 'admit').reduce",
         replace:
-          'if (this.isSuperseded(from, sender) && (this.promotions.of(from)?.index ?? 0) <= this.state.commitIndex)',
+          "entries.filter(({ kind, index }) => kind === 'admit' && index <= this.state.commitIndex).reduce",
       },
     ],
   },
@@ -602,51 +521,28 @@ export const membershipMutations: readonly Mutation[] = [
     title: 'a replaced directory counts again after a restart',
     source: ours,
     edits: [
-      {
-        file: 'src/raft/identity/promotions.ts',
-        find: 'this.latest = this.stored ?? {};',
-        replace: 'this.latest = {};',
-      },
+      { file: legacy, find: 'reduce(withPromotion, stored ?? {})', replace: 'reduce(withPromotion, {})' },
     ],
   },
   {
     id: 'q57',
     title: 'a replaced directory counts for a follower that got a snapshot',
     source: ours,
-    edits: [
-      {
-        file: membership,
-        find: "    if (request.type === 'installSnapshot') this.adoptPromotions(request.admissions);\n",
-        replace: '',
-      },
-    ],
-  },
-  {
-    id: 'q58',
-    title: 'a replaced leader leads on',
-    source: ours,
-    edits: [
-      {
-        file: membership,
-        find: 'if (this.isRecognised) this.isReplaced = true;',
-        replace:
-          "if (this.isRecognised) this.isReplaced ||= !('role' in this.state && this.state.role === 'leader');",
-      },
-    ],
+    edits: [{ file: legacy, find: 'newestOf(known, message.admissions ?? {})', replace: 'known' }],
   },
   {
     id: 'q59',
     title: 'what another directory has acknowledged marks this directory as rolled back',
     source: ours,
-    edits: [{ file: membership, find: 'return isAboutThis && acknowledged', replace: 'return acknowledged' }],
+    edits: [{ file: rollback, find: 'isNamed && acknowledged', replace: 'acknowledged' }],
   },
   {
     id: 'q60',
-    title: 'an uncommitted promotion takes the vote from a healthy server',
+    title: 'an uncommitted promotion retires a healthy server',
     source: ours,
     edits: [
       {
-        file: membership,
+        file: legacy,
         find: 'message.admitted?.isCommitted === true',
         replace: 'message.admitted !== undefined',
       },
@@ -704,12 +600,12 @@ export const membershipMutations: readonly Mutation[] = [
     id: 'q65',
     title: 'a process without its data directory counts for its server',
     source: ours,
-    edits: [{ file: membership, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
+    edits: [{ file: legacy, find: "? 'peerDiskless' : null;", replace: '? null : null;' }],
   },
   {
     id: 'q66',
     title: 'a process in memory votes although its peers know its directory',
     source: ours,
-    edits: [{ file: membership, find: "return 'selfDiskless';", replace: 'return null;' }],
+    edits: [{ file: legacy, find: "return 'selfDiskless';", replace: 'return null;' }],
   },
 ];

@@ -1,4 +1,5 @@
-import { membershipMutations } from './identity.js';
+import { identityMutations } from './identity.js';
+import { membershipMutations } from './membership.js';
 import type { Mutation } from '../mutation.js';
 import { accessMutations } from './access.js';
 import { backupMutations } from './backups.js';
@@ -42,6 +43,7 @@ export const allMutations: readonly Mutation[] = [
   ...accessMutations,
   ...sessionMutations,
   ...memoryMutations,
+  ...identityMutations,
   ...membershipMutations,
   ...moveMutations,
   ...handOverMutations,

@@ -63,13 +63,13 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a directory holds the raise, and has the old format',
     storage,
-    'if (this.levelIn(command) > 0) await',
-    'if (this.levelIn(command) > 1) await',
+    'if (level > 0) await',
+    'if (level > 1) await',
   ],
   [
     'a snapshot of level 1 leaves the old format',
     storage,
-    "        await this.makeFitFor(snapshot.chunks.at(0) ?? '');\n",
+    "        await this.makeFitFor(this.levelIn(snapshot.chunks.at(0) ?? ''));\n",
     '',
   ],
   [
@@ -145,14 +145,14 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a cluster of an older version is taken for a new one',
     levels,
-    'cluster.endsWith(NEW_CLUSTER_MARK)',
-    'true',
+    'cluster === null && lastIndex === 1 && ',
+    '',
   ],
   [
     'a new cluster waits for the timer if its first leader fails',
     levels,
-    'cluster.endsWith(NEW_CLUSTER_MARK)',
-    'false',
+    '(isNew || configuration.index > 0)',
+    'isNew',
   ],
   [
     'a new cluster begins at level 2 beside an older version',

@@ -1,8 +1,8 @@
 import type { Edit, Mutation } from '../mutation.js';
 
 const moves = 'src/config/moves.ts';
-const founding = 'src/raft/identity/bootstrap.ts';
-const membership = 'src/raft/identity/identityGuard.ts';
+const clusterCheck = 'src/raft/membership/clusterCheck.ts';
+const membership = 'src/raft/membership/membership.ts';
 
 function mutation(id: string, title: string, file: Edit['file'], find: string, replace: string): Mutation {
   return { id, title, source: 'ours', edits: [{ file, find, replace }] };
@@ -32,43 +32,36 @@ export const moveMutations: readonly Mutation[] = [
     '.isMove?.(stored.servers, own.servers) !== true) return false;',
     '.isMove?.(stored.servers, own.servers) !== true) return false;\n  if (path !== "") return true;',
   ),
-  mutation(
-    'mv05',
-    'a joining server votes before it belongs',
-    membership,
-    'return !this.isWaiting || (sender?.cluster ?? null) !== null;',
-    'return sender !== null;',
-  ),
+  mutation('mv05', 'a joining server votes before it belongs', membership, ' && !this.isWaiting;', ';'),
   mutation(
     'mv06',
     'a joining server campaigns',
     'src/raft/election.ts',
-    '    if (this.identityGuard.isWaiting) return;\n',
+    '    if (this.membership.isWaiting) return;\n',
     '',
-  ),
-  mutation(
-    'mv07',
-    'a joining server does not vote for a recovered one',
-    membership,
-    ' || (sender?.cluster ?? null) !== null;',
-    ' || sender === null;',
   ),
   mutation(
     'mv08',
     'servers of one cluster refuse each other during a move',
     membership,
-    'if (this.isOtherList(sender) && !haveSameClusterId(',
-    'if (this.isOtherList(sender) || this.isOtherList(sender) && !haveSameClusterId(',
+    ' && !haveSameClusterId(own, sender)',
+    '',
   ),
   mutation(
     'mv09',
     'a copy of a cluster under a name mixes with the original',
-    founding,
-    ' || other.isNamed === true',
+    clusterCheck,
+    'own.nameHash !== other.nameHash || ',
     '',
   ),
-  mutation('mv10', 'two migrated clusters mix', founding, ' && !own.cluster.startsWith(MIGRATED)', ''),
-  mutation('mv11', 'two clusters mix whatever their ids', founding, ' && own.cluster === other.cluster', ''),
+  mutation('mv10', 'two migrated clusters mix', clusterCheck, ' && !own.cluster.startsWith(MIGRATED)', ''),
+  mutation(
+    'mv11',
+    'two clusters mix whatever their ids',
+    clusterCheck,
+    ' && own.cluster === other.cluster',
+    '',
+  ),
   mutation(
     'mv12',
     'a client calls any address that a server names',

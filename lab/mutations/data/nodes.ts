@@ -116,8 +116,8 @@ export const nodes: readonly Mutation[] = [
     source: 'ours',
     edits: [
       {
-        file: leader,
-        find: '    if (log.stableIndex < log.lastIndex || this.isAppendDeferred) return 0;\n',
+        file: 'src/raft/leader.ts',
+        find: 'log.stableIndex < log.lastIndex || this.isAppendDeferred || ',
         replace: '',
       },
     ],

@@ -45,7 +45,9 @@ export const readsAndClients: readonly Mutation[] = [
     id: 't34',
     title: 'a read is answered before a majority has',
     source: 'd-engine#381, hashicorp #603',
-    edits: [{ file: leader, find: 'majorityReached(echoed)', replace: 'reads.round' }],
+    edits: [
+      { file: 'src/raft/leader.ts', find: 'majorityReached(echoed, state.majority)', replace: 'reads.round' },
+    ],
   },
   {
     id: 't35a',

@@ -1,6 +1,12 @@
 import { expect } from 'chai';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import {
+  changed,
+  configurationEntry,
+  firstConfiguration,
+  type Change,
+} from '../../../src/raft/membership/configuration.js';
+import {
   decodeCommand,
   encodeRaiseEpoch,
   encodeUpdateFile,
@@ -26,6 +32,21 @@ function loaded(...records: readonly unknown[]): ServiceState {
 }
 
 describe('the epoch of garbage collection', () => {
+  it('rises when a server is removed, and at no other membership change', () => {
+    const state = new ServiceState();
+    const first = firstConfiguration('c', [0, 1, 2], String);
+    const changes: Change[] = [
+      { kind: 'vacate', id: 1 },
+      { kind: 'add', id: 3, address: 'h:1' },
+      { kind: 'remove', id: 2 },
+    ];
+    const epochs = changes.map((change, at) => {
+      state.apply(configurationEntry({ term: 1, index: at + 1 }, changed(first, change)));
+      return state.epoch.current;
+    });
+    expect(epochs).to.deep.equal([0, 0, 1]);
+  });
+
   let log: Log;
 
   beforeEach(() => {
