@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { configurationOfFile } from '../../../src/raft/membership/configuration.js';
 import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
@@ -14,7 +15,8 @@ const older: Sender = { roster: '', cluster: null, directory: '', standing: 'vot
 const levelOne: Sender = { ...older, level: 1 };
 const newer: Sender = { ...older, level: LEVEL };
 /** The status of a leader whose cluster an older version has bootstrapped. */
-const oldCluster = { cluster: 'Gg2vY8kq0-_A', lastIndex: 9 };
+const configuration = configurationOfFile([0, 1, 2]);
+const oldCluster = { cluster: 'Gg2vY8kq0-_A', lastIndex: 9, configuration };
 const asking: RequestMessage = { type: 'preVote', from: 0, to: 1, term: 1, lastLogIndex: 0, lastLogTerm: 0 };
 
 /** Server 0 of three, whose peers answer as the test says. */
@@ -85,7 +87,7 @@ describe('the wait for a level', () => {
 
   it('quietly ends at level 1 in memory, unless an older version has taken part', () => {
     const inMemory = new Watch();
-    const status = { cluster: null, lastIndex: 1 };
+    const status = { cluster: null, lastIndex: 1, configuration };
     inMemory.run(11, newer, newer);
     expect(inMemory.levels.dueIn(status)).to.equal(1);
     inMemory.level.current = 1;
