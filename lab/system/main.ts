@@ -15,6 +15,7 @@ import { runLanguages } from './languages.js';
 import { falseElections, NoiseRun, noiseTable } from './noise.js';
 import { LostDisks, type LostDisksRun } from './lostDisks.js';
 import { runMoves, type Move } from './moves.js';
+import { Resize, type ResizeStep } from './resize.js';
 import { wipedMajority } from './wipedMajority.js';
 import { Rotation, type RotationStep } from './rotation.js';
 import { shapes } from './shape.js';
@@ -170,6 +171,34 @@ command('moves', 'each server is replaced once, under load, by one on another po
       (error: unknown) => finish([String(error)], { moves }),
     );
   });
+
+command(
+  'resize',
+  'under load, with TLS and tokens: 1, 3, 5 and 3 servers, then each original server is replaced',
+)
+  .option('--clients <n>', 'clients that write and read meanwhile', wholeNumber, 64)
+  .option('--kills', 'also kill and restart servers during the changes; calls may fail then')
+  .option('--proxies', 'give each server a cluster file of its own, which reaches the others through proxies')
+  .action(
+    async ({
+      seed,
+      clients,
+      kills = false,
+      proxies = false,
+      main,
+    }: Flags & { clients: number; kills?: boolean; proxies?: boolean }) => {
+      const table = new Printer([40, -7, -8, -6, -18, -5]);
+      table.row('step', 'took ms', 'answered', 'failed', 'longest silence ms', 'kills');
+      const steps: ResizeStep[] = [];
+      await Resize.run({ clients, kills, proxies, prng: new Prng(seed), main }, (step) => {
+        steps.push(step);
+        table.row(step.step, step.tookMs, step.answered, step.failed, step.longestSilenceMs, step.kills);
+      }).then(
+        (figures) => finish([], { steps, ...figures }),
+        (error: unknown) => finish([String(error)], { steps }),
+      );
+    },
+  );
 
 command('rotation', 'under load, a plain cluster switches to TLS, then gets a new CA, certificate and tokens')
   .option('--servers <n>', 'number of servers', wholeNumber, 3)

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { SurfStoreClient } from '../../src/client/index.js';
 import { LEVEL } from '../../src/protocol/command.js';
 import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
 import type { Prng } from '../sim/prng.js';
@@ -70,7 +71,10 @@ export class Upgrade {
     const olderLevel = Number((await cluster.status(0))['programLevel'] ?? 0);
     const isOutdated = olderLevel < LEVEL;
     await this.progress();
-    for (const id of cluster.ids) await this.change(id, newer);
+    for (const id of cluster.ids) {
+      await this.change(id, newer);
+      if (id === 0 && isOutdated) await this.loseDisks();
+    }
     say('all servers run the newer version');
     for (const id of cluster.ids) await this.change(id, older);
     say('all servers run the older version again');
@@ -85,6 +89,7 @@ export class Upgrade {
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
+    if (this.options.durable) await this.expectConfiguration();
     await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);
     await keys.end();
@@ -94,15 +99,52 @@ export class Upgrade {
   }
 
   /** Restarts a server with this program, and waits until it is a voter and has every acknowledged append. */
-  private async change(id: number, main: string | undefined, more: readonly string[] = []): Promise<void> {
+  private async change(
+    id: number,
+    main: string | undefined,
+    more: readonly string[] = [],
+    meanwhile?: () => void,
+  ): Promise<void> {
     const { cluster } = this;
     await cluster.stop(id);
+    meanwhile?.();
     await this.progress();
     cluster.main = main;
     await cluster.startServer(id, [...flags, ...more]);
     await cluster.waitForVoters([id]);
     await this.progress();
     await this.keys.isHeldBy(id);
+  }
+
+  /** While only server 0 runs the newer version, each version replaces a disk under a leader of the other. */
+  private async loseDisks(): Promise<void> {
+    const { cluster } = this;
+    const { older, newer, durable, say } = this.options;
+    if (!durable) return;
+    for (const [id, main, leader] of [
+      [0, newer, 1],
+      [1, older, 0],
+    ] as const) {
+      // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
+      await surfstore(['transfer', cluster.configFile, String(leader)], { main: newer }).closed;
+      await this.change(id, main, [], () => cluster.wipe(id));
+      say(`server ${id} has lost its disk while the versions are mixed, and is a voter again`);
+    }
+  }
+
+  /** Once the level has risen, the leader gives the cluster a configuration in which all servers are voters. */
+  private async expectConfiguration(): Promise<void> {
+    const client = new SurfStoreClient(this.cluster.configFile);
+    try {
+      const hasOne = async (): Promise<boolean> => {
+        const { index, isCommitted, members } = await client.members();
+        return index > 0 && isCommitted && members.every(({ state }) => state === 'voter');
+      };
+      await until('the cluster has a configuration', hasOne, LONG_TIMEOUT_MS);
+    } finally {
+      client.close();
+    }
+    this.options.say('the cluster has a configuration');
   }
 
   /** The level rises as far as the older version allows, and that version still opens what the newer one has written. */

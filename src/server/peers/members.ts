@@ -43,7 +43,7 @@ export class Members {
     file: readonly LeaderAddress[],
   ) {
     this.lines = new Map(withoutPlaceholders(file).map(({ id, host, port }) => [id, { id, host, port }]));
-    this.current = configurationOfFile([...this.lines.keys()]);
+    this.current = configurationOfFile(withoutPlaceholders(file).map(({ id }) => id));
   }
 
   /** The newest configuration in this server's log, committed or not. */
@@ -85,7 +85,7 @@ export class Members {
     });
   }
 
-  /** The ids of the cluster file, which need not be those of the members. */
+  /** The ids that have an address in the cluster file, which need not be those of the members. */
   get idsOfFile(): NodeId[] {
     return [...this.lines.keys()];
   }

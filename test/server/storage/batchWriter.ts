@@ -84,9 +84,7 @@ export function load(storage: Storage): Promise<StoredState> {
 /** With the chunks of its snapshot in an array, to be compared. */
 function withPlainChunks(stored: StoredState): StoredState {
   const { snapshot } = stored;
-  return snapshot === null
-    ? stored
-    : { ...stored, snapshot: { last: snapshot.last, chunks: [...snapshot.chunks] } };
+  return snapshot === null ? stored : { ...stored, snapshot: { ...snapshot, chunks: [...snapshot.chunks] } };
 }
 
 export function close(storage: Storage): Promise<void> {

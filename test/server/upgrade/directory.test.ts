@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { levelIn } from '../../../src/protocol/command.js';
+import { configurationEntry, firstConfiguration } from '../../../src/raft/membership/configuration.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { WriteAheadLog } from '../../../src/server/storage/writeAheadLog.js';
 import { messageOf } from '../../../src/util/errors.js';
@@ -10,6 +11,10 @@ describe('the format of a data directory', () => {
   const newDirectory = temporaryDirectories();
   const owner = { ...identity, level: 2, levelIn };
   const last = { term: 1, index: 1 };
+  const configuration = configurationEntry(
+    last,
+    firstConfiguration('c', [0], () => 'd'),
+  );
   const entry = (command: string) => (writer: BatchWriter) =>
     writer.persist({
       hardState: { term: 1, votedFor: null },
@@ -24,6 +29,17 @@ describe('the format of a data directory', () => {
     ['a snapshot of level 1', snapshot('[{"level":1}]'), 4],
     ['the entry that raises the level to 2', entry('{"type":"raiseLevel","level":2,"atLeast":7}'), 5],
     ['a snapshot of level 2', snapshot('[{"level":2}]'), 5],
+    [
+      'a configuration',
+      (writer: BatchWriter) =>
+        writer.persist({ hardState: { term: 1, votedFor: null }, appended: [configuration] }),
+      5,
+    ],
+    [
+      'a snapshot with a configuration',
+      (writer: BatchWriter) => writer.stage({ last, chunks: ['[]'], configuration }),
+      5,
+    ],
   ] as const)
     it(`is ${format} once it holds ${what}`, async () => {
       const directory = newDirectory();

@@ -3,6 +3,7 @@ import { systemDefer } from '../../../src/node/clock.js';
 import type { Transport } from '../../../src/node/transport.js';
 import { LEVEL } from '../../../src/protocol/command.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
+import type { RequestedChange } from '../../../src/raft/membership/configuration.js';
 import type { Sender } from '../../../src/raft/types.js';
 import { generateId } from '../../../src/server/dataDirectory.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
@@ -43,7 +44,13 @@ class Leader {
     appendsWaitFor,
   }: Setting) {
     const { state } = this;
-    const raft = { ...defaultRaftConfig, id: 0, servers: [0, 1, 2], hasDirectory };
+    const raft = {
+      ...defaultRaftConfig,
+      id: 0,
+      servers: [0, 1, 2],
+      hasDirectory,
+      isLegacyRelease: supported < 2,
+    };
     const puppets = new PuppetPeers();
     const send: Transport['send'] = (request, done) =>
       puppets.send(request, (sent) => {
@@ -60,6 +67,13 @@ class Leader {
           starts: 0,
           run: '',
           level,
+          // With a directory, a puppet belongs to whichever cluster the leader is in.
+          ...(hasDirectory && {
+            directory: `d${request.to}`,
+            cluster: request.sender?.cluster ?? null,
+            standing: request.sender?.standing === 'founder' ? 'founder' : 'voter',
+            ...(level >= 2 && { configuration: 0 }),
+          }),
         };
         const answer = (): void => done({ response: { ...sent.response, sender } });
         if (request.type === 'appendEntries' && appendsWaitFor !== undefined)
@@ -123,7 +137,7 @@ describe('a new durable cluster', () => {
     it(`begins at level 2 ${title}`, async () => {
       expect(await outcomeOf(encodePut('k', 1), { peers, hasDirectory: true })).to.deep.equal([
         'applied',
-        ['found', 'level 2', 'k=1'],
+        ['members', 'level 2', 'k=1'],
       ]);
     });
 
@@ -138,14 +152,12 @@ describe('a new durable cluster', () => {
     const storage = await Leader.diskOf({ peers: [2, 2], failsEarly: true });
     const next = await Leader.elected({ peers: [2], hasDirectory: true, storage });
     next.node.raiseIfDue();
-    expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal(['found', 'no-op', 'level 2', 'k=1']);
-  });
-
-  it('is not raised by the next leader beside an older version', async () => {
-    const storage = await Leader.diskOf({ peers: [2], failsEarly: true });
-    const [result, log] = await outcomeOf(transaction, { peers: [1, 2], hasDirectory: true, storage });
-    expect(result).to.include('it waits for server 1');
-    expect(log).to.deep.equal(['found', 'no-op']);
+    expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal([
+      'members',
+      'no-op',
+      'level 2',
+      'k=1',
+    ]);
   });
 
   it('is never confused with an empty cluster that an older version has bootstrapped', async () => {
@@ -154,6 +166,34 @@ describe('a new durable cluster', () => {
     const [result, log] = await leader.outcomeOf(transaction);
     expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
     expect(log).to.deep.equal(['found', 'no-op']);
+  });
+});
+
+describe('a membership change in a cluster that an older version has bootstrapped', () => {
+  async function outcomeOfChange(
+    change: RequestedChange,
+    peers: readonly number[],
+  ): Promise<[string, string[]]> {
+    const { node } = await Leader.elected(await upgraded(peers));
+    const result = await node.changeMembers(change, 0).promise.then(() => 'changed', messageOf);
+    node.stop();
+    return [result, node.logTail.entries.map(entryLabel).slice(2)];
+  }
+
+  it('raises the level at once, and first gives the cluster a configuration', async () => {
+    expect(await outcomeOfChange({ kind: 'add', id: 3, address: 'host:1' }, [2, 2])).to.deep.equal([
+      'changed',
+      ['level 2', 'members', 'members'],
+    ]);
+  });
+
+  it('is refused while a server runs an older version, unless that server is being removed', async () => {
+    const [result, log] = await outcomeOfChange({ kind: 'remove', id: 1 }, [2, 1]);
+    expect([result, log]).to.deep.equal([
+      'levelTooLow: a membership change needs feature level 2, and the cluster is at level 0; it waits for server 2: start this version there',
+      [],
+    ]);
+    expect((await outcomeOfChange({ kind: 'remove', id: 2 }, [2, 1]))[0]).to.equal('changed');
   });
 });
 
