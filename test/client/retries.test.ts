@@ -16,7 +16,13 @@ const kinds = Object.keys(errorTable) as ErrorKind[];
 /** Refusals of the request id; requestIds.test.ts is about them. */
 const ofSessions: readonly ErrorKind[] = ['sessionExpired', 'staleRequest', 'requestReused'];
 /** Refusals that a retry cannot fix. */
-const final: readonly ErrorKind[] = ['notHandedOver', 'levelTooLow', 'cursorRefused', 'notAllowed'];
+const final: readonly ErrorKind[] = [
+  'notHandedOver',
+  'notChanged',
+  'levelTooLow',
+  'cursorRefused',
+  'notAllowed',
+];
 const ofTheLog = kinds.filter(
   (kind) => !/^block|^epoch/.test(kind) && ![...ofSessions, ...final].includes(kind),
 );
