@@ -27,7 +27,11 @@ describe('the first configuration', () => {
   it('F2: names the directory whose vote was counted, not a second process of its server', () => {
     const server = new Server(0, null, [], { servers: [0, 1, 2, 3] });
     server.step({ type: 'campaign' });
-    const answer = (type: 'preVoteResponse' | 'requestVoteResponse', peer: number, directory: string): void => {
+    const answer = (
+      type: 'preVoteResponse' | 'requestVoteResponse',
+      peer: number,
+      directory: string,
+    ): void => {
       const sender = { cluster: null, standing: 'founder', directory, configuration: 0 } as const;
       server.receive(from({ type, from: peer, to: 0, term: 1, granted: true }, sender));
     };
@@ -36,7 +40,12 @@ describe('the first configuration', () => {
     answer('requestVoteResponse', 1, 'voter');
     answer('preVoteResponse', 1, 'twin');
     answer('requestVoteResponse', 2, 'other');
-    expect(server.core.status.configuration.members.map(({ directory }) => directory)).to.deep.equal(['drawn1', 'voter', 'other', null]);
+    expect(server.core.status.configuration.members.map(({ directory }) => directory)).to.deep.equal([
+      'drawn1',
+      'voter',
+      'other',
+      null,
+    ]);
   });
 
   it('F2: counts before its commit, so a directory that it does not name commits nothing', () => {
@@ -51,7 +60,10 @@ describe('the first configuration', () => {
     cluster.elect('0b', '0b 1b');
     cluster.run('0b 1b 2');
     expect(cluster.at('2').status.cluster).to.equal(cluster.at('0').status.cluster);
-    expect([cluster.at('0b').members, [...cluster.at('2').status.mismatches]]).to.deep.equal(['0b 1b _', [[0, 'cluster']]]);
+    expect([cluster.at('0b').members, [...cluster.at('2').status.mismatches]]).to.deep.equal([
+      '0b 1b _',
+      [[0, 'cluster']],
+    ]);
   });
 
   describe('F4: a log with the first entry of another cluster is dropped, although index and term are equal', () => {
@@ -76,7 +88,7 @@ describe('the first configuration', () => {
       // 0b sees the directory of 1, and so names it.
       cluster.elect('1', '0b 1');
       elected(cluster, '0b 2', '0b');
-      cluster.run('0b 1');
+      cluster.run('0b 1', () => cluster.at('0b').status.commitIndex > 0);
       expect(cluster.at('1').core.entryAt(1)).to.deep.equal(cluster.at('0b').core.entryAt(1));
     });
   });
@@ -88,7 +100,13 @@ describe('the first configuration', () => {
       const isCommitted = cluster.write('0');
       const entries = [1, 2].map((index) => cluster.at('0').core.entryAt(index) ?? expect.fail());
       const id = cluster.at('0').status.configuration.cluster;
-      const sender = { cluster: id, standing: 'founder', directory: '1', configuration: 1, starts: 9 } as const;
+      const sender = {
+        cluster: id,
+        standing: 'founder',
+        directory: '1',
+        configuration: 1,
+        starts: 9,
+      } as const;
       const acknowledgement = from(accept(append({ id: 1, term: 1 }, 0, { entries })), sender);
       cluster.at('0').step({ type: 'receive', message: acknowledgement });
       cluster.at('0').step({ type: 'receive', message: acknowledgement });
@@ -174,7 +192,11 @@ describe('the first configuration', () => {
       server.step({ type: 'tick' });
       server.step({ type: 'campaign' });
       expect(server.core.status).to.include({ role: 'leader', cluster: 'R', standing: 'voter' });
-      expect(server.core.status.configuration.members.map(({ isVoter }) => isVoter)).to.deep.equal([false, true, false]);
+      expect(server.core.status.configuration.members.map(({ isVoter }) => isVoter)).to.deep.equal([
+        false,
+        true,
+        false,
+      ]);
     });
   });
 });
