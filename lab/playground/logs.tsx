@@ -152,8 +152,7 @@ function labelOf(entry: Entry): string {
   const known = labels.get(entry);
   if (known !== undefined) return known;
   // For a student, the bootstrap entry is just another no-op.
-  const label =
-    entry.kind === 'cluster' ? 'no-op' : entry.kind === 'configuration' ? 'members' : entryLabel(entry);
+  const label = entry.kind === 'cluster' ? 'no-op' : entryLabel(entry);
   const told = label.length > TOLD_CHARS ? `${label.slice(0, TOLD_CHARS)}…` : label;
   labels.set(entry, told);
   return told;

@@ -72,13 +72,7 @@ export function isIntegerIn(value: unknown, least = 0, most = Number.MAX_SAFE_IN
 }
 
 const conditions = ['running', 'crashed', 'stopped'] as const satisfies readonly StartServer['condition'][];
-const kinds = [
-  'command',
-  'noop',
-  'cluster',
-  'admit',
-  'configuration',
-] as const satisfies readonly Entry['kind'][];
+const kinds = ['command', 'noop', 'cluster', 'admit'] as const satisfies readonly Entry['kind'][];
 const LEADS = 4;
 const LEARNS = 8;
 /** More entries than any server exposes; a link with more is invalid. */
@@ -158,7 +152,7 @@ function serverIn(value: unknown, rows: readonly Row[], size: number): StartServ
 
 /** A configuration becomes a command with a label, because the servers of the page must not act on it. */
 function rowOf({ term, kind, command }: Entry): Row {
-  if (kind === 'configuration') return [term, kinds.indexOf('command'), 'members'];
+  if (kind === 'configuration') return [term, kinds.indexOf('command'), command];
   return [term, kinds.indexOf(kind), command];
 }
 

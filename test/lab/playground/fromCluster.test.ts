@@ -5,7 +5,7 @@ import { entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { History } from '../../../lab/playground/history.js';
 import { startFrom } from '../../../src/dashboard/fromCluster.js';
 import { linkTo, readLink } from '../../../lab/playground/permalink.js';
-import type { Start } from '../../../src/protocol/pageLinks.js';
+import { linkToStart, type Start } from '../../../src/protocol/pageLinks.js';
 import { World } from '../../../lab/playground/world.js';
 import { EVENTS_MAX, placed, rawActions, setups } from './randomRuns.js';
 
@@ -68,6 +68,22 @@ const leads = { role: 'leader', votedFor: 0 } as const;
 const termsOf = ({ servers }: Start): number[][] => servers.map(({ log }) => log.map(({ term }) => term));
 
 describe('a running cluster that is imported into the Raft page', () => {
+  it('shows a configuration as a label, on which no server acts', async () => {
+    const log = [{ term: 1, kind: 'configuration', label: 'members' }, ...entries([4])] as const;
+    const start = started(
+      ...[0, 1, 2].map((id) => shown(id, [], { entries: log, commitIndex: 2, ...(id === 0 && leads) })),
+    );
+    const world = new World(await readLink(await linkToStart(start, 1)));
+    expect(world.views().map((view) => view.log.slice(0, 1).map(entryLabel).join())).to.deep.equal([
+      'members',
+      'members',
+      'members',
+    ]);
+    expect(world.servers.map(({ process }) => process?.node.status.core.configuration.index)).to.deep.equal([
+      0, 0, 0,
+    ]);
+  });
+
   it('begins with the logs, terms, votes, commit indices and roles that it had', () => {
     const start = started(
       shown(0, [1, 2, 4], { ...leads, commitIndex: 3 }),
