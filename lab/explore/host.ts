@@ -22,7 +22,7 @@ import {
   sequenceInFlight,
   silenceFollowers,
 } from './fields.js';
-import { FOREIGN_PEER_LIST, type ClusterModel, type Place } from './model.js';
+import { FOREIGN_PEER_LIST, mayBootstrapTwice, type ClusterModel, type Place } from './model.js';
 import { digestOf, numbersIn, resetTimers, tokenOf } from './objects.js';
 import { emptyReaction, removals, type HostEvent, type Reaction, type HostInput } from './hostInput.js';
 
@@ -430,6 +430,10 @@ export abstract class Host {
   private write(): void {
     const write = this.writes.shift();
     if (write === undefined) return;
+    const [first] = this.durable.entries;
+    // Rule F5: the acknowledgement of the first configuration counts, even if rule F4 drops that entry afterwards.
+    if (write.batch.truncateFrom === 1 && first?.kind === 'configuration' && mayBootstrapTwice(this.model))
+      this.lost = [...this.lost, { ...this.durable, entries: [first] }];
     this.durable = write.after;
     this.written(write.batch);
   }

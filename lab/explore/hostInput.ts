@@ -71,7 +71,7 @@ export type HostEvent =
 export interface DiskContents {
   readonly durable: StoredState;
   readonly submitted: StoredState;
-  /** The contents of its earlier disks when they were wiped or rolled back. */
+  /** The contents of its earlier disks when they were wiped or rolled back, or dropped another cluster's log. */
   readonly lost: readonly StoredState[];
 }
 

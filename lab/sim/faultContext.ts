@@ -52,6 +52,9 @@ export function healAll(context: FaultContext): void {
   network.heal();
   for (const server of servers) returnToDirectory(context, server);
   context.resolveDuplicates((server) => mayLoseDisk(context, server));
+  // An old process that never campaigns would never learn that it is not needed, and its clients would wait.
+  for (const old of context.places.slice(servers.length))
+    if (old.disk.durableMemberStatus !== 'voter') old.kill();
   for (const server of servers) {
     server.disk.slownessMs = 0;
     server.resume();

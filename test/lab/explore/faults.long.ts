@@ -2,9 +2,10 @@ import { expect } from 'chai';
 import type { ClusterState } from '../../../lab/explore/cluster.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
 import { replayTrace } from '../../../lab/explore/trace.js';
-import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
+import { LegacyProtocol } from '../../../src/raft/membership/legacy.js';
+import { Membership } from '../../../src/raft/membership/membership.js';
 import { Progress } from '../../../src/raft/progress.js';
-import { planted, search, statesAlong } from './support.js';
+import { planted, plantedIn, search, statesAlong } from './support.js';
 
 const dialogues = { grain: 'dialogue', disks: 'instant' } as const;
 
@@ -23,7 +24,7 @@ describe('model checker: lost disks, delayed messages and leadership transfers',
 
   for (const [start, processes] of [
     ['joining', 'voter 2, voter 1, voter 1, learner 1'],
-    ['rebuilt', 'voter 3, voter 3, voter 1, voter 3'],
+    ['rebuilt', 'voter 5, voter 5, voter 1, voter 5'],
     ['restarted', 'voter 3, voter 3, voter 2'],
     ['restored', 'voter 2, learner 1, voter 1'],
   ] as const) {
@@ -84,16 +85,18 @@ describe('model checker: lost disks, delayed messages and leadership transfers',
     });
 
     describe('in a core that counts it as a voter', () => {
-      planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
+      plantedIn(LegacyProtocol.prototype, { disklessSide: () => null, names: () => true });
 
       it('finds a leader that lacks a committed entry', async () => {
-        expect((await search(model)).finding).to.include({ rule: 'leader completeness' });
+        expect((await search({ ...model, legacy: true })).finding).to.include({
+          rule: 'leader completeness',
+        });
       });
     });
   });
 
   describe('of a core that rejects no peer', () => {
-    planted(IdentityGuard.prototype, 'validate', () => null);
+    planted(Membership.prototype, 'validate', () => null);
 
     it('finds a leader that was elected by a process of another cluster', async () => {
       const { finding } = await search({ ...dialogues, start: 'lagging', terms: 1, stranger: true });
@@ -111,6 +114,7 @@ describe('model checker: lost disks, delayed messages and leadership transfers',
         ...dialogues,
         start: 'leader',
         twin: true,
+        legacy: true,
         terms: 1,
         heartbeats: 1,
       });

@@ -18,13 +18,14 @@ function meet(model: Partial<ClusterModel>, one: string, other: string): boolean
   return !visited.add(endOf(model, other), 0);
 }
 
-/** `a` wins with the vote of `b`, and commits with `c`. */
-function election(a: number, b: number, c: number): string {
+/** `a` wins with the vote of `b`, and commits with `c`. With directories, `a` must have heard from `c` to name it. */
+function election(a: number, b: number, c: number, directories = false): string {
   const exchange = (to: number, type: string): string =>
     `deliver:${a}-${to}:${type} deliver:${to}-${a}:${type}Response`;
   return [
     `timeout:${a}`,
     exchange(b, 'preVote'),
+    ...(directories && c !== b ? [exchange(c, 'preVote')] : []),
     exchange(b, 'requestVote'),
     exchange(c, 'appendEntries'),
   ].join(' ');
@@ -37,11 +38,11 @@ describe('model checker: fingerprints', () => {
 
     it(`treats a run with permuted server ids as the same, ${which}`, () => {
       for (const [a = 0, b = 0, c = 0] of renamingsOf(3))
-        expect(meet(model, election(0, 1, 2), election(a, b, c))).to.equal(true);
+        expect(meet(model, election(0, 1, 2, directories), election(a, b, c, directories))).to.equal(true);
     });
 
     it(`distinguishes a run in which one server plays the roles of two, ${which}`, () => {
-      expect(meet(model, election(0, 1, 2), election(0, 1, 1))).to.equal(false);
+      expect(meet(model, election(0, 1, 2, directories), election(0, 1, 1))).to.equal(false);
     });
   }
 

@@ -17,10 +17,10 @@ describe('model checker: the link to a trace', () => {
     expect(pictures).to.have.length(moves.length + 1);
     expect(pictures[0]?.text).to.contain('server 3 stands for 2b');
     expect(pictures.at(-2)?.servers.map(({ log, durable }) => [log.length, durable])).to.deep.equal([
+      [4, 4],
       [3, 3],
-      [2, 2],
       [1, 1],
-      [3, 2],
+      [4, 3],
     ]);
     expect(pictures.at(-1)?.flights.at(-1)).to.include({ type: 'appendEntriesResponse', from: 3, to: 0 });
   });

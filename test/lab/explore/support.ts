@@ -1,3 +1,4 @@
+import { expect } from 'chai';
 import { explore, type Exploration } from '../../../lab/explore/explore.js';
 import { modelWith, type ClusterModel } from '../../../lab/explore/model.js';
 import type { SearchPlan } from '../../../lab/explore/search.js';
@@ -26,4 +27,14 @@ export function planted<Owner extends object, Name extends keyof Owner>(
   const right = owner[name];
   before(() => (owner[name] = bug));
   after(() => (owner[name] = right));
+}
+
+/** Replaces private methods and getters of a class of the core during the tests of the enclosing `describe`. */
+export function plantedIn(owner: object, bugs: object): void {
+  const right = Object.getOwnPropertyDescriptors(owner);
+  before(() => {
+    expect(right).to.include.keys(Object.keys(bugs));
+    Object.defineProperties(owner, Object.getOwnPropertyDescriptors(bugs));
+  });
+  after(() => void Object.defineProperties(owner, right));
 }

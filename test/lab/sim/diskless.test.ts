@@ -1,30 +1,35 @@
 import { expect } from 'chai';
-import { IdentityGuard } from '../../../src/raft/identity/identityGuard.js';
+import { LegacyProtocol } from '../../../src/raft/membership/legacy.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
-import { planted } from '../explore/support.js';
+import { plantedIn } from '../explore/support.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
-async function violationsOf(...seeds: readonly number[]): Promise<string[]> {
+/** @param isLegacy whether all servers run an older version, without configurations, while faults last */
+async function violationsOf(isLegacy: boolean): Promise<string[]> {
   const violations = [];
-  for (const seed of seeds) {
+  for (const seed of [1, 2, 3]) {
     const plan = pinnedPlan(seed, { conditions: ['diskless', 'liveness'] });
-    const { violation } = await runPlan(plan, { checkHistory: checkClientHistory });
+    const levels = { older: Array.from({ length: plan.servers }, (_, id) => id), afterMs: 0 };
+    const { violation } = await runPlan(isLegacy ? { ...plan, levels } : plan, {
+      checkHistory: checkClientHistory,
+    });
     if (violation !== null) violations.push(violation.message);
   }
   return violations;
 }
 
 describe('a simulated server that is restarted without its data directory', () => {
-  it('loses no committed entry, and does not stall the others', async () => {
-    expect(await violationsOf(1, 2, 3)).to.deep.equal([]);
-  });
+  for (const isLegacy of [false, true])
+    it(`loses no committed entry, and does not stall the others, ${isLegacy ? 'without' : 'with'} a configuration`, async () => {
+      expect(await violationsOf(isLegacy)).to.deep.equal([]);
+    });
 
   describe('in a core that counts it as a voter', () => {
-    planted(IdentityGuard.prototype as unknown as { disklessSide: () => null }, 'disklessSide', () => null);
+    plantedIn(LegacyProtocol.prototype, { disklessSide: () => null, names: () => true });
 
     it('elects a leader that lacks a committed entry', async () => {
-      expect((await violationsOf(1, 2, 3)).join()).to.include('leader completeness');
+      expect((await violationsOf(true)).join()).to.include('leader completeness');
     });
   });
 });

@@ -1,8 +1,9 @@
 import { expect } from 'chai';
-import { Promotions } from '../../../src/raft/identity/promotions.js';
+import { Membership } from '../../../src/raft/membership/membership.js';
 import type { Condition } from '../../../lab/sim/conditions.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
+import { plantedIn } from '../explore/support.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
 async function violationOf(
@@ -16,8 +17,6 @@ async function violationOf(
 
 describe('a simulated server with a duplicate process', () => {
   const seed = 634;
-  const original = Object.getOwnPropertyDescriptors(Promotions.prototype);
-  afterEach(() => void Object.defineProperties(Promotions.prototype, original));
 
   it('does no harm', async () => {
     expect(await violationOf(seed)).to.equal('');
@@ -41,9 +40,11 @@ describe('a simulated server with a duplicate process', () => {
   });
 
   // A change of the simulator can make the seed harmless. Then this test fails, and another seed is needed.
-  it('loses a committed entry if both of its directories count as voters', async () => {
-    Promotions.prototype.names = () => true;
-    Promotions.prototype.of = () => undefined;
-    expect(await violationOf(seed)).to.include('leader completeness');
+  describe('in a core that counts both of its directories', () => {
+    plantedIn(Membership.prototype, { counts: () => true, isAddressee: () => true, isRetired: () => false });
+
+    it('commits an entry without a majority', async () => {
+      expect(await violationOf(seed)).to.include('committed entries are on a majority');
+    });
   });
 });
