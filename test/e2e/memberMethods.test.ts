@@ -132,9 +132,11 @@ describe('membership changes through XML-RPC', function () {
     await store(0, 0, 8);
     const missing = await call(0, 'getblock', 'f'.repeat(64)).catch((error: unknown) => error);
     expect(missing).to.have.property('faultCode', errorTable.blockNotFound.code);
-    const { members } = await listed(0, (listing) => listing.members[2]?.problem !== '');
+    const { members } = await listed(
+      0,
+      (listing) => listing.members[2]?.problem.includes(address(2)) === true,
+    );
     expect(members.map(({ state }) => state)).to.deep.equal(['voter', 'learner', 'learner']);
-    expect(members[2]?.problem).to.include(address(2));
     expect(await change(0, 'removeMember', 2, false)).to.equal(true);
   });
 

@@ -89,7 +89,8 @@ export class RestartCheck {
    */
   private unlistedMembers(): string[] {
     const listed = withoutPlaceholders(this.clusterOnDisk.servers).map(({ id }) => id);
-    const unlisted = this.members.configuration.members.filter(({ id }) => !listed.includes(id));
+    const { index, members } = this.members.configuration;
+    const unlisted = index === 0 ? [] : members.filter(({ id }) => !listed.includes(id));
     const isUnreachable = unlisted.some(({ address }) => address === undefined);
     if (unlisted.length === 0 || (this.setup.options.join && !isUnreachable)) return [];
     const whom = `${unlisted.length === 1 ? 'server' : 'servers'} ${unlisted.map(({ id }) => id).join(', ')}`;

@@ -11,6 +11,10 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
     "a peer's certificate is not valid at this time: check the clock of this machine, and the dates of the certificate",
   ],
   [
+    /certificate is not trusted: (it is not for|Hostname\/IP does not match)/,
+    "a peer's certificate is not trusted for its host: run surfstore certs --renew with the current cluster file, and copy the files to that peer",
+  ],
+  [
     /certificate is not trusted/,
     "a peer's certificate is not trusted: give all servers the same files of --tls",
   ],

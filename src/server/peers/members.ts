@@ -15,7 +15,7 @@ import { addressOf } from '../../wire/net/connections.js';
 export const memberStates = ['voter', 'learner', 'vacant'] as const;
 
 /** A member as operators and clients see it. */
-export interface ListedMember {
+interface ListedMember {
   readonly id: NodeId;
   readonly state: (typeof memberStates)[number];
   /** `HOST:PORT` from the configuration, else from this server's cluster file; empty if neither has one. */

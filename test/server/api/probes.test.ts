@@ -107,7 +107,7 @@ describe('api: probes', () => {
     const ready = pagesOf({ node: { isCrashed: false, status: { ...node.status, lifecycle: 'replaced' } } });
     expect(ready('/readyz')).to.include({
       status: 503,
-      body: 'replaced: this server runs with another directory now; stop this process\n',
+      body: 'replaced: this data directory was replaced, or its server was removed from the cluster; stop this process, and remove everything in the directory except the folder blocks before you use it again\n',
     });
   });
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { statusStruct } from '../../../src/server/api/adminStatus.js';
+import { Members } from '../../../src/server/peers/members.js';
 import { serializeValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { atLevelZero, eventually, Service, servers } from './service.js';
 
@@ -41,6 +42,8 @@ const memberNames = [
   'cluster',
   'standing',
   'learners',
+  'configurationIndex',
+  'members',
   'estranged',
   'files',
   'keys',
@@ -203,7 +206,7 @@ describe('api: the status of a server', () => {
     const service = new Service();
     const status = statusStruct({
       id: 9,
-      servers,
+      members: new Members(9, servers),
       node: service.node,
       misconfiguredPeers: new Set(),
       tickMs: 10,

@@ -21,6 +21,8 @@ const hash = createHash('sha256').update(block).digest('hex');
 class World {
   readonly stores: readonly CollectedStore[];
   readonly down = new Set<number>();
+  /** The servers that neither answer nor refuse. */
+  readonly silent = new Set<number>();
   readonly asked: string[] = [];
   readonly repaired: number[] = [];
   readonly servers: readonly ClusterBlocks[];
@@ -51,6 +53,11 @@ class World {
     return server;
   }
 
+  follow(holders: readonly number[], newcomers: readonly number[] = []): void {
+    const peers = [...holders, ...newcomers].map((id) => this.peer(id));
+    for (const server of this.servers) server.follow({ holders, newcomers }, peers);
+  }
+
   /** The servers that have the block. */
   async holders(key = hash): Promise<number[]> {
     const has = await Promise.all(this.stores.map((store) => store.get(key)));
@@ -60,6 +67,7 @@ class World {
   private peer(id: number): BlockPeer {
     const ask = async <T>(what: string, answer: () => Promise<T>): Promise<T> => {
       this.asked.push(`${what} ${id}`);
+      if (this.silent.has(id)) return new Promise(() => undefined);
       if (this.down.has(id)) throw new PeerUnavailableError(`server ${id} does not answer`);
       return answer();
     };
@@ -349,3 +357,82 @@ function begun(store: CollectedStore): string {
 function settled(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 5));
 }
+
+describe('the blocks of a cluster whose members change', () => {
+  const blocks = Array.from({ length: 30 }, (_block, at) => Buffer.from(`block ${at}`));
+  const keys = blocks.map(keyOf);
+
+  function backfillOf(
+    world: World,
+    id: number,
+    needed = (): Promise<Set<string>> => Promise.resolve(new Set(keys)),
+  ): Backfill {
+    return new Backfill({ own: world.store(id), blocks: world.server(id), needed, copied: () => undefined });
+  }
+
+  it('never waits for a learner that was added', async () => {
+    const world = new World(3);
+    world.follow([0], [1, 2]);
+    world.silent.add(1).add(2);
+    for (const each of blocks) expect(await world.server(0).put(each)).to.include({ copies: 1 });
+    expect(await world.server(0).has([...keys, hash])).to.deep.equal(keys);
+    expect(await world.server(0).get(hash)).to.equal(undefined);
+    expect(
+      world.asked.filter((call) => call === 'put 1'),
+      'uploads do not pile up',
+    ).to.have.lengthOf(8);
+  });
+
+  it('gives a learner its share, but does not rely on that copy', async () => {
+    const world = new World(2);
+    world.follow([0], [1]);
+    await world.server(0).put(block);
+    await new Promise(setImmediate);
+    expect(await world.holders()).to.deep.equal([0, 1]);
+    const other = Buffer.from('only on the learner');
+    await world.store(1).put(other, keyOf(other));
+    expect(await world.server(1).has([hash, keyOf(other)])).to.deep.equal([hash]);
+  });
+
+  it('stays readable on its former homes, and survives the replacement of all servers', async () => {
+    const world = new World(6);
+    world.follow([0, 1, 2]);
+    for (const each of blocks) await world.server(0).put(each);
+    const holders = [0, 1, 2, 3, 4, 5];
+    while (holders.length > 1) {
+      world.follow([...holders]);
+      expect(await world.server(5).has(keys)).to.deep.equal(keys);
+      const removed = holders.shift() ?? -1;
+      for (const id of holders) await backfillOf(world, id).look();
+      world.down.add(removed);
+    }
+    expect(await world.store(5).has(keys)).to.deep.equal(keys);
+  });
+
+  it('does not count a pass that began before the change', async () => {
+    const world = new World(1);
+    let changes = 1;
+    const backfill: Backfill = backfillOf(world, 0, () => {
+      if (changes-- > 0) backfill.reset();
+      return Promise.resolve(new Set());
+    });
+    await backfill.runPass();
+    expect(backfill.hasAllBlocks).to.equal(false);
+    await backfill.runPass();
+    expect(backfill.hasAllBlocks).to.equal(true);
+    backfill.close();
+  });
+
+  it('lacks blocks when a dead server may have one, unless it is known not to', async () => {
+    const world = new World(2);
+    const needed = new Set(keys);
+    const backfill = backfillOf(world, 0, () => Promise.resolve(needed));
+    await backfill.look();
+    world.down.add(1);
+    await backfill.look();
+    expect(backfill.hasAllBlocks, 'no server ever had these blocks').to.equal(true);
+    needed.add(hash);
+    await backfill.look();
+    expect(backfill.hasAllBlocks).to.equal(false);
+  });
+});

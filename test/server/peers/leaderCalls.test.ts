@@ -138,9 +138,11 @@ describe('peers: calls to the leader', () => {
     expect(await errorOf(calls.readIndex(1))).to.include({ kind: 'noLeader' });
   });
 
-  it('a server that is not a peer is a programming error', async () => {
+  it('a call to a leader whose address is not known is not done, and may be retried', async () => {
     const calls = await answeredBy(() => 'applied');
-    expect(() => calls.propose(2, 'x')).to.throw('server 2 is not a peer');
+    const error = await calls.propose(2, 'x').promise.catch((reason: unknown) => reason);
+    expect(error).to.be.instanceOf(ServiceError).and.include({ kind: 'noLeader', outcome: 'notDone' });
+    expect(await calls.pingPeer(2)).to.equal(false);
   });
 
   it('a cancelled call hangs up, so that the leader gives its place back', async () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { RequestMessage, ResponseMessage, Sender } from '../../../src/raft/types.js';
-import { membersOf } from '../../support/members.js';
+import { adding, configurationAfter, membersOf } from '../../support/members.js';
 import { MisconfiguredPeerCheck } from '../../../src/server/peers/raftReceiver.js';
 
 /** Server 0 of three, and what it does with the requests that come to it. */
@@ -21,7 +21,12 @@ class CheckedServer {
   );
 
   /** Its answer to a request for a pre-vote; undefined: the node has it. */
-  ask(from: number, to: number, roster = 'theirs'): ResponseMessage | null | undefined {
+  ask(
+    from: number,
+    to: number,
+    roster = 'theirs',
+    fields: Partial<Sender> = {},
+  ): ResponseMessage | null | undefined {
     let answer: ResponseMessage | null | undefined;
     const sender: Sender = {
       roster,
@@ -30,6 +35,7 @@ class CheckedServer {
       directory: '',
       starts: 1,
       run: 'r',
+      ...fields,
     };
     this.check.receive(
       { type: 'preVote', from, to, term: 4, lastLogIndex: 0, lastLogTerm: 0, sender },
@@ -62,6 +68,23 @@ describe('a server with another cluster file', () => {
     const server = new CheckedServer();
     expect(server.ask(1, 0)).to.equal(undefined);
     expect(server.taken).to.have.length(1);
+  });
+
+  it('is left to the core when it has a configuration, and either side knows that the members were changed', () => {
+    const server = new CheckedServer();
+    expect(server.ask(3, 0, 'theirs', { configuration: 1 })).to.include({ type: 'refusal' });
+    expect(server.ask(3, 0, 'theirs', { configuration: 2, isReconfigured: true })).to.equal(undefined);
+    server.members.configurationChanged(configurationAfter(3, { kind: 'remove', id: 2 }));
+    expect(server.ask(2, 0, 'theirs', { configuration: 1 })).to.equal(undefined);
+    expect(server.ask(2, 0, 'theirs', { configuration: 0 })).to.include({ type: 'refusal' });
+  });
+
+  it('is forgotten when it is added', () => {
+    const server = new CheckedServer();
+    server.ask(3, 0);
+    server.members.configurationChanged(configurationAfter(3, adding(3)));
+    expect(server.ask(3, 0)).to.equal(undefined);
+    expect([...server.check.misconfiguredPeers]).to.deep.equal([]);
   });
 
   it('is not misconfigured when it has the same peer list: the message was misrouted', () => {

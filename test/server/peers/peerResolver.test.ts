@@ -1,7 +1,8 @@
 import { expect } from 'chai';
 import type { RequestMessage } from '../../../src/raft/types.js';
+import type { Members } from '../../../src/server/peers/members.js';
 import { nameOfServer, PeerResolver } from '../../../src/server/peers/peerResolver.js';
-import { membersOf } from '../../support/members.js';
+import { adding, configurationAfter, membersOf } from '../../support/members.js';
 
 /** Servers in one process, each with a list of its own; a name leads to one of them, or to none. */
 class Net {
@@ -9,6 +10,8 @@ class Net {
   asked = 0;
   /** The servers that neither answer nor refuse. */
   readonly silent = new Set<string>();
+  /** The peer lists of the servers that say that their members were changed. */
+  readonly reconfigured = new Set<string>();
   private readonly servers = new Map<string, PeerResolver>();
 
   /** @param peers the name of the server that it finds at each number but its own */
@@ -18,8 +21,8 @@ class Net {
     roster: string,
     peers: Readonly<Record<number, string>>,
     isNamed = false,
+    members: Members = membersOf(id, Object.keys(peers).length + 1, roster),
   ): void {
-    const members = membersOf(id, Object.keys(peers).length + 1, roster);
     const ask = (peer: number, isInDoubt: boolean): Promise<string> => {
       this.asked += 1;
       if (this.silent.has(peers[peer] ?? '')) return new Promise(() => undefined);
@@ -48,7 +51,15 @@ class Net {
 
   /** How `to` classifies a request with that id and peer list: own cluster, other cluster, or undecided. */
   judges(to: string, from: number, roster: string): 'same' | 'other' | undefined {
-    const sender = { roster, cluster: null, standing: 'voter', directory: '', starts: 1, run: 'r' } as const;
+    const sender = {
+      ...(this.reconfigured.has(roster) && { isReconfigured: true as const }),
+      roster,
+      cluster: null,
+      standing: 'voter',
+      directory: '',
+      starts: 1,
+      run: 'r',
+    } as const;
     const request: RequestMessage = {
       ...{ type: 'preVote', from, to: 9, term: 1, lastLogIndex: 0, lastLogTerm: 0, sender },
     };
@@ -249,4 +260,49 @@ describe('who is reached under which number', () => {
       nowMs = 10_000;
       expect(server.resolved(message)).to.equal(message);
     });
+});
+
+describe('who is reached, after an operator has changed the members', () => {
+  /** Server a was started with three lines, and has since added server 3. Servers 1 and 2 are down. */
+  function grown(): Net {
+    const net = new Net();
+    const members = membersOf(0, 3);
+    members.configurationChanged(configurationAfter(3, adding(3)));
+    net.add('a', 0, 'A', { 1: 'b', 2: 'c', 3: 'd' }, false, members);
+    net.reconfigured.add('A');
+    return net;
+  }
+
+  it('accepts a new server with a longer file, although the two reach different parts of the cluster', async () => {
+    const net = grown();
+    net.add('b', 1, 'A', { 0: 'a', 2: 'c' });
+    net.add('d', 3, 'D', { 0: 'a' }, false, membersOf(3, 5));
+    expect(await net.verdict('d', 0, 'A')).to.equal('same');
+    expect(await net.verdict('a', 3, 'D')).to.equal('same');
+  });
+
+  it('accepts a new server that reaches the same servers through proxies', async () => {
+    const net = grown();
+    net.add('d', 3, 'D', { 0: 'a' }, false, membersOf(3, 5, 'proxy'));
+    expect(await net.verdict('d', 0, 'A')).to.equal('same');
+    expect(await net.verdict('a', 3, 'D')).to.equal('same');
+  });
+
+  it('refuses a server of another cluster, which finds another server at a shared id', async () => {
+    const net = grown();
+    net.add('x', 0, 'X', { 3: 'd' }, false, membersOf(0, 4, 'other'));
+    net.add('d', 3, 'X', { 0: 'x' }, false, membersOf(3, 4, 'other'));
+    expect(await net.verdict('d', 0, 'A')).to.equal('other');
+    expect(await net.verdict('a', 3, 'X')).to.equal('other');
+  });
+
+  it('accepts a leader that was added while this server was down, on the word of a peer', async () => {
+    const net = grown();
+    net.add('d', 3, 'D', { 0: 'a', 1: 'b' }, false, membersOf(3, 4));
+    net.add('b', 1, 'A', { 0: 'a' }, false, membersOf(1, 3));
+    net.reconfigured.add('D').add('Z');
+    expect(await net.verdict('a', 3, 'D')).to.equal('same');
+    expect(await net.verdict('b', 3, 'D')).to.equal('same');
+    expect(await net.verdict('b', 4, 'Z')).to.equal('other');
+  });
 });

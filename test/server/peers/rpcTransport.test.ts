@@ -178,9 +178,14 @@ describe('the transport over XML-RPC', () => {
     expect(remotePorts.size).to.equal(1);
   });
 
-  it('is told of a server that is not a peer by an error: it is a mistake of the caller', () => {
+  it('reports a failure for a server whose address is not known, and remembers it until the server is removed', async () => {
     const transport = transportTo(1);
-    expect(() => transport.send({ ...question, to: 7 }, () => undefined)).to.throw('server 7 is not a peer');
+    expect(await failureOf(transport, { ...question, to: 7 })).to.include(
+      'the address of server 7 is not known',
+    );
+    expect(transport.failureOf(7)).to.include('the address of server 7 is not known');
+    transport.forget(7);
+    expect(transport.failureOf(7)).to.equal(undefined);
   });
 
   describe('takes for a failure, and delivers once, with a reason', () => {

@@ -1,17 +1,23 @@
 import { expect } from 'chai';
 import { parseClusterFile } from '../../../src/config/clusterFile.js';
+import { placeholderFor } from '../../../src/config/placeholder.js';
+import { boundIdentity } from '../../../src/raft/membership/bootstrap.js';
+import { configurationEntry, type Change } from '../../../src/raft/membership/configuration.js';
 import { openDirectory } from '../../../src/server/dataDirectory.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';
+import { configurationAfter } from '../../support/members.js';
 import { BatchWriter, close, load } from './batchWriter.js';
 import { inMemory, temporaryDirectories } from './dataDirectories.js';
 
 const ENTRIES = entriesOf([1, 1]);
 
-/** Opens it as server 0 of a cluster with a host for each letter. */
+/** Opens it as server 0 of a cluster with a host for each letter, and a placeholder for each dash. */
 function open(directory: string, hosts: string, name?: string): ReturnType<typeof openDirectory> {
-  const lines = hosts.split('').map((host, id) => `metadata${id}: ${host}:1`);
+  const lines = hosts
+    .split('')
+    .map((host, id) => `metadata${id}: ${host === '-' ? placeholderFor(id) : `${host}:1`}`);
   const cluster = parseClusterFile([`M: ${hosts.length}`, ...lines].join('\n'), 'cluster.txt');
   return openDirectory(cluster, cluster.servers[0] ?? expect.fail('no server'), directory, name);
 }
@@ -66,5 +72,50 @@ describe('a data directory whose servers move', () => {
     const directory = await written('abc');
     await reopen(directory, 'abz', 'name');
     expect(hostsOf((await readOwner(directory))?.servers)).to.equal('abc');
+  });
+});
+
+describe('a data directory whose log holds a configuration', () => {
+  const newDirectory = temporaryDirectories(inMemory);
+  const moving = (id: number, host: string): Change => ({ kind: 'move', id, address: `${host}:1` });
+
+  /** Opens a directory of the cluster `abc` with another file. Resolves to the stored list, or to the refusal. */
+  async function opened(hosts: string, changes: readonly Change[], name?: string): Promise<string> {
+    const directory = newDirectory();
+    const writer = new BatchWriter((await open(directory, 'abc')).storage);
+    const entry = configurationEntry({ term: 1, index: 1 }, configurationAfter(3, ...changes));
+    await writer.persist({ identity: boundIdentity('directory0', 'ours'), appended: [entry] });
+    await writer.close();
+    try {
+      await close((await open(directory, hosts, name)).storage);
+    } catch (error) {
+      expect(hostsOf((await readOwner(directory))?.servers)).to.equal('abc');
+      return (error as StorageError).message;
+    }
+    return `${(await readOwner(directory))?.servers.length} lines`;
+  }
+
+  for (const [what, hosts, changes] of [
+    ['a longer file, before it knows of the change', 'abcde', []],
+    ['a shorter file', 'a', []],
+    ['placeholders for servers that were removed while it was down', 'a--de', []],
+    ['the addresses of the configuration, however many are new', 'xyc', [moving(0, 'x'), moving(1, 'y')]],
+  ] as const)
+    it(`accepts ${what}`, async () => {
+      expect(await opened(hosts, changes)).to.equal(`${hosts.length} lines`);
+    });
+
+  for (const [what, hosts] of [
+    ['the file of a copy', 'xyz'],
+    ['the longer file of another cluster', 'ayzde'],
+    ['two lines exchanged', 'acbd'],
+    ['a file from which the line of a member was deleted', 'ac'],
+  ] as const)
+    it(`refuses ${what}`, async () => {
+      expect(await opened(hosts, [])).to.include('surfstore member list --file');
+    });
+
+  it('accepts any file when the cluster has a name', async () => {
+    expect(await opened('wxyz', [], 'name')).to.equal('4 lines');
   });
 });
