@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { MetadataClient, SurfStoreClient, type Lock } from '../../src/client/index.js';
+import { readClusterFile } from '../../src/config/clusterFile.js';
 import { ClientHistory, type Figures } from '../cluster/clientHistory.js';
 import { atEnd, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder, type Cluster } from '../cluster/cluster.js';
 import { LoadRunner, type Operation } from '../cluster/loadRunner.js';
@@ -58,7 +59,7 @@ export class ResizeLoad {
     this.runner = new LoadRunner(cluster, settings);
     this.runner.start((number, own) => this.operationOf(`client ${number}`, own));
     this.metadata = this.runner.own(
-      new MetadataClient(this.firstFile, { token, ca, deadlineMs: LONG_TIMEOUT_MS }),
+      new MetadataClient(readClusterFile(this.firstFile), { token, ca, deadlineMs: LONG_TIMEOUT_MS }),
     );
     this.watch().catch((error: unknown) => (this.watchFailure = error));
     this.sync = this.syncOf(this.firstFile, this.folder, '--watch');
@@ -155,7 +156,9 @@ export class ResizeLoad {
 
   private newClient(file = this.cluster.configFile): SurfStoreClient {
     const { token, ca } = this.options;
-    return this.runner.own(new SurfStoreClient(file, { token, ca, deadlineMs: LONG_TIMEOUT_MS }));
+    return this.runner.own(
+      new SurfStoreClient(readClusterFile(file), { token, ca, deadlineMs: LONG_TIMEOUT_MS }),
+    );
   }
 }
 

@@ -134,7 +134,7 @@ export class Upgrade {
 
   /** Once the level has risen, the leader gives the cluster a configuration in which all servers are voters. */
   private async expectConfiguration(): Promise<void> {
-    const client = new SurfStoreClient(this.cluster.configFile);
+    const client = new SurfStoreClient(this.cluster.addresses);
     try {
       const hasOne = async (): Promise<boolean> => {
         const { index, isCommitted, members } = await client.members();

@@ -21,7 +21,7 @@ export function misconfiguredPeerText(peer: NodeId): string {
 }
 
 /** The operator message about a peer mismatch: why the two servers reject each other, and how to fix it. */
-export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'): string {
+export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced' | 'neverVotes'): string {
   switch (reason) {
     case 'roster':
       return `server ${peer} ${OTHER_SERVERS}`;
@@ -42,6 +42,8 @@ export function mismatchText(peer: NodeId, reason: MismatchReason | 'replaced'):
         `this server runs without --data-dir, although server ${peer} knows it to have a data directory, so it neither ` +
         `votes nor stores entries: ${DISKLESS_FIX}`
       );
+    case 'neverVotes':
+      return `this server ${WITHOUT_DIRECTORY}`;
     case 'replaced':
       return `server ${peer} runs twice: its old process, whose data directory was replaced, is no longer a voter; stop that process`;
   }

@@ -27,7 +27,7 @@ export function whyNotReady(
   const cutOff = unreachableFrom.length === 0 ? undefined : `; it is ${cutOffText(unreachableFrom)}`;
   if (core.role === 'leader' && !core.hasQuorum)
     return `no majority: this server leads, but hears from no majority of the servers${cutOff ?? ''}`;
-  if (core.leader === null && core.standing === null && core.configuration.index > 0)
+  if (core.leader === null && core.standing === null && core.cluster !== null)
     return `no leader: this server knows of none${cutOff ?? ''}; it ${WITHOUT_DIRECTORY}`;
   if (core.leader === null)
     return `no leader: this server knows of none${cutOff ?? '; a majority may be down, or an election in progress'}`;

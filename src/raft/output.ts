@@ -119,11 +119,12 @@ export interface RoleChange {
 
 /**
  * Why this server and a peer reject each other; null when the mismatch is resolved. `replaced` means that a duplicate
- * (zombie) process of the peer is still running on a directory that has been replaced.
+ * (zombie) process of the peer is still running on a directory that has been replaced. `neverVotes` means that this
+ * server runs in memory, and has learned from the peer that its cluster has a configuration.
  */
 export interface PeerMismatch {
   readonly peer: NodeId;
-  readonly reason: MismatchReason | 'replaced' | null;
+  readonly reason: MismatchReason | 'replaced' | 'neverVotes' | null;
 }
 
 /** Why a leadership transfer failed. */

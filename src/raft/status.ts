@@ -41,7 +41,7 @@ export interface CoreStatus {
   readonly standing: MemberStatus | null;
   /** Whether this server has a new directory and is waiting to join a cluster that it has not heard from yet. */
   readonly isWaiting: boolean;
-  /** The cluster id; null before bootstrap, and for an in-memory server. */
+  /** The cluster id; null before bootstrap, and in memory, unless this server follows a cluster with a configuration. */
   readonly cluster: string | null;
   /** The peers that this server rejects, and why. */
   readonly mismatches: ReadonlyMap<NodeId, MismatchReason>;
@@ -54,7 +54,7 @@ export interface CoreStatus {
 
 export function statusOf(
   state: RaftState,
-  { identity, standing, isWaiting, rejectedPeers }: Membership,
+  { cluster, standing, isWaiting, rejectedPeers }: Membership,
   follower: Follower,
   leader: Leader | null,
 ): CoreStatus {
@@ -86,7 +86,7 @@ export function statusOf(
     electionElapsedTicks: state.electionTimer.elapsed,
     standing,
     isWaiting,
-    cluster: identity?.cluster ?? null,
+    cluster,
     mismatches: rejectedPeers.present(state.ticksSinceStart),
     configuration: state.configuration,
     learners: followers

@@ -98,7 +98,7 @@ export function buildReplica(
       metrics,
       peers.members,
       setup.listener,
-      new MembershipLog(log, peers.members, options.dataDir !== undefined),
+      new MembershipLog(log, peers.members),
       trace,
       elections,
       stored.listener,

@@ -23,14 +23,20 @@ describe('a durable cluster in which one server is restarted without --data-dir'
     await cluster.kill(0, 1);
 
     const diskless = surfstore(['server', cluster.configFile, '1', ...quickElections]);
-    const lagging = await cluster.startServer(2);
-    const bothLog = (): boolean =>
-      diskless.stderr.includes('this server runs without --data-dir') &&
-      lagging.stderr.includes('server 1 runs without --data-dir');
-    await until('both servers log the reason', bothLog, LONG_TIMEOUT_MS);
+    await cluster.restart(2);
+    await until(
+      'it logs the reason',
+      () => diskless.stderr.includes('this server runs without --data-dir'),
+      LONG_TIMEOUT_MS,
+    );
     await cluster.restart(0);
     expect(await cluster.leader(LONG_TIMEOUT_MS)).to.equal(0);
     await until('server 2 has the write', async () => (await cluster.version(2, 'x')) === 1, LONG_TIMEOUT_MS);
+    await until(
+      'so has the server in memory',
+      async () => (await cluster.version(1, 'x')) === 1,
+      LONG_TIMEOUT_MS,
+    );
     expect(await health()).to.match(/^[1-9].*server 1 runs without --data-dir/s);
 
     await diskless.kill();

@@ -6,6 +6,7 @@ import {
   temporaryFolder,
   writeClusterFile,
 } from '../../lab/cluster/cluster.js';
+import { REPLACED } from '../../src/node/lifecycle.js';
 import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
@@ -44,10 +45,7 @@ describe('a server that is started elsewhere while its old process is still runn
     await surfstore(['server', file, String(twice), ...flags]).firstLine();
     proxies[twice]?.redirect(elsewhere);
 
-    await becomes(
-      cluster.port(twice),
-      '503 replaced: this server runs with another directory now; stop this process',
-    );
+    await becomes(cluster.port(twice), `503 replaced: ${REPLACED}`);
     for (const port of [cluster.port(leader), cluster.port(third), elsewhere]) await becomes(port, '200 ok');
 
     // Only the new directory can make a majority now.

@@ -88,6 +88,12 @@ export class Membership {
     return this.stored.identity;
   }
 
+  /** The id of the cluster that this server belongs to for good, or follows in memory. */
+  get cluster(): string | null {
+    if (this.identity !== null) return this.identity.cluster;
+    return this.followedCluster ?? (this.isConfigured ? this.state.configuration.cluster : null);
+  }
+
   /** Whether the log holds a configuration. */
   get isConfigured(): boolean {
     return this.state.configuration.index > 0;
@@ -253,7 +259,7 @@ export class Membership {
     if (message.type === 'refusal') {
       // A refusal may come from the cluster that this directory should join, or has joined since.
       if (message.reason === 'cluster' && sender !== undefined) {
-        this.bind(sender);
+        this.bind(from, sender);
         if (sender.cluster !== null && sender.cluster === this.cluster) return message.reason;
       }
       return this.reportMismatch(message, message.reason);
@@ -266,7 +272,7 @@ export class Membership {
     if (sender === undefined) return null;
     // A divergent history stays flagged until an append proves that the logs agree.
     if (!this.rejectedPeers.isKnown(from, 'history')) this.reconcile(from);
-    this.bind(sender);
+    this.bind(from, sender);
     if (this.isRetired(from, sender)) return 'cluster';
     this.legacy.learnFrom(message);
     if (!this.isConfigured && this.legacy.isDisplaced(from, sender)) {
@@ -340,12 +346,6 @@ export class Membership {
     // Rule F3.
     if (identity?.cluster === null) this.stored.update({ cluster, standing: 'learner', isConfigured: true });
     if (identity !== null && retired.includes(identity.directory)) this.retire();
-  }
-
-  /** The id of the cluster that this server belongs to for good, or follows in memory. */
-  private get cluster(): string | null {
-    if (this.identity !== null) return this.identity.cluster;
-    return this.followedCluster ?? (this.isConfigured ? this.state.configuration.cluster : null);
   }
 
   /** Whether this server counts for nobody: its directory is retired, or its cluster needs directories and it has none. */
@@ -422,7 +422,7 @@ export class Membership {
   }
 
   /** Rule F3: an unbound directory joins the cluster of the first bound sender that it accepts. */
-  private bind(sender: Sender): void {
+  private bind(peer: NodeId, sender: Sender): void {
     const { cluster } = sender;
     if (this.cluster !== null || cluster === null || !isBound(sender)) return;
     const isConfigured = (sender.configuration ?? 0) > 0;
@@ -436,6 +436,7 @@ export class Membership {
     } else if (isConfigured && this.state.commitIndex === 0) {
       if (this.state.log.lastIndex > 0) this.state.truncateFrom(1);
       this.followedCluster = cluster;
+      this.report({ peer, reason: 'neverVotes' }, cluster);
     }
   }
 

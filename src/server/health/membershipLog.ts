@@ -1,6 +1,5 @@
 import type { Logger } from 'pino';
 import type { NodeListener } from '../../node/listener.js';
-import { WITHOUT_DIRECTORY } from '../../node/peerProblems.js';
 import { names, type Change, type Configuration } from '../../raft/membership/configuration.js';
 import type { Identity } from '../../raft/types.js';
 import type { Members } from '../peers/members.js';
@@ -19,12 +18,10 @@ export class MembershipLog implements NodeListener {
   private index: number | undefined;
   private identity: Identity | undefined;
   private wasLearner = false;
-  private hasWarned = false;
 
   constructor(
     private readonly log: Pick<Logger, 'debug' | 'info' | 'warn'>,
     private readonly members: Members,
-    private readonly hasDirectory: boolean,
   ) {}
 
   configurationChanged(configuration: Configuration): void {
@@ -32,10 +29,6 @@ export class MembershipLog implements NodeListener {
     this.index = configuration.index;
     if (before === undefined) this.checkClusterFile();
     else if (configuration.index !== before) this.logChange(configuration, before);
-    if (configuration.index > 0 && !this.hasDirectory && !this.hasWarned) {
-      this.hasWarned = true;
-      this.log.warn(`this server ${WITHOUT_DIRECTORY}`);
-    }
     this.logOwnStatus();
   }
 
