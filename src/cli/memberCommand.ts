@@ -230,7 +230,9 @@ async function withMembers(
   action: (client: SurfStoreClient, newest: ClusterMembers | undefined) => Promise<void>,
 ): Promise<void> {
   const { servers, newest } = await findMembers(config, deadlineMs);
-  const client = new SurfStoreClient({ servers, deadlineMs });
+  // The file may list servers that are not members yet, which must not hide a denial by those that are.
+  const members = servers.filter(({ id }) => newest !== undefined && memberIn(newest, id) !== undefined);
+  const client = new SurfStoreClient({ servers: members.length > 0 ? members : servers, deadlineMs });
   try {
     await action(client, newest);
   } catch (error) {

@@ -73,11 +73,13 @@ export class MemberSurvey {
       });
       void Promise.all(asked).then(resolve);
     });
-    const isUsual = (answer: MembersAnswer): boolean =>
-      2 * answers.filter((other) => other.cluster === answer.cluster).length > servers.length;
-    const wanted = cluster === undefined ? [] : answers.filter(isWanted);
-    const usual = answers.filter(isUsual);
-    const candidates = [wanted, usual, answers.filter(isWanted)].find(({ length }) => length > 0);
+    // Servers that wait to join have no cluster id, and report only their own cluster files.
+    const identified = answers.filter((answer) => answer.cluster !== '');
+    const usual = identified.filter(
+      (answer) => 2 * identified.filter((other) => other.cluster === answer.cluster).length > servers.length,
+    );
+    const choices = cluster === undefined ? [usual, identified, answers] : [answers.filter(isWanted), usual];
+    const candidates = choices.find(({ length }) => length > 0);
     return candidates?.sort((a, b) => b.index - a.index || Number(b.isCommitted) - Number(a.isCommitted))[0];
   }
 

@@ -36,7 +36,8 @@ export function roleOf({ sample, failure }: ServerView): ShownRole {
   switch (sample.lifecycle) {
     case 'running':
       if (sample.role === 'leader') return sample.hasQuorum ? 'leader' : 'unheard';
-      if (sample.isLearner) return 'learner';
+      // In a cluster that has a configuration, a server without a data directory never votes either.
+      if (sample.isLearner || (sample.configuration !== undefined && sample.disk === null)) return 'learner';
       return sample.role === 'preCandidate' ? 'candidate' : sample.role;
     case 'crashed':
     case 'restoring':

@@ -182,6 +182,14 @@ describe('client: members', function () {
       expect(await discoverServers([c.line])).to.deep.equal([b.line, c.line]);
     });
 
+    it('does not take the members from servers that wait to join, although they are the majority', async () => {
+      show([b, c], { cluster: '', index: 0, isReconfigured: undefined, leader: -1, members: [a, b, c] });
+      const { newest } = await currentMembers({
+        servers: [a, b, c].map(({ line }) => ({ ...line, label: '' })),
+      });
+      expect(newest?.members.map(({ id }) => id)).to.deep.equal([0]);
+    });
+
     it('gives a command the newest members, although its file lists only a server that is behind', async () => {
       show([a], { index: 5, isReconfigured: true, leader: -1, members: [a, b] });
       show([b, c], { index: 9, isReconfigured: true, leader: 2, members: [b, c] });

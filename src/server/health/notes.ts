@@ -89,10 +89,12 @@ function notesOfConfiguration(cluster: ClusterSummary): Note[] {
   );
   const oneDisk = `writes rest on one disk, that of ${serverNames(voters)}, until the other servers have caught up`;
   return [
-    ...learners.map((id) => ({
-      about: [id],
-      text: `server ${id} is a learner: it votes once it has caught up`,
-    })),
+    ...learners
+      .filter((id) => !up.some((one) => one.id === id && isDiskless(cluster, one)))
+      .map((id) => ({
+        about: [id],
+        text: `server ${id} is a learner: it votes once it has caught up`,
+      })),
     ...vacant.map((id) => ({
       about: [id],
       text: `the voter slot of server ${id} is vacant until a new directory of that server has caught up`,
