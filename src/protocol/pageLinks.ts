@@ -152,7 +152,7 @@ function serverIn(value: unknown, rows: readonly Row[], size: number): StartServ
 
 /** A configuration becomes a command with a label, because the servers of the page must not act on it. */
 function rowOf({ term, kind, command }: Entry): Row {
-  if (kind === 'configuration') return [term, kinds.indexOf('command'), command];
+  if (kind === 'configuration') return [term, kinds.indexOf('command'), 'members'];
   return [term, kinds.indexOf(kind), command];
 }
 
