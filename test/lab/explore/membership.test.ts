@@ -65,6 +65,7 @@ describe('model checker: configurations', () => {
       ['timeout', 0, [0, 1], holds(1, 1)],
       ['heartbeat', 0, [0, 2]],
       ['propose', 0, [0, 2]],
+      ['heartbeat', 0, [0, 2]],
       ['wipe', 2, []],
       ['timeout', 1, [1, 2]],
     ];
