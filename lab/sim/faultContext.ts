@@ -1,6 +1,5 @@
 import type { EntryId, NodeId } from '../../src/raft/types.js';
 import type { Configurations } from './configurations.js';
-import type { Operator } from './operator.js';
 import type { DiskCopy } from './simDisk.js';
 import type { SimNetwork } from './simNetwork.js';
 import type { SimServer } from './simServer.js';
@@ -14,6 +13,15 @@ export interface FaultTimes {
   readonly forMs: number;
 }
 
+/** The commands of `Operator` that faults use. Each returns a function that ends its retries. */
+export interface MemberCommands {
+  add(choice: number, startAfterMs: number | null, isOldKept: boolean): () => void;
+  move(target: Target): () => void;
+  remove(target: Target, isStopped: boolean): () => void;
+  followMembers(): void;
+  mayStart(id: NodeId): boolean;
+}
+
 /** The operations on the cluster that faults use. */
 export interface FaultContext {
   readonly servers: readonly SimServer[];
@@ -21,7 +29,7 @@ export interface FaultContext {
   readonly places: readonly SimServer[];
   readonly network: SimNetwork;
   readonly configurations: Configurations;
-  readonly operator: Operator;
+  readonly operator: MemberCommands;
   /** Whether all members are voters that have lost nothing, and no membership change is under way. */
   readonly isComplete: boolean;
   /** A server that leads right now, if any. */

@@ -1,14 +1,14 @@
 import { ServiceError } from '../../src/protocol/errors.js';
 import type { RequestedChange } from '../../src/raft/membership/configuration.js';
 import type { NodeId } from '../../src/raft/types.js';
-import type { FaultContext, Target } from './faultContext.js';
+import type { FaultContext, MemberCommands, Target } from './faultContext.js';
 import type { SimServer } from './simServer.js';
 
 /** A command is repeated at this interval until its change is committed, or its fault ends. */
 const RETRY_MS = 400;
 
 /** Adds, moves and removes the servers of a simulated cluster, and starts and stops their processes accordingly. */
-export class Operator {
+export class Operator implements MemberCommands {
   /** The servers that a command has moved or removed, or has tried to. The feature level need not wait for them. */
   readonly excused = new Set<NodeId>();
   /** The servers that stay stopped: they are not members, or their processes have not been set up yet. */

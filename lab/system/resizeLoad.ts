@@ -12,6 +12,7 @@ import type { Prng } from '../sim/prng.js';
 
 const PAUSE_MS_MAX = 100;
 const NEW_FILE_EVERY_MS = 500;
+const PREFIX = 'synced/';
 const BLOCK_BYTES = 4096;
 const LOCK_TTL_MS = 30_000;
 
@@ -87,7 +88,7 @@ export class ResizeLoad {
     const isSynced = async (): Promise<boolean> => {
       expect(this.sync.isRunning, this.sync.stderr).to.equal(true);
       const map = await client.getFileInfoMap();
-      return names.every((name) => map.has(name));
+      return names.every((name) => map.has(PREFIX + name));
     };
     await runner.until('sync has stored every file', isSynced, LONG_TIMEOUT_MS);
     const files = [
@@ -124,7 +125,7 @@ export class ResizeLoad {
   private syncOf(clusterFile: string, folder: string, ...flags: readonly string[]): Program {
     const { token, ca, main } = this.options;
     const env = { SURFSTORE_TOKEN: token, SURFSTORE_CA: ca, XDG_STATE_HOME: temporaryFolder() };
-    const args = ['sync', clusterFile, folder, String(BLOCK_BYTES), '--prefix', 'synced/', ...flags];
+    const args = ['sync', clusterFile, folder, String(BLOCK_BYTES), '--prefix', PREFIX, ...flags];
     return surfstore(args, { env, main });
   }
 
@@ -136,7 +137,8 @@ export class ResizeLoad {
 
   private async watch(): Promise<void> {
     for await (const { records } of this.metadata.watch({ of: 'files', prefix: 'client ' }))
-      for (const { name, version } of records) {
+      for (const record of records) {
+        const { name, version } = 'removed' in record ? expect.fail(`${record.name} was removed`) : record;
         expect(version, `the watched version of ${name}`).to.be.at.least(this.watched.get(name) ?? 0);
         this.watched.set(name, version);
         this.watchedChanges += 1;

@@ -19,8 +19,8 @@ import {
 } from './connections.js';
 import { credentialsOf } from './credentials.js';
 import type { ServerInfo } from './leaderFinder.js';
-import { changeMembers, memberAddress, readMembers, type MemberChangeOptions } from './memberChanges.js';
-import type { OperationOptions } from './operation.js';
+import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
+import type { MemberChangeOptions, OperationOptions } from './operation.js';
 import {
   asBoolean,
   asBytes,

@@ -31,7 +31,7 @@ export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './
 export type { RecordOf, WatchBatch } from './feed.js';
 export type { Lock, LockOptions } from './lock.js';
 export { ClientError, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
-export type { MemberChangeOptions } from './memberChanges.js';
+export type { MemberChangeOptions } from './operation.js';
 export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 export type { ServerInfo } from './leaderFinder.js';
 export type {

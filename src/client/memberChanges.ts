@@ -9,18 +9,8 @@ import { parseServerAddress } from './addresses.js';
 import type { ClusterCaller } from './clusterCaller.js';
 import type { RpcCall } from './connections.js';
 import { ClientError } from './errors.js';
-import type { OperationOptions } from './operation.js';
+import type { MemberChangeOptions, OperationOptions } from './operation.js';
 import { asMembers, described } from './values.js';
-
-/** The last argument of the methods that change the members. */
-export interface MemberChangeOptions extends OperationOptions {
-  /**
-   * Makes the change only if the configuration still has this `index` of {@link ClusterMembers}.
-   *
-   * @default the index that the leader reports
-   */
-  readonly index?: number | undefined;
-}
 
 type Caller = Pick<ClusterCaller<RpcCall, ParsedValue>, 'readAtLeader' | 'askServer' | 'writeNamed'>;
 

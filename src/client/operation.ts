@@ -261,3 +261,13 @@ export class Backoff {
 export function timerMs(ms: number): number {
   return Math.min(2 ** 31 - 1, Math.max(1, Math.ceil(ms)));
 }
+
+/** The last argument of the methods that change the members. */
+export interface MemberChangeOptions extends OperationOptions {
+  /**
+   * Makes the change only if the configuration still has this `index` of `ClusterMembers`.
+   *
+   * @default the index that the leader reports
+   */
+  readonly index?: number | undefined;
+}

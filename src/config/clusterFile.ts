@@ -220,12 +220,7 @@ export function rosterOf({ servers }: ClusterConfig, name?: string): string {
     name === undefined
       ? servers.map((server) => withoutLoopbackName(addressOf(server))).join()
       : `${servers.length} ${name}`;
-  return nameHashOf(text);
-}
-
-/** A short digest, by which servers compare their cluster names. */
-export function nameHashOf(name: string): string {
-  return createHash('sha256').update(name).digest('base64url').slice(0, ROSTER_LENGTH);
+  return createHash('sha256').update(text).digest('base64url').slice(0, ROSTER_LENGTH);
 }
 
 const ROSTER_LENGTH = 12;

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { nameHashOf, rosterOf } from '../config/clusterFile.js';
+import { rosterOf } from '../config/clusterFile.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { GridTicker, systemClock, systemDefer } from '../node/clock.js';
 import { misconfiguredPeerText } from '../node/peerProblems.js';
@@ -11,6 +11,7 @@ import { TraceRing } from '../node/traceRing.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
 import { PeerReports } from './peers/peerReports.js';
 import { RaftReceiver } from './peers/raftReceiver.js';
+import { nameHashOf } from './peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../raft/config.js';
 import type { StatusSource } from './api/adminStatus.js';
 import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';

@@ -87,9 +87,11 @@ describe('recovering a directory', () => {
   it('refuses a clock that is behind the stored revision, and never lowers the revision', () => {
     const atLeast = 1_000 * NOW + 5;
     const stored = directoryWith([{ type: 'raiseLevel', level: 2, atLeast }], 2);
-    expect(() => recoveryOf(stored)).to.throw(`too early for the stored revision ${atLeast}; set the clock`);
+    expect(() => recoveryOf(stored)).to.throw(
+      `too early for the stored revision ${atLeast + 1}; set the clock`,
+    );
     expect(recovered(stored, atLeast + 100).revisions.current).to.equal(atLeast + 100);
-    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 1);
+    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 2);
   });
 
   it('refuses a clock after 2200', () => {

@@ -200,7 +200,9 @@ export const blockMutations: readonly Mutation[] = [
     id: 'b20',
     title: 'one copy of a block is enough',
     source: ours,
-    edits: [{ file: cluster, find: 'return majorityOf(servers);', replace: 'return 1;' }],
+    edits: [
+      { file: 'src/server/blocks/placement.ts', find: 'return majorityOf(servers);', replace: 'return 1;' },
+    ],
   },
   {
     id: 'b21',

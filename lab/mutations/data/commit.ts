@@ -1,7 +1,6 @@
 import type { Mutation } from '../mutation.js';
 
 const follower = 'src/raft/follower.ts';
-const leader = 'src/raft/leader.ts';
 const state = 'src/raft/state.ts';
 const quorum = 'src/raft/config.ts';
 

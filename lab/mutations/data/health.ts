@@ -11,7 +11,7 @@ function ours(id: string, title: string, file: string, find: string, replace: st
 /** Wrong health statuses that let an operator stop a server too early, or never. */
 export const healthMutations: readonly Mutation[] = [
   ours('v01', 'a cluster with a learner is healthy', notes, 'if (isLearner) notes', 'if (false) notes'),
-  ours('v02', 'a learner counts among those that may fail', verdict, ' && mayVote(one)', ''),
+  ours('v02', 'a learner counts among those that may fail', verdict, ' && mayVote(cluster, one)', ''),
   ours(
     'v03',
     'a follower that the leader does not hear is healthy',
@@ -30,8 +30,8 @@ export const healthMutations: readonly Mutation[] = [
     'v05',
     'blocks count as fetched while their holders are down',
     'src/server/blocks/backfill.ts',
-    'if (skipped === 0) this',
-    'this',
+    '!this.isBehind && generation ===',
+    'generation ===',
   ),
   ours('v06', 'health does not wait for followers to catch up', checkup, '>= goal) ?', '>= 0) ?'),
   ours(

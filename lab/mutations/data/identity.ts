@@ -555,8 +555,8 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/peers/peerResolver.ts',
-        find: 'for (const id of [this.own.id, ...this.peers])',
-        replace: 'for (const id of [this.own.id])',
+        find: 'for (const id of shared)',
+        replace: 'for (const id of [members.self])',
       },
     ],
   },
@@ -567,7 +567,7 @@ export const identityMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/peers/peerResolver.ts',
-        find: 'if (reached.length !== this.reached.length) return false;',
+        find: '    if (!isReconfigured && report.reached.length !== view.reached.length) return false;\n',
         replace: '',
       },
     ],

@@ -29,8 +29,8 @@ export const moveMutations: readonly Mutation[] = [
     'mv04',
     'the list after a move is not stored',
     'src/server/storage/directory.ts',
-    '.isMove?.(stored.servers, own.servers) !== true) return false;',
-    '.isMove?.(stored.servers, own.servers) !== true) return false;\n  if (path !== "") return true;',
+    '  return hasChanged;\n',
+    '  return false;\n',
   ),
   mutation('mv05', 'a joining server votes before it belongs', membership, ' && !this.isWaiting;', ';'),
   mutation(

@@ -122,8 +122,8 @@ export const storageMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: directory,
-        find: 'if (!areSame(servers, own.servers) && own.isMove?.(servers, own.servers) !== true)',
+        file: 'src/server/storage/directory.ts',
+        find: 'if (hasChanged && own.isMove?.(servers, own.servers) !== true)',
         replace: 'if (servers.length !== own.servers.length)',
       },
     ],

@@ -1,6 +1,6 @@
-import type { Leader } from '../leader.js';
-import type { ChangeRefusal, ChangeRequest } from '../output.js';
+import type { ChangeRefusal, ChangeRequest, ReplyAfter } from '../output.js';
 import type { Progress } from '../progress.js';
+import type { ReadIndex } from '../readIndex.js';
 import type { RaftState } from '../state.js';
 import type { Entry, NodeId } from '../types.js';
 import {
@@ -13,6 +13,16 @@ import {
   type RequestedChange,
 } from './configuration.js';
 import type { Membership } from './membership.js';
+
+/** The part of `Leader` that a change needs. */
+interface Leader {
+  readonly followers: ReadonlyMap<NodeId, Progress>;
+  readonly reads: Pick<ReadIndex, 'nextRound'>;
+  readonly termStartIndex: number;
+  readonly hasQuorum: boolean;
+  append(kind: Entry['kind'], command: string, replyAfter: ReplyAfter): Entry;
+  contactAll(): void;
+}
 
 /** An entry that the leader could append. */
 interface Proposal {

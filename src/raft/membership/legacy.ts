@@ -27,7 +27,7 @@ import type { StoredIdentity } from './storedIdentity.js';
 type Promotions = NonNullable<Identity['admitted']>;
 
 /** Decodes an `admit` entry, `SERVER DIRECTORY`. */
-export function readPromotion(command: string): [server: NodeId, directory: string] {
+function readPromotion(command: string): [server: NodeId, directory: string] {
   const [server, directory = ''] = command.split(' ');
   return [Number(server), directory];
 }

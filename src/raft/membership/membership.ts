@@ -41,7 +41,7 @@ type PeerMetadata = Pick<Message, 'addressee' | 'retired' | 'acknowledged' | 'me
  *     C6  A slot is vacated before it is filled, once the newcomer has caught up (4.2.1).  changes.ts: `proposalFor`
  *     C7  A change needs a live majority of the new configuration.           changes.ts: `isConfirmed`
  *     C8  A leader never removes itself (4.2.2), and only named directories are sent uncommitted entries.
- *                                                                            changes.ts: `refusalOf`; `Leader.sendableTo`
+ *                                                                            changes.ts: `refusalOf`; leader.ts: `sendableTo`
  *     C9  A directory that loses its slot is retired, and disturbs nobody (4.2.3).  here: `isRetired`
  *
  * bootstrap.ts has the rules for the first configuration, and legacy.ts those for a log without one.

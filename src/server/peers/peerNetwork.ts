@@ -1,4 +1,4 @@
-import { addressOf, nameHashOf, rosterOf } from '../../config/clusterFile.js';
+import { addressOf, rosterOf } from '../../config/clusterFile.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import { haveSameClusterId } from '../../raft/membership/clusterCheck.js';
 import type { NodeId } from '../../raft/types.js';
@@ -17,7 +17,7 @@ import { PeerClient, type PeerAddress } from './peerClient.js';
 import { PeerProbes } from './peerProbes.js';
 import { nameOfServer, PeerResolver } from './peerResolver.js';
 import { RpcTransport } from './rpcTransport.js';
-import { ClaimCalls, type ServerClaim } from './serverClaim.js';
+import { ClaimCalls, nameHashOf, type ServerClaim } from './serverClaim.js';
 
 /** The connections to one peer. */
 interface Peer {

@@ -1,4 +1,5 @@
 import type { LookupFunction } from 'node:net';
+import { rosterOf } from '../../config/clusterFile.js';
 import type { NodeId } from '../../raft/types.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
@@ -6,6 +7,11 @@ import { XmlRpcClient } from '../../wire/xmlrpc/index.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 
 const ANSWER_MS = 1_000;
+
+/** The digest by which servers compare their cluster names. Unlike the peer-list hash, it omits the cluster's size. */
+export function nameHashOf(name: string): string {
+  return rosterOf({ servers: [] }, name);
+}
 
 /** What a server tells its peers about itself, as part of its answer to `surfstore.reached`. */
 export interface ServerClaim {

@@ -38,6 +38,7 @@ const contract: Readonly<Record<string, readonly [code: number, word: string, ou
   notAllowed: [25, 'notAllowed', 'notDone'],
   levelTooLow: [26, 'levelTooLow', 'notDone'],
   cursorRefused: [27, 'cursorRefused', 'notDone'],
+  notChanged: [28, 'notChanged', 'notDone'],
 };
 
 const kinds = Object.keys(errorTable) as ErrorKind[];

@@ -10,20 +10,15 @@ import { adding, configurationAfter, membersOf } from '../../support/members.js'
 
 describe('the log of membership changes', () => {
   /** What a server with a file of three lines logs at the level `info` and above. */
-  function logged(
-    self: number,
-    directory: string | undefined,
-    ...configurations: readonly Configuration[]
-  ): string[] {
+  function logged(self: number, directory: string, ...configurations: readonly Configuration[]): string[] {
     const lines: string[] = [];
     const log = pino({}, { write: (text) => void lines.push((JSON.parse(text) as { msg: string }).msg) });
     const members = membersOf(self, 3);
-    const listener = new MembershipLog(log, members, directory !== undefined);
+    const listener = new MembershipLog(log, members);
     for (const configuration of configurations) {
       members.configurationChanged(configuration);
       listener.configurationChanged(configuration);
-      if (directory !== undefined)
-        listener.identityChanged({ ...boundIdentity(directory, 'ours'), standing: 'learner' });
+      listener.identityChanged({ ...boundIdentity(directory, 'ours'), standing: 'learner' });
     }
     return lines;
   }
@@ -42,12 +37,6 @@ describe('the log of membership changes', () => {
       'configuration: a change that was not committed',
       'this data directory is new or was rolled back:',
     ]);
-  });
-
-  it('warns once that a server without a directory never votes', () => {
-    const lines = logged(0, undefined, configurationAfter(3), configurationAfter(3));
-    expect(lines).to.have.lengthOf(1);
-    expect(lines[0]).to.include('never votes');
   });
 
   it('warns of a cluster file that was extended without a command', () => {
