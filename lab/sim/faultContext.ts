@@ -19,7 +19,6 @@ export interface MemberCommands {
   move(target: Target): () => void;
   remove(target: Target, isStopped: boolean): () => void;
   followMembers(): void;
-  mayStart(id: NodeId): boolean;
 }
 
 /** The operations on the cluster that faults use. */
