@@ -128,6 +128,8 @@ export class Tree {
       mkdirSync(this.path(page), { recursive: true });
       this.write(`${page}/main.tsx`, `document.title = '${page}';\n`);
     }
+    mkdirSync(this.path('lab/sim'));
+    for (const name of ['lab/runRecord.ts', 'lab/sim/plan.ts']) this.write(name, 'export {};\n');
     this.write('lab/playground/style.css', 'body { margin: 0 }\n');
     for (const name of ['index.html', 'icon.svg', 'worker.ts']) this.write(`src/dashboard/${name}`, '');
   }
@@ -157,6 +159,9 @@ export class Tree {
     }
     mkdirSync(this.path(name, 'typescript', 'bin'), { recursive: true });
     this.write(join(name, 'typescript', 'bin', 'tsc'), quickCompiler);
+    // The bundler uses the compiler's parser and its declarations.
+    for (const entry of ['package.json', 'lib'])
+      symlinkSync(join(installed, 'typescript', entry), this.path(name, 'typescript', entry));
     writeFileSync(this.path(name, '.package-lock.json'), readFileSync(join(installed, '.package-lock.json')));
   }
 

@@ -166,7 +166,7 @@ export const searches: readonly ListedSearch[] = [
     echoes: 1,
   }),
   // The next three can leave a cluster that needs its operator, so they do not heal.
-  search('earliest copy', 'q24 q36', {
+  search('earliest copy', 'q24', {
     ...dialogues,
     start: 'lagging',
     terms: 1,
@@ -200,7 +200,7 @@ export const searches: readonly ListedSearch[] = [
     kills: 1,
     statesMax: 1_500,
   }),
-  search('admission', 'q05 q50 q53 q55', {
+  search('admission', 'q05 q50 q55', {
     ...exchanges,
     start: 'joining',
     terms: 1,
@@ -215,7 +215,7 @@ export const searches: readonly ListedSearch[] = [
     entries: 1,
     heartbeats: 1,
   }),
-  search('second process, reads', 'q17 q18 q34', {
+  search('second process, reads', 'q17 q18', {
     ...dialogues,
     start: 'leader',
     twin: true,

@@ -97,7 +97,7 @@ describe('the restart check of surfstore health', function () {
       expect(await operator.expectDegraded(own))
         .to.match(/server 0 cannot be restarted safely: the tokens in use are not those on disk: .*:3: /)
         .and.match(/server 1 cannot be restarted safely: the TLS files .*tls.key: there is no such file/)
-        .and.match(/server 2 cannot be restarted safely: the cluster file .* lists 2 servers/);
+        .and.match(/server 2 cannot be restarted safely: its cluster file does not list server 2/);
       expect(await operator.gauge(0, 'server_restart_problems')).to.equal(2);
 
       for (const id of cluster.ids) secrets.copyTo(id, lines);

@@ -494,4 +494,10 @@ export const membershipMutations: readonly Mutation[] = [
       },
     ],
   },
+  {
+    id: 'mb46',
+    title: 'a removal raises the feature level although only the older server could commit that',
+    source: 'ours, seen in the simulator',
+    edits: [{ file: 'src/server/upgrade/levels.ts', find: 'hasMajority && ', replace: '' }],
+  },
 ];

@@ -1,5 +1,5 @@
 import type { Transport } from '../../node/transport.js';
-import type { RaftConfig } from '../../raft/config.js';
+import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
@@ -107,14 +107,15 @@ export class Levels {
   }
 
   /**
-   * On a leader: the error for a membership change, unless all servers but `excused` support it, so that the level may be
-   * raised at once.
+   * On a leader: the error for a membership change, unless the level may be raised at once. All servers but `excused`
+   * must support the level. They must also be a majority, or the entry that raises the level would block the log.
    */
   refusalOfChange(excused?: NodeId): ServiceError | undefined {
-    const isHeldBack = this.peers
-      .holdingBack(MEMBERSHIP_LEVEL, this.options.nowMs())
-      .some((peer) => peer !== excused);
-    return isHeldBack ? this.tooLow('a membership change', MEMBERSHIP_LEVEL) : undefined;
+    const { raft, nowMs } = this.options;
+    const holdingBack = this.peers.holdingBack(MEMBERSHIP_LEVEL, nowMs());
+    const hasMajority = raft.servers.length - holdingBack.length >= majorityOf(raft.servers.length);
+    const mayRise = hasMajority && holdingBack.every((peer) => peer === excused);
+    return mayRise ? undefined : this.tooLow('a membership change', MEMBERSHIP_LEVEL);
   }
 
   /** On a leader: the error for a feature that needs a higher level. It says what the cluster is waiting for. */

@@ -20,6 +20,7 @@ const transaction = encodeCommand({ type: 'transact', steps: [{ key: 'k', value:
 interface Setting {
   /** The levels of the versions that servers 1 and 2 run; a missing server is down. */
   readonly peers: readonly number[];
+  readonly servers?: readonly number[];
   readonly hasDirectory?: boolean;
   readonly supported?: number;
   readonly storage?: MemoryStorage;
@@ -42,12 +43,13 @@ class Leader {
     storage,
     failsEarly,
     appendsWaitFor,
+    servers = [0, 1, 2],
   }: Setting) {
     const { state } = this;
     const raft = {
       ...defaultRaftConfig,
       id: 0,
-      servers: [0, 1, 2],
+      servers,
       hasDirectory,
       isLegacyRelease: supported < 2,
     };
@@ -194,6 +196,16 @@ describe('a membership change in a cluster that an older version has bootstrappe
       [],
     ]);
     expect((await outcomeOfChange({ kind: 'remove', id: 2 }, [2, 1]))[0]).to.equal('changed');
+  });
+
+  it('is refused if the level could not be committed without the older server that is being removed', async () => {
+    const { node } = await Leader.elected({ ...(await upgraded([1])), servers: [0, 1] });
+    const result = await node.changeMembers({ kind: 'remove', id: 1 }, 0).promise.catch(messageOf);
+    node.stop();
+    expect([result, node.logTail.entries.length]).to.deep.equal([
+      'levelTooLow: a membership change needs feature level 2, and the cluster is at level 0; it waits for server 1: start this version there',
+      2,
+    ]);
   });
 });
 
