@@ -82,7 +82,8 @@ export class RevisionClient {
 
   /** Waits a random time between two operations. Resolves with false once the faults have ended. */
   async think(factor = 1): Promise<boolean> {
-    await this.sleep(factor * this.world.plan.thinkMaxMs * this.random.next());
+    // After healing, a long pause would count against the deadline for the answers.
+    if (!this.world.isHealed) await this.sleep(factor * this.world.plan.thinkMaxMs * this.random.next());
     return !this.world.isHealed;
   }
 
