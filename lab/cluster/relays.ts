@@ -125,10 +125,10 @@ class Relay {
 
   private constructor(
     readonly port: number,
-    private readonly target: number,
+    /** The port to which new connections are forwarded. */
+    public target: number,
   ) {}
 
-  /** @param target where the other server listens */
   static async start(target: number): Promise<Relay> {
     // An ephemeral port could be taken by another socket while the relay refuses connections.
     const [port = 0] = await freePorts(1);

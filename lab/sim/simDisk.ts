@@ -182,7 +182,7 @@ export class SimDisk {
   get durableMemberStatus(): MemberStatus | null {
     const { identity } = this;
     const configuration = this.durableLog.findLast(isConfiguration);
-    if (identity === null || identity.cluster === null || configuration === undefined)
+    if (typeof identity?.cluster !== 'string' || configuration === undefined)
       return identity?.standing ?? null;
     const voters = votersIn(configuration);
     return voters.members.some((id) => fillsSlot(voters, id, identity.directory)) ? 'voter' : 'learner';

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { atEnd, Cluster, LONG_TIMEOUT_MS, slowElections } from '../cluster/cluster.js';
 import { surfstore } from '../cluster/program.js';
-import { startRelays } from '../cluster/relays.js';
+import { startRelays, type Relays } from '../cluster/relays.js';
 import { ClusterSecrets, newToken } from '../cluster/secrets.js';
 import type { Prng } from '../sim/prng.js';
 import { ResizeLoad, type LoadFigures } from './resizeLoad.js';
@@ -44,6 +44,7 @@ export class Resize {
 
   private constructor(
     private readonly cluster: Cluster,
+    private readonly relays: Relays | undefined,
     private readonly options: ResizeOptions,
     private readonly report: (step: ResizeStep) => void,
   ) {
@@ -54,14 +55,16 @@ export class Resize {
   /** @throws Error when anything is lost or, without kills, when a call or a command fails */
   static async run(options: ResizeOptions, report: (step: ResizeStep) => void): Promise<LoadFigures> {
     const { main, proxies } = options;
-    const routes = async (ports: readonly number[]) => (await startRelays(ports)).route;
+    let relays: Relays | undefined;
+    const routes = async (ports: readonly number[]) => (relays = await startRelays(ports)).route;
     const layout = {
       durable: true,
       main,
       startMs: LONG_TIMEOUT_MS,
       ...(proxies && { routes, isNamed: false }),
     };
-    return new Resize(await Cluster.prepare(SERVERS, [], layout), options, report).play();
+    const cluster = await Cluster.prepare(SERVERS, [], layout);
+    return new Resize(cluster, relays, options, report).play();
   }
 
   private async play(): Promise<LoadFigures> {
@@ -106,10 +109,18 @@ export class Resize {
     const { cluster } = this;
     await this.stop(id);
     cluster.wipe(id);
-    if (isMoved) await cluster.givePort(id);
+    if (isMoved) await this.moveAddress(id);
     await this.start(id);
     if (isMoved) await this.command('member', 'move', cluster.configFile, String(id));
     await this.command('health', cluster.configFile, '--wait', '3m');
+  }
+
+  /** The operator changes the server's line in the cluster file, and the target of its proxies. */
+  private async moveAddress(id: number): Promise<void> {
+    const { cluster, relays } = this;
+    await cluster.givePort(id);
+    if (relays === undefined) return;
+    for (const from of this.ports.keys()) if (from !== id) relays.between(from, id).target = cluster.port(id);
   }
 
   private async start(id: number, joins = true): Promise<void> {

@@ -79,8 +79,15 @@ describe('dissertation, chapter 4: membership changes', () => {
       const other = cluster.start('2b');
       const { cluster: id } = cluster.at('0').status;
       const granted = (addressee: string): boolean => {
-        const request = from(requestVote({ id: 2, term: 5 }, 1), { cluster: id, configuration: 1 }, { addressee });
-        return only(other.core.step({ type: 'receive', message: request }).messagesAfterPersist, 'requestVoteResponse').granted;
+        const request = from(
+          requestVote({ id: 2, term: 5 }, 1),
+          { cluster: id, configuration: 1 },
+          { addressee },
+        );
+        return only(
+          other.core.step({ type: 'receive', message: request }).messagesAfterPersist,
+          'requestVoteResponse',
+        ).granted;
       };
       expect([granted('2'), granted(''), granted('2b')]).to.deep.equal([false, false, true]);
     });
@@ -92,11 +99,20 @@ describe('dissertation, chapter 4: membership changes', () => {
         const wanted = type === 'preVoteResponse' ? 'preCandidate' : 'candidate';
         cluster.elect('1', '1 2', () => candidate.status.role === wanted);
         const sender = { cluster: candidate.status.cluster, configuration: 1, directory, starts: 9 };
-        candidate.step({ type: 'receive', message: from({ type, from: 2, to: 1, term: 2, granted: true }, sender) });
+        candidate.step({
+          type: 'receive',
+          message: from({ type, from: 2, to: 1, term: 2, granted: true }, sender),
+        });
         return candidate.status.role;
       };
-      expect([roleAfter('preVoteResponse', '2b'), roleAfter('preVoteResponse', '2')]).to.deep.equal(['preCandidate', 'candidate']);
-      expect([roleAfter('requestVoteResponse', '2b'), roleAfter('requestVoteResponse', '2')]).to.deep.equal(['candidate', 'leader']);
+      expect([roleAfter('preVoteResponse', '2b'), roleAfter('preVoteResponse', '2')]).to.deep.equal([
+        'preCandidate',
+        'candidate',
+      ]);
+      expect([roleAfter('requestVoteResponse', '2b'), roleAfter('requestVoteResponse', '2')]).to.deep.equal([
+        'candidate',
+        'leader',
+      ]);
     });
 
     it('another directory commits nothing, confirms no read, and accepts no conditional commit', () => {
@@ -126,7 +142,15 @@ describe('dissertation, chapter 4: membership changes', () => {
       cluster.run('0 4b');
       cluster.talk('0');
       // The named directory answers a heartbeat, but has never received the entry.
-      const word = { type: 'heartbeatResponse', from: 4, to: 0, term: 1, commitIndex: 0, sequence: 0, readRound: 0 } as const;
+      const word = {
+        type: 'heartbeatResponse',
+        from: 4,
+        to: 0,
+        term: 1,
+        commitIndex: 0,
+        sequence: 0,
+        readRound: 0,
+      } as const;
       const sender = { cluster: cluster.at('0').status.cluster, configuration: 1, directory: '4' };
       cluster.at('0').step({ type: 'receive', message: from(word, sender) });
       cluster.run('0 1');
@@ -138,11 +162,19 @@ describe('dissertation, chapter 4: membership changes', () => {
       const isCommitted = cluster.write('0');
       cluster.run('0 1');
       const inMemory = cluster.start('1m', { hasDirectory: false });
-      expect([isCommitted(), cluster.elect('2', '2 1m'), cluster.elect('1m', '2 1m')]).to.deep.equal([true, false, false]);
+      expect([isCommitted(), cluster.elect('2', '2 1m'), cluster.elect('1m', '2 1m')]).to.deep.equal([
+        true,
+        false,
+        false,
+      ]);
       cluster.run('0 2 1m');
       expect(inMemory.status).to.include({ commitIndex: 2, leader: 0, standing: null });
       expect(cluster.at('0').status.peers.map(({ isDiskless }) => isDiskless)).to.deep.equal([true, false]);
-      expect([cluster.at('0').members, cluster.elect('1m', '2 1m'), cluster.elect('2', '2 1m')]).to.deep.equal(['0 1 2', false, false]);
+      expect([
+        cluster.at('0').members,
+        cluster.elect('1m', '2 1m'),
+        cluster.elect('2', '2 1m'),
+      ]).to.deep.equal(['0 1 2', false, false]);
     });
 
     it('two servers without directories do not lead the third', () => {
@@ -189,7 +221,10 @@ describe('dissertation, chapter 4: membership changes', () => {
   });
 
   describe('C4: the newest configuration in the log counts', () => {
-    const kinds: Record<string, [start: (cluster: MembershipCluster) => string, before: string, after: string]> = {
+    const kinds: Record<
+      string,
+      [start: (cluster: MembershipCluster) => string, before: string, after: string]
+    > = {
       'a new learner': [(cluster) => (cluster.change('0', add(3)), '0 1 2'), '0 1 2', '0 1 2 (3)'],
       'a removal': [(cluster) => (cluster.change('0', remove(2)), '0 1 2'), '0 1 2', '0 1'],
       'a move': [(cluster) => (cluster.change('0', move(2)), '0 1 2'), '0 1 2', '0 1 2'],
@@ -227,7 +262,10 @@ describe('dissertation, chapter 4: membership changes', () => {
         const { cluster, index } = appended();
         expect(cluster.elect('1', '1 2')).to.equal(true);
         cluster.run('1 2 0');
-        expect([cluster.at('0').members, cluster.at('0').status.configuration.index]).to.deep.equal([before, index]);
+        expect([cluster.at('0').members, cluster.at('0').status.configuration.index]).to.deep.equal([
+          before,
+          index,
+        ]);
       });
 
       it(`${kind} is not in a snapshot before its commit, and survives in a later one`, () => {
@@ -283,7 +321,12 @@ describe('dissertation, chapter 4: membership changes', () => {
       // The leader of the same term has shrunk the cluster, and has lost its quorum.
       const command = JSON.stringify({ ...configuration, members: configuration.members.slice(2) });
       const entries = [{ term: 2, index: 2, kind: 'configuration', command }] as const;
-      const request = append({ id: 4, term: 2 }, 2, { prevLogIndex: 1, prevLogTerm: 1, entries, hasQuorum: false });
+      const request = append({ id: 4, term: 2 }, 2, {
+        prevLogIndex: 1,
+        prevLogTerm: 1,
+        entries,
+        hasQuorum: false,
+      });
       const sender = (directory: string) => ({ cluster: id, configuration: 1, directory, starts: 9 });
       candidate.step({ type: 'receive', message: from(request, sender('2'), { addressee: '4' }) });
       const late = { type: 'requestVoteResponse', from: 3, to: 4, term: 2, granted: true } as const;
@@ -320,7 +363,11 @@ describe('dissertation, chapter 4: membership changes', () => {
       cluster.at('0').step({ type: 'handOver', to: 1 });
       const outcome = cluster.change('0', remove(2));
       cluster.run('0 1 2');
-      expect([outcome(), cluster.at('1').status.role, cluster.at('1').members]).to.deep.equal(['notLeader', 'leader', '0 1 2']);
+      expect([outcome(), cluster.at('1').status.role, cluster.at('1').members]).to.deep.equal([
+        'notLeader',
+        'leader',
+        '0 1 2',
+      ]);
     });
   });
 
@@ -437,7 +484,10 @@ describe('dissertation, chapter 4: membership changes', () => {
       follower.compact();
       follower.restart();
       const sender = { cluster: follower.status.cluster, configuration: 1, directory: '2' };
-      const { messages } = follower.core.step({ type: 'receive', message: from(heartbeat({ id: 1, term: 9 }, 2), sender) });
+      const { messages } = follower.core.step({
+        type: 'receive',
+        message: from(heartbeat({ id: 1, term: 9 }, 2), sender),
+      });
       expect([only(messages, 'refusal').retired, follower.status.term]).to.deep.equal(['2', 1]);
     });
 
@@ -464,7 +514,11 @@ describe('dissertation, chapter 4: membership changes', () => {
       cluster.write('0');
       cluster.run('0 1 2 4b');
       // Server 3 has the first configuration, and hears what the leader's voters have acknowledged.
-      const probe = append({ id: 3, term: 1 }, 0, { prevLogIndex: 4, prevLogTerm: 1, acknowledgements: [4, 4, 4, 1, 4] });
+      const probe = append({ id: 3, term: 1 }, 0, {
+        prevLogIndex: 4,
+        prevLogTerm: 1,
+        acknowledgements: [4, 4, 4, 1, 4],
+      });
       const sender = { cluster: cluster.at('0').status.cluster, configuration: 3, directory: '0', starts: 9 };
       cluster.at('3').step({ type: 'receive', message: from(probe, sender, { addressee: '3' }) });
       cluster.elect('3', '3 4');
@@ -502,7 +556,14 @@ describe('dissertation, chapter 4: membership changes', () => {
         cluster.change('0', add(4)),
         MembershipCluster.running(3, { hasDirectory: false }).change('0', add(3)),
       ];
-      expect(outcomes.map((outcome) => outcome())).to.deep.equal(['isMember', 'notMember', 'notLeader', undefined, 'changeInProgress', 'inMemory']);
+      expect(outcomes.map((outcome) => outcome())).to.deep.equal([
+        'isMember',
+        'notMember',
+        'notLeader',
+        undefined,
+        'changeInProgress',
+        'inMemory',
+      ]);
     });
   });
 });

@@ -151,7 +151,9 @@ describe('a directory in a cluster without a configuration', () => {
     it('is not proposed until the voters that could commit that have answered', () => {
       const lastIndexWith = (followers: readonly NodeId[]): number => {
         const server = leader();
-        agree(server, caughtUp(server, 1, 'new'), followers, { 1: { directory: 'new', standing: 'learner' } });
+        agree(server, caughtUp(server, 1, 'new'), followers, {
+          1: { directory: 'new', standing: 'learner' },
+        });
         return server.core.status.lastIndex;
       };
       expect([lastIndexWith([1, 2]), lastIndexWith([1])]).to.deep.equal([2, 1]);

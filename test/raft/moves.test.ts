@@ -50,7 +50,9 @@ describe('a server with another list of servers', () => {
   it('is joined by a new directory with the same name, once an operator has changed the members', () => {
     const named = { isNamed: true, nameHash: 'name', configuration: 1 };
     expect(answer(null, named, { nameHash: 'name' })).to.equal('roster');
-    expect(answer(null, { ...named, isReconfigured: true }, { nameHash: 'name' })).to.equal('heartbeatResponse');
+    expect(answer(null, { ...named, isReconfigured: true }, { nameHash: 'name' })).to.equal(
+      'heartbeatResponse',
+    );
   });
 
   it('is refused when the id is that of all migrated clusters of its size', () => {

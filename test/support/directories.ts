@@ -87,23 +87,40 @@ export function leader(): Server {
 }
 
 /** These followers take all that a leader sends them, until it has nothing more to say. */
-export function agree(server: Server, sent: readonly Message[], followers: readonly NodeId[], senders: Record<NodeId, Partial<Sender>> = {}): void {
+export function agree(
+  server: Server,
+  sent: readonly Message[],
+  followers: readonly NodeId[],
+  senders: Record<NodeId, Partial<Sender>> = {},
+): void {
   const open = [...sent];
   for (let message = open.shift(); message !== undefined; message = open.shift()) {
     if (message.type !== 'appendEntries' || !followers.includes(message.to)) continue;
-    open.push(...server.receive(from(accept(message), { directory: `d${message.to}`, ...senders[message.to] })).all);
+    open.push(
+      ...server.receive(from(accept(message), { directory: `d${message.to}`, ...senders[message.to] })).all,
+    );
   }
 }
 
 /** A learner on this directory reports that it holds the leader's first entry. Returns what the leader sends then. */
 export function caughtUp(server: Server, id: NodeId, directory: string): readonly Message[] {
-  const answer = { type: 'appendEntriesResponse', from: id, to: 0, term: 1, success: true, conflict: null } as const;
+  const answer = {
+    type: 'appendEntriesResponse',
+    from: id,
+    to: 0,
+    term: 1,
+    success: true,
+    conflict: null,
+  } as const;
   const rest = { matchIndex: 1, commitIndex: 1, sequence: 0, readRound: 0 };
   return server.receive(from({ ...answer, ...rest }, { directory, standing: 'learner' })).all;
 }
 
 /** Makes the leader append the `admit` entry for this directory. Returns the messages that carry the entry. */
 export function admit(server: Server, id: NodeId, directory: string): readonly Message[] {
-  const senderOf = (to: NodeId): Partial<Sender> => (to === id ? { directory, standing: 'learner' } : { directory: `d${to}` });
-  return caughtUp(server, id, directory).flatMap((round) => server.receive(from(accept(round), senderOf(round.to))).all);
+  const senderOf = (to: NodeId): Partial<Sender> =>
+    to === id ? { directory, standing: 'learner' } : { directory: `d${to}` };
+  return caughtUp(server, id, directory).flatMap(
+    (round) => server.receive(from(accept(round), senderOf(round.to))).all,
+  );
 }

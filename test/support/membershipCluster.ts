@@ -76,7 +76,9 @@ export class Process {
   flush(): void {
     for (const { batch, messagesAfterPersist } of this.held.splice(0)) {
       if (batch !== null)
-        this.storage.persist(batch, () => this.step({ type: 'persisted', batch: batch.number, last: batch.last }));
+        this.storage.persist(batch, () =>
+          this.step({ type: 'persisted', batch: batch.number, last: batch.last }),
+        );
       messagesAfterPersist.forEach(this.send);
     }
   }
@@ -182,7 +184,10 @@ export class MembershipCluster {
   /** Proposes a command. The result says whether that process has committed it by now. */
   write(name: string): () => boolean {
     const process = this.at(name);
-    const outcome = this.ask(name, (request) => ({ type: 'propose', proposals: [{ request, command: 'x' }] }));
+    const outcome = this.ask(name, (request) => ({
+      type: 'propose',
+      proposals: [{ request, command: 'x' }],
+    }));
     return () => process.status.commitIndex >= Number(outcome());
   }
 

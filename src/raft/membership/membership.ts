@@ -161,8 +161,8 @@ export class Membership {
   /** The member status for operators; null for an in-memory server. */
   get standing(): MemberStatus | null {
     const { identity } = this;
-    if (identity === null || identity.cluster === null || !this.isConfigured)
-      return identity?.standing ?? null;
+    if (identity === null) return null;
+    if (identity.cluster === null || !this.isConfigured) return identity.standing;
     return this.isVoter ? 'voter' : 'learner';
   }
 

@@ -206,14 +206,35 @@ describe('message codec', () => {
 
   it('so does a configuration, which must be valid, in an append or with a snapshot', () => {
     const voter = { id: 1, isVoter: true, directory: 'd' };
-    const valid = { cluster: 'c', members: [voter, { id: 3, isVoter: false, directory: null, address: 'h:1' }], retired: ['r'] };
+    const valid = {
+      cluster: 'c',
+      members: [voter, { id: 3, isVoter: false, directory: null, address: 'h:1' }],
+      retired: ['r'],
+    };
     const carrying = (record: unknown): object[] => {
       const entry = { term: 2, index: 5, kind: 'configuration', command: JSON.stringify(record) };
-      return [{ ...anAppend, entries: [entry] }, { ...aChunk, configuration: entry }];
+      return [
+        { ...anAppend, entries: [entry] },
+        { ...aChunk, configuration: entry },
+      ];
     };
-    for (const message of carrying(valid)) expect(decodeRequest(JSON.stringify(message))).to.deep.equal(message);
-    const members = [[], [voter, voter], [null], [{ ...voter, id: 1_000 }], [{ ...voter, isVoter: false }], [{ ...voter, directory: '' }], [{ ...voter, address: 1 }]];
-    const invalid = [null, { ...valid, cluster: 1 }, { ...valid, retired: [1] }, ...members.map((list) => ({ ...valid, members: list }))];
+    for (const message of carrying(valid))
+      expect(decodeRequest(JSON.stringify(message))).to.deep.equal(message);
+    const members = [
+      [],
+      [voter, voter],
+      [null],
+      [{ ...voter, id: 1_000 }],
+      [{ ...voter, isVoter: false }],
+      [{ ...voter, directory: '' }],
+      [{ ...voter, address: 1 }],
+    ];
+    const invalid = [
+      null,
+      { ...valid, cluster: 1 },
+      { ...valid, retired: [1] },
+      ...members.map((list) => ({ ...valid, members: list })),
+    ];
     for (const message of invalid.flatMap(carrying)) refused(decodeRequest, JSON.stringify(message));
     refused(decodeRequest, altered(carrying(valid)[1] ?? {}, 'last', { term: 2, index: 4 }));
   });

@@ -163,7 +163,10 @@ describe('a data directory in the hands of people', () => {
     });
 
     it('never says so of one that has a cluster, or an entry', async () => {
-      for (const batch of [{ identity: { ...newIdentity('mine'), cluster: 'cluster' } }, { appended: ENTRIES }])
+      for (const batch of [
+        { identity: { ...newIdentity('mine'), cluster: 'cluster' } },
+        { appended: ENTRIES },
+      ])
         expect(await adviceFor(batch))
           .to.include('--cluster-name')
           .and.not.include('remove');

@@ -40,7 +40,10 @@ function itStages(withStorage: WithStorage): void {
   it(
     'a snapshot keeps its configuration',
     withStorage(async (writer) => {
-      const configuration = configurationEntry({ term: 1, index: 1 }, firstConfiguration('c', [0], () => 'd'));
+      const configuration = configurationEntry(
+        { term: 1, index: 1 },
+        firstConfiguration('c', [0], () => 'd'),
+      );
       await writer.persist({ appended: entriesOf([1, 1, 1]) });
       await writer.adopt({ ...snapshotUpTo(1, 2), configuration });
       expect((await writer.load()).snapshot?.configuration).to.deep.equal(configuration);
