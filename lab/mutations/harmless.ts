@@ -1,7 +1,7 @@
 import { allMutations } from './data/index.js';
 import type { Mutation } from './mutation.js';
 
-// The core mutations that the model checker cannot find. It is expected to find every mutation that is not listed here.
+// The core mutations that the model checker cannot find. The mutations of membership (`mb`) are not classified.
 
 /** These break neither safety nor eventual commit. They were classified from their text, before any search was run. */
 export const harmless: Readonly<Record<string, string>> = {

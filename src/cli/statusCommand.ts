@@ -36,7 +36,7 @@ const MISDIRECTED =
 
 const STATE_NOTES: Readonly<Record<ClusterMember['state'], readonly string[]>> = {
   voter: [],
-  learner: ['it is a learner, and votes once it has caught up'],
+  learner: ['it is a learner, and does not vote; if that lasts, surfstore member list says why'],
   vacant: ['its voter slot is vacant until a new data directory has caught up'],
 };
 
