@@ -205,12 +205,13 @@ export class Membership {
     const { identity } = this;
     if (identity === null) return {};
     const [met, retired] = [identity.met[server], this.retiredSenders.get(server)];
-    return {
-      ...(this.isConfigured ? this.addresseeOf(server) : this.legacy.metadataFor(server)),
-      ...(retired === undefined ? {} : { retired }),
-      ...(acknowledged > 0 ? { acknowledged } : {}),
-      ...(met === undefined ? {} : { met }),
-    };
+    const metadata: { -readonly [Field in keyof PeerMetadata]: PeerMetadata[Field] } = this.isConfigured
+      ? this.addresseeOf(server)
+      : this.legacy.metadataFor(server);
+    if (retired !== undefined) metadata.retired = retired;
+    if (acknowledged > 0) metadata.acknowledged = acknowledged;
+    if (met !== undefined) metadata.met = met;
+    return metadata;
   }
 
   /** The first entry of this server's term as leader: the one that bootstraps the cluster (rule F2), or a no-op. */

@@ -15,5 +15,10 @@ export function addHeaders(reply: ServerReply, added: OutgoingHttpHeaders, newSt
 export function addMembersHeader(reply: ServerReply, index: () => number | undefined): void {
   if (index() === undefined) return;
   const writeHead = reply.writeHead.bind(reply);
-  reply.writeHead = (status, headers) => writeHead(status, { ...headers, [MEMBERS_HEADER]: index() ?? 0 });
+  reply.writeHead = (status, headers) => {
+    // This runs for every call, and an object spread that adds a property is several times slower.
+    const all: OutgoingHttpHeaders = Object.assign({}, headers);
+    all[MEMBERS_HEADER] = index() ?? 0;
+    return writeHead(status, all);
+  };
 }

@@ -153,34 +153,27 @@ interface Address {
   readonly report?: PeerReport;
 }
 
+/** Optional fields are assigned one by one, because object spreads are slow and this runs for every message. */
+type Draft<T> = { -readonly [Field in keyof T]: T[Field] };
+
 function address(fields: Fields): Address {
-  const sender = fields['sender'] === undefined ? {} : { sender: senderOf(fields['sender']) };
-  const acknowledged =
-    fields['acknowledged'] === undefined ? {} : { acknowledged: count(fields, 'acknowledged') };
   const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
+  const read: Draft<Address> = { from, to, term };
+  if (fields['sender'] !== undefined) read.sender = senderOf(fields['sender']);
   // A server records its peers' incarnations, and a sender with a configuration need not be one of its members.
-  if (from >= SERVERS_MAX && (sender.sender?.configuration ?? 0) > 0)
+  if (from >= SERVERS_MAX && (read.sender?.configuration ?? 0) > 0)
     throw new MessageError('from is no server number');
-  const met = fields['met'] === undefined ? {} : { met: incarnationOf(fieldsOf(fields['met'], 'met')) };
-  return {
-    from,
-    to,
-    term,
-    ...sender,
-    ...acknowledged,
-    ...met,
-    ...optionalId(fields, 'addressee'),
-    ...optionalId(fields, 'retired'),
-    ...admitted(fields),
-    ...report(fields),
-  };
+  if (fields['acknowledged'] !== undefined) read.acknowledged = count(fields, 'acknowledged');
+  if (fields['met'] !== undefined) read.met = incarnationOf(fieldsOf(fields['met'], 'met'));
+  if (fields['addressee'] !== undefined) read.addressee = idOf(fields, 'addressee');
+  if (fields['retired'] !== undefined) read.retired = idOf(fields, 'retired');
+  return Object.assign(read, admitted(fields), report(fields));
 }
 
-function optionalId<Name extends string>(fields: Fields, name: Name): Partial<Record<Name, string>> {
+function idOf(fields: Fields, name: string): string {
   const value = fields[name];
-  if (value === undefined) return {};
   if (!isId(value)) throw new MessageError(`${name} is not an id`);
-  return { [name]: value } as Record<Name, string>;
+  return value;
 }
 
 /** Monitoring data that a server sends to its peers: see `peerReports.ts`. */
@@ -216,31 +209,18 @@ function senderOf(value: unknown): Sender {
   if (known === undefined) throw new MessageError('standing of sender is unknown');
   if (cluster !== null && !isId(cluster)) throw new MessageError('cluster of sender is not an id');
   if (!isId(roster)) throw new MessageError('sender has no roster');
-  const named = fields['isNamed'] === true ? { isNamed: true } : {};
-  return {
-    roster,
-    cluster,
-    standing: known,
-    ...incarnationOf(fields),
-    ...named,
-    ...levelOf(fields),
-    ...configurationOf(fields),
-  };
-}
-
-function configurationOf(fields: Fields): Pick<Sender, 'configuration' | 'nameHash' | 'isReconfigured'> {
-  if (fields['configuration'] === undefined) return {};
-  return {
-    configuration: count(fields, 'configuration'),
-    ...optionalId(fields, 'nameHash'),
-    ...(isSet(fields, 'isReconfigured') && { isReconfigured: true }),
-  };
-}
-
-function levelOf(fields: Fields): Pick<Sender, 'level' | 'isUpgrading'> {
-  if (fields['level'] === undefined) return {};
-  const level = count(fields, 'level');
-  return fields['isUpgrading'] === true ? { level, isUpgrading: true } : { level };
+  const { directory, starts, run } = incarnationOf(fields);
+  const sender: Draft<Sender> = { roster, cluster, standing: known, directory, starts, run };
+  if (fields['isNamed'] === true) sender.isNamed = true;
+  if (fields['level'] !== undefined) {
+    sender.level = count(fields, 'level');
+    if (fields['isUpgrading'] === true) sender.isUpgrading = true;
+  }
+  if (fields['configuration'] === undefined) return sender;
+  sender.configuration = count(fields, 'configuration');
+  if (fields['nameHash'] !== undefined) sender.nameHash = idOf(fields, 'nameHash');
+  if (isSet(fields, 'isReconfigured')) sender.isReconfigured = true;
+  return sender;
 }
 
 function incarnationOf(fields: Fields): Incarnation {
