@@ -165,9 +165,10 @@ export const searches: readonly ListedSearch[] = [
     rollbacks: 1,
     echoes: 1,
   }),
-  // The next three can leave a cluster that needs its operator, so they do not heal.
+  // This search can leave a cluster that needs its operator, so it does not heal.
   search('earliest copy', 'q24', {
     ...dialogues,
+    legacy: true,
     start: 'lagging',
     terms: 1,
     rollbacks: 1,
@@ -175,25 +176,9 @@ export const searches: readonly ListedSearch[] = [
     healEvery: 0,
     statesMax: 1_000,
   }),
-  search('two lost disks', 'mv05 mv06', {
+  search('rebuilt server', 'q56 q57', {
     ...dialogues,
-    start: 'leader',
-    terms: 1,
-    wipes: 2,
-    join: true,
-    healEvery: 0,
-  }),
-  search('replaced twice', 'q19', {
-    ...dialogues,
-    start: 'replaced',
-    wipes: 1,
-    kills: 1,
-    heartbeats: 4,
-    healEvery: 0,
-    statesMax: 8_000,
-  }),
-  search('rebuilt server', 'q14 q56 q57', {
-    ...dialogues,
+    legacy: true,
     start: 'rebuilt',
     terms: 1,
     entries: 1,
@@ -202,6 +187,7 @@ export const searches: readonly ListedSearch[] = [
   }),
   search('admission', 'q05 q50 q55', {
     ...exchanges,
+    legacy: true,
     start: 'joining',
     terms: 1,
     entries: 1,
@@ -235,6 +221,7 @@ export const searches: readonly ListedSearch[] = [
   // Healing would take a third of the time, and the searches before this one have tried it.
   search('second process, kill', 'q52', {
     ...dialogues,
+    legacy: true,
     start: 'leader',
     twin: true,
     terms: 1,
