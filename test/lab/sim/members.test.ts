@@ -40,10 +40,10 @@ describe('simulated membership changes', function () {
   });
 
   it('are generated beside the other conditions', async () => {
-    const plan = pinnedPlan(2, { conditions: ['members', 'levels', 'lostDisks', 'twins', 'liveness'] });
+    const plan = pinnedPlan(1, { conditions: ['members', 'levels', 'lostDisks', 'twins', 'liveness'] });
     const { violation, counts } = await runPlan(plan, { checkHistory: checkClientHistory });
     expect(violation?.message).to.equal(undefined);
-    expect([...counts.changes.keys()]).to.include.members(['add', 'promote']);
+    expect([...counts.changes.keys()]).to.include.members(['upgrade', 'add', 'promote', 'move', 'remove']);
   });
 
   describe('that remove a server which the cluster needs', () => {
