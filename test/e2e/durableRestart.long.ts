@@ -83,6 +83,8 @@ describe('a server with --data-dir', function () {
 
     before(async () => {
       cluster = await Cluster.start(2, { durable: true });
+      // After this write, both directories durably belong to the cluster. Before, other rules apply to their owner.
+      await cluster.call(await cluster.leader(), 'updatefile', ['file', 1, ['hash']]);
       await cluster.kill(1);
       free = await freePorts(2);
       foreign = temporaryFolder();
@@ -98,9 +100,9 @@ describe('a server with --data-dir', function () {
         args: () => [writeClusterFile(free), '1', '--data-dir', cluster.dataDir(1)],
         says: /belongs to a cluster of localhost:\d+, localhost:\d+, not of localhost:\d+, localhost:\d+; /,
       },
-      'that of a smaller cluster': {
-        args: () => [writeClusterFile([...cluster.ports, 1]), '1', '--data-dir', cluster.dataDir(1)],
-        says: /belongs to a cluster of/,
+      'that of a smaller cluster with another member': {
+        args: () => [writeClusterFile([1, cluster.port(1), 2]), '1', '--data-dir', cluster.dataDir(1)],
+        says: /belongs to a cluster of .*surfstore member list --file prints/,
       },
       'one that is in use': {
         args: () => [cluster.configFile, '0', '--data-dir', cluster.dataDir(0)],
@@ -133,6 +135,14 @@ describe('a server with --data-dir', function () {
           .and.match(says);
       });
     }
+
+    it('but accepts a longer cluster file that lists its members, as before surfstore member add', async () => {
+      const longer = writeClusterFile([...cluster.ports, 1]);
+      const server = surfstore(['server', longer, '1', '--data-dir', cluster.dataDir(1)]);
+      await server.firstLine();
+      server.signal('SIGTERM');
+      expect(await server.closed, server.stderr).to.equal(0);
+    });
 
     it('and leaves all of them as they were', async () => {
       expect(readdirSync(foreign)).to.deep.equal(['thesis.txt']);
