@@ -284,11 +284,8 @@ export const sessions: readonly Scenario[] = [
     setup: { servers: [3, 5], network: 'unreliable', snapshots: often },
     async play(world) {
       const opened = new Set<string>();
-      // A server that the first leader has not heard from is a voter only once it has been promoted.
       await world.commit(world.ids.length);
-      await world.until('all servers are voters', () =>
-        world.ids.every((id) => world.server(id).disk.durableMemberStatus !== 'learner'),
-      );
+      await world.allVoters();
       for (let round = 0; round < 5; round += 1) {
         const leader = await world.leader();
         const openings = world.some(world.ids.length).map((id) => world.openSession(id, 'routed'));

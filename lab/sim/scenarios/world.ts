@@ -102,6 +102,13 @@ export class ScenarioWorld {
     return this.server(id).log.some((entry) => entry.command === command);
   }
 
+  /** A server that the first leader has not heard from is a voter only once it has been promoted. */
+  async allVoters(): Promise<void> {
+    await this.until('all servers are voters', () =>
+      this.ids.every((id) => this.server(id).disk.durableMemberStatus !== 'learner'),
+    );
+  }
+
   termOf(id: NodeId): number {
     return this.core(id).term;
   }
