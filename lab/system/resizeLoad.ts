@@ -29,8 +29,6 @@ export interface LoadFigures {
   readonly calls: Figures;
   readonly watchedChanges: number;
   readonly syncedFiles: number;
-  /** The notices with which `sync` explained why it was waiting. */
-  readonly syncWaits: readonly string[];
 }
 
 /**
@@ -104,21 +102,13 @@ export class ResizeLoad {
     expect(this.lock?.signal.reason, 'the loss of the lock').to.equal(undefined);
     expect(await this.lock?.release(), 'the release of the lock').to.equal(true);
     expect(history.checkLinearizability()).to.include({ ok: true });
-    const messages = this.sync.stderr.split('\n').filter((line) => line !== '');
-    // A replaced server may have been the leader, and `sync` explains every wait of 2 s.
-    const syncWaits = messages.filter((line) => line.startsWith('surfstore: waiting: '));
     if (isFaultless) {
       expect(history.figures).to.include({ failed: 0, unknown: 0, refused: 0 });
-      expect(messages, `sync wrote: ${this.sync.stderr}`).to.deep.equal(syncWaits);
+      expect(this.sync.stderr, `sync wrote: ${this.sync.stderr}`).to.equal('');
     }
     await this.expectSameContent(names);
     runner.close();
-    return {
-      calls: history.figures,
-      watchedChanges: this.watchedChanges,
-      syncedFiles: names.length,
-      syncWaits,
-    };
+    return { calls: history.figures, watchedChanges: this.watchedChanges, syncedFiles: names.length };
   }
 
   /** A new folder gets every file, with its content, from the servers that are left. */
