@@ -165,7 +165,7 @@ export const searches: readonly ListedSearch[] = [
     rollbacks: 1,
     echoes: 1,
   }),
-  // This search can leave a cluster that needs its operator, so it does not heal.
+  // The next two can leave a cluster that needs its operator, so they do not heal.
   search('earliest copy', 'q24', {
     ...dialogues,
     legacy: true,
@@ -175,6 +175,15 @@ export const searches: readonly ListedSearch[] = [
     kills: 1,
     healEvery: 0,
     statesMax: 1_000,
+  }),
+  search('two lost disks', 'mv06', {
+    ...dialogues,
+    legacy: true,
+    start: 'leader',
+    terms: 1,
+    wipes: 2,
+    join: true,
+    healEvery: 0,
   }),
   search('rebuilt server', 'q56 q57', {
     ...dialogues,
