@@ -182,8 +182,8 @@ export class SimDisk {
   get durableMemberStatus(): MemberStatus | null {
     const { identity } = this;
     const configuration = this.durableLog.findLast(isConfiguration);
-    if (typeof identity?.cluster !== 'string' || configuration === undefined)
-      return identity?.standing ?? null;
+    if (identity === null) return null;
+    if (identity.cluster === null || configuration === undefined) return identity.standing;
     const voters = votersIn(configuration);
     return voters.members.some((id) => fillsSlot(voters, id, identity.directory)) ? 'voter' : 'learner';
   }

@@ -181,7 +181,7 @@ export interface Output {
 /** The output of a step in which nothing happened. */
 export const NOTHING: Output = Object.freeze(emptyDraft());
 
-type Mutable<T> = { -readonly [K in keyof T]: T[K] extends readonly (infer E)[] ? E[] : T[K] };
+export type Mutable<T> = { -readonly [K in keyof T]: T[K] extends readonly (infer E)[] ? E[] : T[K] };
 
 /** An output under construction. */
 export type OutputDraft = Mutable<Output>;

@@ -102,7 +102,7 @@ export class ScenarioWorld {
     return this.server(id).log.some((entry) => entry.command === command);
   }
 
-  /** A server that the first leader has not heard from is a voter only once it has been promoted. */
+  /** Waits until no server is a learner. A server that the first leader has not heard from starts as a learner. */
   async allVoters(): Promise<void> {
     await this.until('all servers are voters', () =>
       this.ids.every((id) => this.server(id).disk.durableMemberStatus !== 'learner'),

@@ -1,4 +1,4 @@
-import type { PeerMismatch } from '../output.js';
+import type { Mutable, PeerMismatch } from '../output.js';
 import type { Progress } from '../progress.js';
 import type { RaftState } from '../state.js';
 import {
@@ -175,7 +175,7 @@ export class Membership {
     // An incarnation is announced only once it is durable: a server that lost it would appear to be rolled back.
     const { starts = 0, run = '' } = this.stored.durable ?? {};
     const standing = this.isWaiting ? 'learner' : (identity?.standing ?? 'voter');
-    const sender: { -readonly [Field in keyof Sender]: Sender[Field] } = {
+    const sender: Mutable<Sender> = {
       roster,
       cluster: identity?.cluster ?? (standing === 'founder' ? this.clusterOfLog : null),
       directory: identity?.directory ?? '',
@@ -205,7 +205,7 @@ export class Membership {
     const { identity } = this;
     if (identity === null) return {};
     const [met, retired] = [identity.met[server], this.retiredSenders.get(server)];
-    const metadata: { -readonly [Field in keyof PeerMetadata]: PeerMetadata[Field] } = this.isConfigured
+    const metadata: Mutable<PeerMetadata> = this.isConfigured
       ? this.addresseeOf(server)
       : this.legacy.metadataFor(server);
     if (retired !== undefined) metadata.retired = retired;

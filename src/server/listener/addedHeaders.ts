@@ -16,7 +16,7 @@ export function addMembersHeader(reply: ServerReply, index: () => number | undef
   if (index() === undefined) return;
   const writeHead = reply.writeHead.bind(reply);
   reply.writeHead = (status, headers) => {
-    // This runs for every call, and an object spread that adds a property is several times slower.
+    // This runs for every call, and an object spread that adds a property is slower.
     const all: OutgoingHttpHeaders = Object.assign({}, headers);
     all[MEMBERS_HEADER] = index() ?? 0;
     return writeHead(status, all);

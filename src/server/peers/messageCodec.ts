@@ -1,3 +1,4 @@
+import type { Mutable } from '../../raft/output.js';
 import type {
   Promotion,
   AppendEntries,
@@ -153,12 +154,10 @@ interface Address {
   readonly report?: PeerReport;
 }
 
-/** Optional fields are assigned one by one, because object spreads are slow and this runs for every message. */
-type Draft<T> = { -readonly [Field in keyof T]: T[Field] };
-
+/** Assigns the optional fields one by one, because object spreads are slow and this runs for every message. */
 function address(fields: Fields): Address {
   const [from, to, term] = [count(fields, 'from'), count(fields, 'to'), count(fields, 'term')];
-  const read: Draft<Address> = { from, to, term };
+  const read: Mutable<Address> = { from, to, term };
   if (fields['sender'] !== undefined) read.sender = senderOf(fields['sender']);
   // A server records its peers' incarnations, and a sender with a configuration need not be one of its members.
   if (from >= SERVERS_MAX && (read.sender?.configuration ?? 0) > 0)
@@ -210,7 +209,7 @@ function senderOf(value: unknown): Sender {
   if (cluster !== null && !isId(cluster)) throw new MessageError('cluster of sender is not an id');
   if (!isId(roster)) throw new MessageError('sender has no roster');
   const { directory, starts, run } = incarnationOf(fields);
-  const sender: Draft<Sender> = { roster, cluster, standing: known, directory, starts, run };
+  const sender: Mutable<Sender> = { roster, cluster, standing: known, directory, starts, run };
   if (fields['isNamed'] === true) sender.isNamed = true;
   if (fields['level'] !== undefined) {
     sender.level = count(fields, 'level');
