@@ -13,7 +13,7 @@ def run(arguments):
     config, *addresses = arguments
     servers = Servers(config, addresses)
     try:
-        servers.start(0, 1, 2)
+        servers.bootstrap()
         any_value(servers, over_tcp)
         any_value(servers, over_http)
         leaders_removed(servers)

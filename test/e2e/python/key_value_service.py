@@ -11,7 +11,7 @@ def run(arguments):
     config, *addresses = arguments
     servers = Servers(config, addresses)
     try:
-        servers.start(0, 1, 2)
+        servers.bootstrap()
         replication(servers)
         leader_shut_down(servers)
         two_shut_down(servers)

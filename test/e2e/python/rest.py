@@ -63,6 +63,19 @@ class Servers:
             directory = os.path.join(self.folder.name, str(server))
             self.processes[server] = Process(self.config, server, "--data-dir", directory)
 
+    def bootstrap(self):
+        """
+        Starts all servers of a new cluster, and waits until each has committed a configuration in which all are voters.
+        The first two may bootstrap the cluster without the third, whose promotion is then one more log entry.
+        """
+        self.start(*range(len(self.addresses)))
+
+        def is_complete(status):
+            are_voters = all(member["state"] == "voter" for member in status["members"])
+            return are_voters and 0 < status["configuration_idx"] <= status["commit_idx"]
+
+        until("all servers are voters", lambda: all(is_complete(status_of(each)) for each in self.addresses), 2 * ELECTION_S)
+
     def shut_down(self, server):
         self.processes.pop(server).shut_down()
 
