@@ -4,9 +4,14 @@ import { BlockStoreFullError } from './blockStore.js';
 import type { ClusterBlocks } from './clusterBlocks.js';
 import type { CollectedStore } from './collectedStore.js';
 
-/** The pause between passes until one succeeds; after that, pauses last at least a minute. */
+/** The pause between passes until one succeeds, and the usual pause after that. */
 const FIRST_MS = 5_000;
 const PAUSE_MS = 60_000;
+/**
+ * The pause during the minute after a pass has fetched blocks. A pass sees only the blocks that files refer to, and
+ * clients store blocks before they update the file, so this server may also lack the blocks of uploads in progress.
+ */
+const RECHECK_MS = 1_000;
 /** The pause after a change of the members, which lets the changes of one command share a pass. */
 const CHANGED_MS = 250;
 /**
@@ -50,6 +55,8 @@ export class Backfill {
   private running: Promise<void> | undefined;
   private queued: Promise<void> | undefined;
   private searchMs = 0;
+  /** When the last pass that fetched a block ended. */
+  private fetchedAt = Number.NEGATIVE_INFINITY;
   private timer: NodeJS.Timeout | undefined;
   private isClosed = false;
 
@@ -91,7 +98,7 @@ export class Backfill {
     const { generation } = this;
     this.running = this.look()
       .then(
-        () => Math.max(this.isFilled ? PAUSE_MS : FIRST_MS, PAUSE_FACTOR * this.searchMs),
+        () => Math.max(this.pauseMs, PAUSE_FACTOR * this.searchMs),
         // Without a majority, or with a full disk, the next pass may do better.
         () => FIRST_MS,
       )
@@ -145,8 +152,16 @@ export class Backfill {
       this.nowhere = new Set([...missing].filter((hash) => !unresolved.has(hash)));
       if (!this.isBehind && generation === this.generation) this.isFilled = true;
     } finally {
-      if (fetched > 0) copied(fetched);
+      if (fetched > 0) {
+        this.fetchedAt = performance.now();
+        copied(fetched);
+      }
     }
+  }
+
+  private get pauseMs(): number {
+    if (!this.isFilled) return FIRST_MS;
+    return performance.now() - this.fetchedAt < PAUSE_MS ? RECHECK_MS : PAUSE_MS;
   }
 
   private schedulePass(pauseMs: number): void {

@@ -283,6 +283,46 @@ describe('the backfill of a server', () => {
     }
   });
 
+  it('fetches the blocks of an upload that ends after the pass within a second, and later slows down again', async () => {
+    const [needed, fetched] = [new Set(['early']), new Set<string>()];
+    let [nowMs, passes] = [0, 0];
+    const backfill = new Backfill({
+      own: new World(3).store(0),
+      blocks: {
+        isHome: (hash) => !fetched.has(hash),
+        copyHere: (hash) => Promise.resolve(fetched.add(hash).has(hash)),
+      },
+      needed: () => {
+        passes += 1;
+        return Promise.resolve(needed);
+      },
+      copied: () => undefined,
+    });
+    const wait = async (seconds: number): Promise<void> => {
+      for (let second = 0; second < seconds; second += 1) {
+        nowMs += 1_000;
+        mock.timers.tick(1_000);
+        await new Promise(setImmediate);
+      }
+    };
+    mock.method(performance, 'now', () => nowMs);
+    mock.timers.enable({ apis: ['setTimeout'] });
+    try {
+      await backfill.runPass();
+      await wait(30);
+      needed.add('late');
+      await wait(1);
+      expect([...fetched]).to.deep.equal(['early', 'late']);
+      await wait(60);
+      passes = 0;
+      await wait(120);
+      expect(passes).to.equal(2);
+    } finally {
+      backfill.close();
+      mock.reset();
+    }
+  });
+
   it('so one server after another may lose all that it has', async () => {
     const world = new World(5);
     for (const each of blocks) await world.server(0).put(each);
