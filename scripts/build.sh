@@ -29,6 +29,7 @@ sources=(
   "$build_root/scripts/bundle.mjs"
   "$build_root/scripts/bundleProgram.mjs"
   "$build_root/scripts/commonJs.mjs"
+  "$build_root/scripts/compile.mjs"
   "$build_root/scripts/programLoader.mjs"
 )
 
@@ -154,7 +155,9 @@ compile() {
   rm -rf "$old"
   begin_build
   digest_of_sources >"$fresh/.digest"
-  quietly node "$tsc" -p "$build_root/tsconfig.build.json" --outDir "$fresh" || die 'the build failed, see above'
+  quietly node "$build_root/scripts/compile.mjs" "$fresh" || die 'the build failed, see above'
+  quietly node "$tsc" -p "$build_root/tsconfig.build.json" --outDir "$fresh" ||
+    die 'the declarations could not be written, see above'
   quietly node "$build_root/scripts/bundle.mjs" "$fresh" || die 'the pages could not be bundled, see above'
   quietly node "$build_root/scripts/bundleProgram.mjs" "$fresh" || die 'the program could not be bundled, see above'
   quietly node "$build_root/scripts/commonJs.mjs" "$fresh" || die 'the CommonJS build failed, see above'
@@ -204,9 +207,9 @@ ensure_installed() {
       touch "$build_root/node_modules/.package-lock.json"
     else
       if [ -d "$dist" ]; then
-        say 'packages changed: installing them and building, about a minute ...'
+        say 'packages changed: installing them and building ...'
       else
-        say 'first start: installing packages and building, about a minute ...'
+        say 'first start: installing packages and building ...'
       fi
       install_packages
       compile

@@ -21,26 +21,14 @@ import { delimiter, join } from 'node:path';
 import type { Readable } from 'node:stream';
 import { root } from './program.js';
 
-// run-server.sh in copies of this tree that hold a program of a few lines in place of the product. In most of them a
-// compiler that checks nothing stands in for the real one, which takes two seconds. The path of a copy contains a blank.
+// run-server.sh in copies of this tree that hold a program of a few lines in place of the product. An empty
+// script stands in for tsc, because that program has no library to declare. The path of a copy contains a blank.
 
 /** Prints its identity and its arguments, and ends with 7 on SIGTERM. */
 const program = `
 process.on('SIGTERM', () => process.exit(7));
 setInterval(() => undefined, 1000);
 console.log(JSON.stringify({ pid: process.pid, cwd: process.cwd(), args: process.argv.slice(2) }));
-`;
-
-/** Called like tsc, by build.sh. */
-const quickCompiler = `
-const { dirname, join } = require('node:path');
-const [, , , project, , outdir] = process.argv;
-const root = dirname(project);
-require('esbuild').buildSync({
-  entryPoints: [join(root, 'src/*.ts'), join(root, 'src/cli/*.ts')],
-  outbase: root,
-  outdir,
-});
 `;
 
 interface Introduction {
@@ -158,16 +146,11 @@ export class Tree {
       symlinkSync(join(installed, entry), this.path(name, entry));
     }
     mkdirSync(this.path(name, 'typescript', 'bin'), { recursive: true });
-    this.write(join(name, 'typescript', 'bin', 'tsc'), quickCompiler);
+    this.write(join(name, 'typescript', 'bin', 'tsc'), '');
     // The bundler uses the compiler's parser and its declarations.
     for (const entry of ['package.json', 'lib'])
       symlinkSync(join(installed, 'typescript', entry), this.path(name, 'typescript', entry));
     writeFileSync(this.path(name, '.package-lock.json'), readFileSync(join(installed, '.package-lock.json')));
-  }
-
-  useRealCompiler(): void {
-    rmSync(this.path('node_modules', 'typescript'), { recursive: true });
-    symlinkSync(join(root, 'node_modules', 'typescript'), this.path('node_modules', 'typescript'));
   }
 
   /** A folder for PATH with programs of this machine and with shell scripts in place of others. */

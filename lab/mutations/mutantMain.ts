@@ -17,12 +17,11 @@ if (mutation === undefined || directory === undefined) {
 }
 
 mkdirSync(directory);
-for (const name of ['src', 'lab', 'chaos', 'package.json', 'tsconfig.json', 'tsconfig.build.json'])
+for (const name of ['src', 'lab', 'chaos', 'scripts', 'package.json', 'tsconfig.json'])
   cpSync(name, join(directory, name), { recursive: true });
 symlinkSync(resolve('node_modules'), join(directory, 'node_modules'));
 for (const [file, text] of mutate(mutation, readSource)) writeFileSync(join(directory, file), text);
-const compiler = resolve('node_modules/typescript/bin/tsc');
-const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json'], {
+const { status } = spawnSync(process.execPath, ['scripts/compile.mjs', 'dist'], {
   cwd: directory,
   stdio: 'inherit',
 });

@@ -12,17 +12,17 @@ interface PackageJson {
 const results = [
   {
     name: 'result.json of chaos',
-    file: 'dist/lab/runRecord.d.ts',
+    file: 'lab/runRecord.ts',
     type: 'RunRecord',
     except: ['operations'],
   },
   {
     name: 'history.jsonl of chaos',
-    file: 'dist/lab/linearizability/history.d.ts',
+    file: 'lab/linearizability/history.ts',
     type: 'Operation',
     except: [],
   },
-  { name: 'result.json of grade', file: 'dist/chaos/grade/result.d.ts', type: 'GradeResult', except: [] },
+  { name: 'result.json of grade', file: 'chaos/grade/result.ts', type: 'GradeResult', except: [] },
 ] as const;
 
 interface DeclaredLines {

@@ -45,7 +45,6 @@ describe('run-server.sh', function () {
   });
 
   it('builds once when five servers start at the same moment, and all five run', async () => {
-    tree.useRealCompiler();
     const runs = tree.startFive();
     await allRun(runs);
     expect(stderrOf(runs)).to.equal(firstBuild);
@@ -122,15 +121,14 @@ describe('run-server.sh', function () {
   });
 
   it('shows what the compiler says when the build fails, keeps the last build and builds again next time', async () => {
-    tree.useRealCompiler();
     tree.markBuilt();
-    tree.write('src/wrong.ts', "export const wrong: number = 'text';\n");
+    tree.write('src/wrong.ts', 'export const wrong = ;\n');
     for (const attempt of ['first', 'second']) {
       const run = tree.start(['cluster.txt', '0']);
       expect(await run.ended, attempt).to.equal(1);
       expect(run.stdout).to.equal('');
       expect(run.stderr).to.match(
-        /^surfstore: sources changed: building \.\.\.\n(?:.*\n)*.*wrong\.ts.*error TS2322(?:.*\n)*surfstore: the build failed, see above\n$/,
+        /^surfstore: sources changed: building \.\.\.\n(?:.*\n)*.*Unexpected ";"\s+src\/wrong\.ts:1:(?:.*\n)*surfstore: the build failed, see above\n$/,
       );
     }
     expect(existsSync(tree.path('dist', 'src', 'cli', 'main.js'))).to.equal(true);
@@ -217,7 +215,7 @@ describe('run-server.sh', function () {
       const runs = tree.startFive(path);
       await allRun(runs);
       expect(stderrOf(runs)).to.equal(
-        'surfstore: first start: installing packages and building, about a minute ...\n',
+        'surfstore: first start: installing packages and building ...\n',
       );
       expect(npmCalls()).to.have.length(1);
       expect(npmCalls()[0]).to.match(/^ci .*--include=dev/);
