@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root, surfstore } from '../../lab/cluster/program.js';
@@ -128,6 +129,21 @@ class Story {
     return hash;
   }
 
+  /** Creates two keys in a transaction, one of which expires long after any test has ended. */
+  async transact(prefix: string): Promise<void> {
+    const steps = [
+      { key: `${prefix}/permanent`, ifRevision: 0, value: 1 },
+      { key: `${prefix}/expiring`, ifRevision: 0, value: 2, ttl_ms: 86_400_000 },
+    ];
+    for (const { key } of steps) this.keys.add(key);
+    const response = await fetch(`http://127.0.0.1:${this.cluster.port(this.leader)}/transactions`, {
+      method: 'POST',
+      headers: { 'Content-Type': 'application/json', Connection: 'close' },
+      body: JSON.stringify({ steps }),
+    });
+    if (!response.ok) throw new Error(await response.text());
+  }
+
   /** Reads all that was written. */
   async read(behind: number): Promise<Reading> {
     const keys: [string, Json][] = [];
@@ -241,6 +257,7 @@ async function keepRaisedLevel(
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
+  if (level >= REVISIONS_LEVEL) await story.transact('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);
   cluster.wipe(replaced);
@@ -260,6 +277,7 @@ async function keepRaisedLevel(
 
   await cluster.kill(behind);
   await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
+  if (level >= REVISIONS_LEVEL) await story.transact('in the log');
   await run('backup', 'save', cluster.configFile, saved);
   const reading = await story.read(behind);
   await cluster.stop(replaced);
