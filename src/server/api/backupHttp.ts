@@ -14,7 +14,7 @@ import type { Route } from './apis.js';
 /** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
 const IN_FLIGHT_MAX = 2;
 
-const HEADERS = { 'Content-Type': 'application/jsonl', 'Cache-Control': 'no-store' };
+const HEADERS = { 'Content-Type': 'application/jsonl' };
 
 /** The part of a replica that a backup uses. */
 interface BackedUpReplica {
@@ -62,9 +62,8 @@ export class BackupHttp implements Route {
         'overloaded',
         `${IN_FLIGHT_MAX} backups are already in progress on this server; try again later`,
       );
-    if (call.isGone) return;
-    call.request.resume();
-    call.reply.writeHead(200, HEADERS);
+    if (call.isGone || call.answersPrecondition({})) return;
+    call.beginReply(200, HEADERS);
     if (call.request.method === 'HEAD') {
       end(call);
       return;

@@ -22,11 +22,7 @@ const OWN_POLICY =
 /** Added to the policy of every page: it cannot be framed, and cannot submit forms. */
 const EVERY_POLICY = "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-const headers = {
-  'X-Content-Type-Options': 'nosniff',
-  'Referrer-Policy': 'no-referrer',
-  'Cross-Origin-Resource-Policy': 'same-origin',
-} as const;
+const headers = { 'Referrer-Policy': 'no-referrer' } as const;
 
 interface PageFile {
   readonly type: string;

@@ -53,9 +53,8 @@ export class Viewers {
     if (call.isGone) return;
     const { reply } = call;
     call.answered('200');
-    reply.writeHead(200, {
+    call.beginReply(200, {
       'Content-Type': 'text/event-stream',
-      'Cache-Control': 'no-store',
       // Otherwise nginx holds the events back in its buffer.
       'X-Accel-Buffering': 'no',
     });

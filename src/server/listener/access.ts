@@ -7,7 +7,7 @@ import { addHeaders } from './addedHeaders.js';
 /** The name under which requests with a token that is not in the file are counted. */
 const WRONG = '(wrong)';
 const HOW = 'send it as the password of Basic, or as Bearer';
-const CHALLENGE = { 'WWW-Authenticate': 'Basic realm="surfstore"', Connection: 'close' };
+const REALM = 'realm="surfstore"';
 
 /**
  * Token authentication and authorization: checks each request's token against the tokens that are currently valid. A
@@ -60,7 +60,7 @@ export class Access {
     const status = this.statusFor(call);
     // Clients such as Python's `xmlrpc.client` show only the status line.
     reply.statusMessage = message.replace(/[^\x20-\x7e]/g, '?');
-    addHeaders(reply, status === 401 ? CHALLENGE : { Connection: 'close' }, status);
+    addHeaders(reply, { 'WWW-Authenticate': challengesFor(call, status), Connection: 'close' }, status);
   }
 
   /** 401 makes a browser ask for a token, and some libraries send theirs only then. */
@@ -104,6 +104,13 @@ export class Access {
       ? `${need}; ${HOW}`
       : `${need}; ${holder.name} has ${holder.level}`;
   }
+}
+
+/** RFC 6750, section 3. Each challenge is a header of its own, because browsers read only one from each. */
+function challengesFor({ request: { headers } }: HttpCall, status: 401 | 403): string[] {
+  if (status === 403) return [`Bearer ${REALM}, error="insufficient_scope"`];
+  const isWrong = /^bearer /i.test(headers.authorization ?? '');
+  return [`Basic ${REALM}`, `Bearer ${REALM}${isWrong ? ', error="invalid_token"' : ''}`];
 }
 
 /** The token of a request: undefined without an `Authorization` header, and empty if the header is malformed. */

@@ -381,8 +381,9 @@ class FastReply implements ServerReply {
     this.headersSent = true;
     let head = `HTTP/1.1 ${this.statusCode} ${this.statusMessage ?? STATUS_CODES[this.statusCode] ?? ''}\r\n`;
     for (const name in this.headers) {
-      if (name === 'Connection') this.isLast ||= this.headers[name] === 'close';
-      else head += `${name}: ${String(this.headers[name])}\r\n`;
+      const value = this.headers[name];
+      if (name === 'Connection') this.isLast ||= value === 'close';
+      else head += `${name}: ${Array.isArray(value) ? value.join(`\r\n${name}: `) : String(value)}\r\n`;
     }
     head += `Date: ${dateText()}\r\n`;
     head += this.isLast

@@ -1,9 +1,10 @@
-import { STATUS_CODES } from 'node:http';
+import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { ignore } from '../net/connections.js';
 import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
 import { openReplies, receivingBytes, sliceQueue, type ByteBudget } from './limits.js';
 import {
   lengthMissing,
+  NO_EMBEDDING,
   NO_HEADERS,
   noRoom,
   tooLarge,
@@ -12,6 +13,7 @@ import {
   type ServerReply,
   type ServerRequest,
 } from './message.js';
+import { failedPrecondition } from './preconditions.js';
 import type { Socket } from 'node:net';
 
 /** The client's side of a call, as services see it. */
@@ -149,6 +151,7 @@ function openCallsOf(connection: Socket): ClientCall[] {
 }
 
 const TEXT = 'text/plain; charset=utf-8';
+const READ_HEADERS = { 'Cache-Control': 'no-store', ...NO_EMBEDDING };
 
 /** Pieces up to this total size are copied into one buffer, which costs less than several writes. */
 const COPIED_BYTES_MAX = 16 * 1024;
@@ -219,12 +222,31 @@ export class HttpCall extends ClientCall {
   /** Answers without a body: 204 for success, or 304 when the client already has it. */
   nothing(headers = NO_HEADERS, status: 204 | 304 = 204): void {
     this.answered(String(status));
-    this.reply.writeHead(status, headers);
+    this.beginReply(status, headers);
     this.reply.end();
+  }
+
+  /**
+   * Answers 304 or 412 if a condition of this GET or HEAD is false. Every method here that sends a body checks this.
+   * @param headers those of the successful response, with its `ETag` if it has one
+   */
+  answersPrecondition(headers: OutgoingHttpHeaders): boolean {
+    const status = this.isRead ? failedPrecondition(this.request.headers, headers['ETag']) : undefined;
+    if (status === 304) this.nothing(headers, 304);
+    else if (status === 412) this.text(412, 'If-Match does not name the current ETag.');
+    return status !== undefined;
+  }
+
+  /** Writes the head of a response, whose body the caller writes to {@link reply}. */
+  beginReply(status: number, headers: OutgoingHttpHeaders): void {
+    // A body that was not read must not be mistaken for the next request.
+    this.request.resume();
+    this.reply.writeHead(status, this.isRead ? Object.assign({}, READ_HEADERS, headers) : headers);
   }
 
   /** Answers with this body, in one write. */
   send(status: number, contentType: string, body: string | Uint8Array, headers = NO_HEADERS): void {
+    if (status < 300 && this.answersPrecondition(headers)) return;
     this.writeHead(status, contentType, Buffer.byteLength(body), headers);
     this.reply.end(body);
   }
@@ -255,6 +277,7 @@ export class HttpCall extends ClientCall {
     }
     // The reply has already closed, so its pieces would never be released.
     if (this.isGone) return true;
+    if (status < 300 && this.answersPrecondition(headers)) return true;
     const release = openReplies.open(
       pieces.map((piece) => (typeof piece === 'string' ? { length: piece.length } : piece)),
     );
@@ -298,11 +321,8 @@ export class HttpCall extends ClientCall {
 
   private writeHead(status: number, contentType: string, length: number, headers = NO_HEADERS): void {
     this.answered(String(status));
-    // A body that was not read must not be mistaken for the next request.
-    this.request.resume();
     const own = { 'Content-Type': contentType, 'Content-Length': length };
-    if (this.isRead) this.reply.writeHead(status, { 'Cache-Control': 'no-store', ...headers, ...own });
-    else this.reply.writeHead(status, headers === NO_HEADERS ? own : { ...headers, ...own });
+    this.beginReply(status, headers === NO_HEADERS ? own : { ...headers, ...own });
   }
 }
 

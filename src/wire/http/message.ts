@@ -4,6 +4,12 @@ import type { Socket } from 'node:net';
 /** The headers of a reply that needs none of its own. */
 export const NO_HEADERS: OutgoingHttpHeaders = {};
 
+/** On every answer to GET and HEAD, so that a page of another site cannot embed it without CORS, such as by a script tag. */
+export const NO_EMBEDDING = {
+  'Cross-Origin-Resource-Policy': 'same-origin',
+  'X-Content-Type-Options': 'nosniff',
+} as const;
+
 /** Adds or removes a listener. */
 interface ListenerMethod {
   (event: 'data', listener: (chunk: Buffer) => void): unknown;

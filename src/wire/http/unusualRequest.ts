@@ -2,7 +2,7 @@ import { createServer, STATUS_CODES, type IncomingMessage, type ServerResponse }
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { ignore } from '../net/connections.js';
-import type { Refusal, ServerReply, ServerRequest } from './message.js';
+import { NO_EMBEDDING, type Refusal, type ServerReply, type ServerRequest } from './message.js';
 import { BYTES_PER_SECOND_MIN, Pace } from './pace.js';
 
 /** The timeouts for receiving a request, in milliseconds. They do not apply while a call waits for its response. */
@@ -249,6 +249,7 @@ export function responseTextOf({ status, reason }: Refusal): string {
     `HTTP/1.1 ${status} ${STATUS_CODES[status] ?? ''}`,
     'Content-Type: text/plain; charset=utf-8',
     `Content-Length: ${Buffer.byteLength(body)}`,
+    ...Object.entries(NO_EMBEDDING).map(([name, value]) => `${name}: ${value}`),
     'Connection: close',
     '',
     body,
