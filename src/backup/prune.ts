@@ -1,4 +1,4 @@
-import { readdir, rm, stat } from 'node:fs/promises';
+import { lstat, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { referencedBlocks } from '../server/api/collections.js';
 import { isSystemName } from '../server/storage/fileNames.js';
@@ -6,14 +6,12 @@ import { syncDirectory } from '../server/storage/fileSystem.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
 import { readBackup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
+import { hasBackupName, mayHoldBackup } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
 import { ifMissing, SavedBlocks } from './savedBlocks.js';
 
 /** A backup dated further ahead than this was saved with a wrong clock, and must not displace the latest ones. */
 const CLOCK_SKEW_MS = 24 * 60 * 60 * 1000;
-
-/** A file with such a name is a backup even if it cannot be read as one. */
-const BACKUP_NAME = /\.jsonl(?:\.(?:gz|bz2|xz|zst|lz4|zip|7z|gpg|age|enc))?$/;
 
 /** A backup is kept if either rule keeps it. The latest backup is always kept. */
 interface PruneOptions {
@@ -121,6 +119,9 @@ class BlockReferences {
   private async add(name: string): Promise<void> {
     const path = join(this.directory, name);
     const status = await stat(path).catch(ifMissing);
+    if (status?.isDirectory() === true && name !== 'blocks') await this.addFolder(name);
+    if (status === undefined && hasBackupName(name) && (await lstat(path).catch(ifMissing)) !== undefined)
+      throw unknownBlocks(name, new BackupError('failed', 'it is a link to a file that is missing'));
     if (status?.isFile() !== true) return;
     const version = `${name} ${status.ino} ${status.size} ${status.mtimeMs}`;
     if (this.seen.has(version) && !isUnfinished(name)) return;
@@ -131,11 +132,28 @@ class BlockReferences {
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
       // The file has just been removed, is still being written, or is not a backup.
-      if (error.kind === 'usage' || (error.kind === 'damaged' && !BACKUP_NAME.test(name))) return;
-      throw new BackupError(
-        error.kind,
-        `cannot tell which blocks ${name} needs; repair it or move it out of the directory, and prune again (${error.message})`,
-      );
+      if (error.kind === 'usage') return;
+      if (
+        error.kind === 'damaged' &&
+        (isUnfinished(name) || (await mayHoldBackup(path, name).catch(ifMissing)) !== true)
+      )
+        return;
+      throw unknownBlocks(name, error);
     }
   }
+
+  /** Backups that were moved into a subfolder still need their blocks, unless that folder has blocks of its own. */
+  private async addFolder(folder: string): Promise<void> {
+    const names = (await readdir(join(this.directory, folder)).catch(ifMissing)) ?? [];
+    if (names.includes('blocks')) return;
+    for (const name of names)
+      if (hasBackupName(name) && !isSystemName(name)) await this.add(join(folder, name));
+  }
+}
+
+function unknownBlocks(name: string, { kind, message }: BackupError): BackupError {
+  return new BackupError(
+    kind,
+    `cannot tell which blocks ${name} needs; repair it or move it out of the directory, and prune again (${message})`,
+  );
 }

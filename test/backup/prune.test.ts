@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
@@ -93,6 +102,39 @@ describe('pruning backups', () => {
       expect(contents()).to.deep.equal(before);
       writeFileSync(latest, bytes);
     }
+  });
+
+  it('deletes nothing while any file may hold a backup, however it was packed or named', async () => {
+    const [old = ''] = await backupsAged(20, 10);
+    const bytes = readFileSync(old);
+    rmSync(old);
+    for (const [name, content] of [
+      ['old.jsonl.gz.enc', 'Salted__'],
+      ['OLD.JSONL.BR', 'x'],
+      ['2025.tgz', gzipSync(bytes)],
+      ['old.asc', '-----BEGIN PGP MESSAGE-----\n'],
+      ['old.b64', bytes.toString('base64')],
+      ['xaa', bytes.subarray(0, 100)],
+      ['on another disk.jsonl', undefined],
+    ] as const) {
+      if (content === undefined) symlinkSync('missing', join(folder, name));
+      else writeFileSync(join(folder, name), content);
+      expect(String(await rejection(pruneBackups(folder, { keepLast: 9 })))).to.contain(
+        `which blocks ${name} needs`,
+      );
+      expect(await blockCount()).to.equal(3);
+      rmSync(join(folder, name));
+    }
+  });
+
+  it('keeps the blocks of backups in a subfolder, and ignores checksums, signatures and notes', async () => {
+    const [first = '', second = ''] = await backupsAged(30, 20, 10);
+    mkdirSync(join(folder, 'keep'));
+    renameSync(first, join(folder, 'keep', basename(first)));
+    writeFileSync(`${second}.sha256`, 'f'.repeat(64));
+    writeFileSync(`${second}.asc`, '-----BEGIN PGP SIGNATURE-----\n');
+    writeFileSync(join(folder, 'notes.txt'), '\ufeffnächtlich \u001b[1m\r\n', 'utf16le');
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ files: [second], blocks: 1 });
   });
 
   it('refuses a directory without backups, and a data directory', async () => {
