@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { counted } from '../src/util/format.js';
+import { disableDebuggerSignal } from '../src/server/process/signals.js';
 import { dateText } from './format.js';
 import { parseServerAddresses } from '../src/client/addresses.js';
 import { discoverServers } from '../src/client/discovery.js';
@@ -221,6 +222,7 @@ function report(error: unknown): number {
 // A reader that goes away (`--list | head`, a closed terminal) is no reason to complain: a run heals what it broke, and
 // writes its results to files.
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
+disableDebuggerSignal();
 
 try {
   const program = createProgram();

@@ -37,10 +37,10 @@ require_node() {
   major=${major%%.*}
   minor=${minor%%.*}
   if [ "$version" = none ]; then
-    echo 'surfstore: node is not on the PATH: install Node.js 20.15 or newer' >&2
+    echo 'surfstore: node is not on the PATH: install Node.js ^20.15 || >=22.2' >&2
     exit 1
   elif [ "$major" -lt 20 ] || { [ "$major" -eq 20 ] && [ "$minor" -lt 15 ]; }; then
-    echo "surfstore: node is $version: install Node.js 20.15 or newer" >&2
+    echo "surfstore: node is $version: install Node.js ^20.15 || >=22.2" >&2
     exit 1
   fi
 }

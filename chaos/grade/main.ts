@@ -8,6 +8,7 @@ import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord } from '../../src/config/ownCommand.js';
 import { UsageError } from '../flags.js';
 import { createFolder } from '../output/files.js';
+import { disableDebuggerSignal } from '../../src/server/process/signals.js';
 import { gradeCourse } from './course/course.js';
 import { parseStartLines } from './course/startLines.js';
 import { courseIn } from './course/submissions.js';
@@ -186,6 +187,7 @@ function report(error: unknown): number {
 
 // A run whose output pipe has closed still stops its servers and writes its results to files.
 for (const output of [process.stdout, process.stderr]) output.on('error', () => undefined);
+disableDebuggerSignal();
 
 try {
   const program = createProgram();

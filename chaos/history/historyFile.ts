@@ -2,6 +2,7 @@ import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
 import { getHeapStatistics } from 'node:v8';
 import { decodeText } from '../../src/config/savedText.js';
+import { standardInput } from '../../src/server/process/stdio.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError } from '../flags.js';
 
@@ -31,7 +32,7 @@ async function readBytes(file: string, name: string): Promise<Buffer> {
   let size = 0;
   try {
     for await (const chunk of (file === '-'
-      ? process.stdin
+      ? standardInput()
       : createReadStream(file)) as AsyncIterable<Buffer>) {
       size += chunk.length;
       if (size > MEGABYTES_MAX * 1e6) break;

@@ -8,6 +8,8 @@ import type { CheckResult } from '../../lab/runRecord.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { messageOf } from '../../src/util/errors.js';
 import { UsageError, whole } from '../flags.js';
+import { disableDebuggerSignal } from '../../src/server/process/signals.js';
+import { watchOutput } from '../../src/server/process/stdio.js';
 import { readHistoryFile } from './historyFile.js';
 import { printable, resultText } from './resultText.js';
 import type { Job, Reply } from './worker.js';
@@ -67,8 +69,8 @@ async function checkInWorker(job: Job): Promise<Reply> {
   }
 }
 
-// If the reader goes away, as `| head` does, the exit code must still be the result.
-process.stdout.on('error', () => undefined);
+watchOutput(EXIT.unknown);
+disableDebuggerSignal();
 
 try {
   await expandHomePaths(program).action(perform).parseAsync();

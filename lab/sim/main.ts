@@ -7,6 +7,8 @@ import { raftPage } from '../../src/config/builtFiles.js';
 import { expandHomePaths } from '../../src/config/homePaths.js';
 import { shellWord, toolCommand } from '../../src/config/ownCommand.js';
 import { decodeText } from '../../src/config/savedText.js';
+import { disableDebuggerSignal } from '../../src/server/process/signals.js';
+import { watchOutput } from '../../src/server/process/stdio.js';
 import { counted } from '../../src/util/format.js';
 import type { Condition } from './conditions.js';
 import { checkClientHistory } from './historyCheck.js';
@@ -39,6 +41,8 @@ const HOUR_MS = 3_600_000;
 
 // Refusals are errors by the thousand; the stack of each would cost more than the rest of the run.
 Error.stackTraceLimit = 1;
+disableDebuggerSignal();
+watchOutput();
 
 const program = new Command('sim')
   .description('deterministic simulation: run the production code in simulated clusters under random faults')

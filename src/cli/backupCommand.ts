@@ -20,8 +20,9 @@ import { makeDirectory } from '../server/storage/directory.js';
 import { StorageError } from '../server/storage/storage.js';
 import { messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
+import { parseAge } from './age.js';
 import { CLUSTER_HELP, findMembers, readCluster } from './clusterArgument.js';
-import { CommandError, EXIT, parseAge, parseDuration, print, terminalText, warn } from './command.js';
+import { CommandError, EXIT, parseDuration, print, warn } from './command.js';
 import { withProgress } from './progress.js';
 
 interface SaveFlags {
@@ -266,8 +267,7 @@ export async function explained(doing: string, action: () => Promise<void>): Pro
   try {
     await action();
   } catch (error) {
-    if (error instanceof BackupError)
-      throw new CommandError(terminalText(error.message, process.stderr.isTTY), EXIT_CODES[error.kind]);
+    if (error instanceof BackupError) throw new CommandError(error.message, EXIT_CODES[error.kind]);
     if (error instanceof BlockStoreFullError)
       throw new CommandError(
         `${doing}: there is not enough space for the blocks; free some space, and run it again`,

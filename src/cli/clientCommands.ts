@@ -29,8 +29,7 @@ export function fileCommands(program: Command): void {
         const files = [...(await listFiles(session, flags.timeout, flags.prefix ?? ''))].sort(([a], [b]) =>
           a < b ? -1 : 1,
         );
-        if (flags.output === 'json')
-          print(terminalText(JSON.stringify(Object.fromEntries(files.map(jsonFile)))));
+        if (flags.output === 'json') print(JSON.stringify(Object.fromEntries(files.map(jsonFile))));
         else if (files.length > 0) print(table(['NAME', 'VERSION', 'HASHES'], files.map(fileRow)));
       }),
     );
@@ -44,7 +43,7 @@ export function fileCommands(program: Command): void {
         withClient(config, timeout, async (session) => {
           const file = await getFile(session, timeout, name);
           if (file === undefined) throw await noSuchFile(session.cluster, name, 'get');
-          if (output === 'json') print(terminalText(JSON.stringify(jsonFile([name, file])[1])));
+          if (output === 'json') print(JSON.stringify(jsonFile([name, file])[1]));
           else print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
         }),
     );

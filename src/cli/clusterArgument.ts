@@ -20,6 +20,7 @@ export const FIND_MS = 3_000;
 
 /** Arguments that take any text, so that `user:42` may be meant for them. */
 const FREE_TEXT: readonly string[] = ['key', 'name', 'prefix'];
+const CLUSTER_FILE_NAME = /\.(?:txt|conf|config|cfg|ini|cluster)$|^(?:\.{1,2}|~|\/etc)\//i;
 /** A larger file is not read to find out whether it is a cluster file. */
 const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
 
@@ -97,11 +98,8 @@ export function notACluster(text: string): ConfigError {
  * @param isEscaped whether `--` precedes the first operand, which is then not taken as the cluster
  * @throws ConfigError if the cluster is missing, or the first operand is ambiguous
  */
-export function withDefaultCluster(
-  { registeredArguments: declared }: Command,
-  operands: string[],
-  isEscaped: boolean,
-): string[] {
+export function withDefaultCluster(command: Command, operands: string[], isEscaped: boolean): string[] {
+  const declared = command.registeredArguments;
   if (declared[0]?.description !== CLUSTER_HELP) return operands;
   const [first = ''] = operands;
   const cluster = defaultCluster();
@@ -116,7 +114,21 @@ export function withDefaultCluster(
   const isFull = operands.length >= declared.length && declared.at(-1)?.variadic !== true;
   const mayBeText = FREE_TEXT.includes(declared[1]?.name() ?? '');
   const isGiven = !isShort && (isFull || (!isEscaped && namesCluster(first, mayBeText)));
-  return isGiven ? operands : [cluster, ...operands];
+  if (isGiven) return operands;
+  // A cluster file that is missing or mistyped would silently send the write to the default cluster.
+  if (mayBeText && !isShort && !isEscaped && mayBeMeantAsCluster(command, operands))
+    process.stderr.write(
+      `surfstore: ${shown(first)} is not a cluster file, so it is taken as the ${declared[1]?.name() ?? ''}, in the cluster ` +
+        `${shown(cluster)} of ${CLUSTER_VARIABLE}; put -- before it to silence this warning\n`,
+    );
+  return [cluster, ...operands];
+}
+
+/** Whether this is a write whose operands would also be valid if the first were a cluster file. */
+function mayBeMeantAsCluster(command: Command, [first = '', , third = '']: readonly string[]): boolean {
+  const name = command.name();
+  if (name === 'update') return CLUSTER_FILE_NAME.test(first) && /^\d+$/.test(third);
+  return CLUSTER_FILE_NAME.test(first) && (name === 'put' || name === 'lock');
 }
 
 function defaultCluster(): string {

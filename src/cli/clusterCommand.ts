@@ -16,7 +16,8 @@ import { makeDirectory } from '../server/storage/directory.js';
 import { addressOf } from '../wire/net/connections.js';
 import { errorOf } from '../util/errors.js';
 import { messageOf } from '../util/errors.js';
-import { CommandError, EXIT, type ExitCode, liveWithoutOutput, stopText } from './command.js';
+import { treatOutputAs } from '../server/process/stdio.js';
+import { CommandError, EXIT, type ExitCode, stopText } from './command.js';
 import { ALL_STOP_MESSAGE, READY_MESSAGE, addServerFlags, serverOptionsFrom } from './serverCommand.js';
 import { clusterTable, leaderOf, viewCluster, waitForLeader, type ServerAnswer } from './statusCommand.js';
 
@@ -65,7 +66,7 @@ export async function runCluster(
   credentials: CredentialOptions = { token: '', ca: '' },
   dataDir?: string,
 ): Promise<void> {
-  liveWithoutOutput();
+  treatOutputAs('optional');
   const cluster = { servers: withoutPlaceholders(readClusterFile(config).servers) };
   const children = new Children(config, serverFlags);
   const interrupted = new Promise<'interrupted'>((resolve) => {

@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { SurfStoreClientOptions } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
-import { escaped } from '../config/savedText.js';
+import { escaped, TERMINAL_CONTROLS, terminalLines } from '../config/savedText.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
 
@@ -79,8 +79,9 @@ export function warn(line: string): void {
   process.stderr.write(`surfstore: ${terminalText(line, process.stderr.isTTY)}\n`);
 }
 
+/** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
 export function print(text: string): void {
-  process.stdout.write(`${text}\n`);
+  process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`);
 }
 
 const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
@@ -99,58 +100,17 @@ export function parseTimeToLive(text: string): number {
   return ms;
 }
 
-const DAY_MS = 86_400_000;
-/** The age in seconds must fit into an XML-RPC int. */
-const DAYS_MAX = 20_000;
-
-/**
- * Parses an age in days, or a duration. A unit is required: a bare 30 would mean seconds, and remove nearly everything.
- */
-export function parseAge(text: string): number {
-  const [, count, unit] = /^(\d+(?:\.\d+)?)([smhd])$/.exec(text) ?? [];
-  if (count === undefined) throw new InvalidArgumentError('Write an age with its unit, such as 90d or 12h.');
-  const ms = unit === 'd' ? Number(count) * DAY_MS : parseDuration(text);
-  if (ms > DAYS_MAX * DAY_MS) throw new InvalidArgumentError(`Write at most ${DAYS_MAX}d.`);
-  return ms;
-}
-
 /** For the log of a server that a signal stops. Many programs take SIGHUP to mean "reopen your log". */
 export function stopText(signal: NodeJS.Signals): string {
-  const advice = ': a closed terminal sends it (use nohup), and so may logrotate (use copytruncate)';
+  const advice =
+    ': a closed terminal sends it (set SURFSTORE_NOHUP=1 to ignore it, as under nohup), and so may logrotate (use copytruncate)';
   return `stopping on ${signal}${signal === 'SIGHUP' ? advice : ''}`;
 }
-
-let needsOutput = true;
-
-/**
- * Handles errors on stdout and stderr. A command whose output could not be written has failed, and reports that. A
- * reader that closes the pipe (`surfstore files ... | head`) is not an error.
- */
-export function watchOutput(): void {
-  // The error cannot be reported anywhere.
-  process.stderr.on('error', () => undefined);
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (!needsOutput) return;
-    if (error.code === 'EPIPE') process.exit(EXIT.ok);
-    process.stderr.write(`surfstore: cannot write the answer to stdout: ${error.message}\n`);
-    process.exit(EXIT.failure);
-  });
-}
-
-/**
- * From now on this process keeps running even if its output cannot be written. Servers do not depend on their output.
- */
-export function liveWithoutOutput(): void {
-  needsOutput = false;
-}
-
-// Control characters, and those that change the direction or the look of the following text invisibly.
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
 
 /**
  * Escapes the characters of untrusted text that could control a terminal, for example as `\u001b`. The text is
  * unchanged if the output is not a terminal, because programs need the original bytes.
  */
 export function terminalText(text: string, isTerminal: boolean = process.stdout.isTTY): string {
-  return isTerminal ? text.replaceAll(UNSEEN, escaped) : text;
+  return isTerminal ? text.replaceAll(TERMINAL_CONTROLS, escaped) : text;
 }

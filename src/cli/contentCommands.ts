@@ -7,6 +7,7 @@ import { SurfStoreClient } from '../client/index.js';
 import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
+import { standardInput, treatOutputAs } from '../server/process/stdio.js';
 import { carried } from './clientCommands.js';
 import { clientCommand, CommandError, EXIT, print, terminalText, withClientOf } from './command.js';
 import { FileContents } from './fileContents.js';
@@ -73,7 +74,7 @@ function withContents(
 }
 
 async function sourceAt(path: string): Promise<Source> {
-  if (path === '-') return { chunks: process.stdin, size: 0 };
+  if (path === '-') return { chunks: standardInput(), size: 0 };
   const file = await open(path).catch((error: unknown) => {
     const reason =
       codeOf(error) === 'ENOENT'
@@ -137,6 +138,7 @@ async function* blocksOf(chunks: AsyncIterable<Buffer>, blockBytes: number): Asy
 async function cat(contents: FileContents, name: string): Promise<void> {
   const blocks = await contents.read(name);
   if (blocks === undefined) throw await noSuchFile(contents.cluster, name, 'get');
+  treatOutputAs('stream');
   const { stdout } = process;
   const decoder = new TextDecoder();
   for await (const block of blocks) {

@@ -1,7 +1,8 @@
 import type { Command } from 'commander';
 import { SurfStoreClient } from '../client/index.js';
 import { counted } from '../util/format.js';
-import { clientCommand, parseAge, print, withClientOf } from './command.js';
+import { parseAge } from './age.js';
+import { clientCommand, print, withClientOf } from './command.js';
 
 interface ForgetFlags {
   readonly olderThan: number;

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient } from '../client/index.js';
 import { shown } from '../config/savedText.js';
+import { treatOutputAs } from '../server/process/stdio.js';
 import {
   clientCommand,
   CommandError,
@@ -38,7 +39,7 @@ export function kvCommands(program: Command): void {
         : withClientOf(KeyValueClient, config, timeout, async ({ cluster, client }) => {
             const value = await client.get(key);
             if (value === undefined) throw await noSuchKey(cluster, key, 'cat');
-            print(terminalText(JSON.stringify(value)));
+            print(JSON.stringify(value));
           }),
     );
   clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
@@ -97,7 +98,7 @@ function printRecord(config: string, deadlineMs: number, key: string): Promise<v
   return withClientOf(MetadataClient, config, deadlineMs, async ({ cluster, client }) => {
     const [record] = (await client.getRecords({ keys: [key] })).keys;
     if (record === undefined || 'removed' in record) throw await noSuchKey(cluster, key, 'cat');
-    print(`${record.revision}\n${terminalText(JSON.stringify(record.value))}`);
+    print(`${record.revision}\n${JSON.stringify(record.value)}`);
   });
 }
 
@@ -114,6 +115,7 @@ function transactOn(config: string, { timeout, ifRevision }: Flags, step: KeySte
 const PAGE_KEYS = 1_000;
 
 async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlags): Promise<void> {
+  treatOutputAs('stream');
   let left = flags.limit ?? Infinity;
   for (let after: string | null = flags.after ?? ''; after !== null && left > 0;) {
     const { keys, next }: KeyPage = await client.list({ prefix, after, limit: Math.min(left, PAGE_KEYS) });
@@ -122,7 +124,7 @@ async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlag
     if (broken !== undefined && !process.stdout.isTTY)
       throw new CommandError(`the key ${shown(broken)} has a line break in it: list the keys with --json`);
     if (keys.length > 0)
-      print(keys.map((key) => terminalText(flags.json === true ? JSON.stringify(key) : key)).join('\n'));
+      print(keys.map((key) => (flags.json === true ? JSON.stringify(key) : terminalText(key))).join('\n'));
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
     left -= keys.length;
     after = next;

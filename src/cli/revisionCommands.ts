@@ -2,7 +2,8 @@ import { once } from 'node:events';
 import type { Command } from 'commander';
 import { MetadataClient, type JsonValue, type Step, type WatchBatch } from '../client/index.js';
 import { isTombstone } from '../server/stateMachine/fileMetadata.js';
-import { clientCommand, CommandError, EXIT, print, terminalText, withClientOf } from './command.js';
+import { treatOutputAs } from '../server/process/stdio.js';
+import { clientCommand, CommandError, EXIT, print, withClientOf } from './command.js';
 import { givenValue } from './givenValues.js';
 
 interface WatchFlags {
@@ -18,6 +19,7 @@ export function revisionCommands(program: Command): void {
     .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
     .action((config: string, prefix: string, { timeout, keys, cursor }: WatchFlags) =>
       withMetadataClient(config, timeout, async (client) => {
+        treatOutputAs('stream');
         // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
         await client.getRecords({});
         for await (const batch of client.watch({ of: keys === true ? 'keys' : 'files', prefix, cursor }))
@@ -53,7 +55,7 @@ export function withMetadataClient(
 
 async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {
   for (const line of [...(isReset ? [{ isReset }] : []), ...records, { revision, cursor, isComplete }]) {
-    print(terminalText(JSON.stringify(line)));
+    print(JSON.stringify(line));
     if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
   }
 }

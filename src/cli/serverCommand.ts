@@ -16,7 +16,8 @@ import { blockedPortWarning } from '../server/dashboard/blockedPorts.js';
 import { addressOf } from '../wire/net/connections.js';
 import { programVersion } from '../server/setup.js';
 import { startServer } from '../server/start.js';
-import { EXIT, liveWithoutOutput, stopText } from './command.js';
+import { treatOutputAs } from '../server/process/stdio.js';
+import { EXIT, stopText } from './command.js';
 import { NodeLog } from '../server/health/nodeLog.js';
 import { printError } from '../server/process/journal.js';
 import { createLogger } from '../server/process/logger.js';
@@ -46,7 +47,7 @@ export function serverCommand(program: Command): void {
 
 async function run(config: string, idText: string, flags: Partial<ServerOptions>): Promise<void> {
   tuneV8();
-  liveWithoutOutput();
+  treatOutputAs('optional');
   const options = serverOptionsFrom(flags);
   const cluster = readClusterFile(config);
   const server = serverOf(cluster, idText);

@@ -11,10 +11,12 @@ import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import { addressOf } from '../wire/net/connections.js';
 import { cutOffText } from '../protocol/errors.js';
 import { messageOf } from '../util/errors.js';
+import { treatOutputAs } from '../server/process/stdio.js';
 import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
   addOutputFlags,
   parseDuration,
+  print,
   START_ADVICE,
   warn,
   CommandError,
@@ -101,6 +103,7 @@ async function waitForMembers(
 }
 
 async function watch(first: FoundMembers, client: SurfStoreClient, flags: StatusFlags): Promise<never> {
+  treatOutputAs('stream');
   for (let cluster = first; ; cluster = await currentMembers(cluster)) {
     const views = await viewCluster(cluster, client);
     if (process.stdout.isTTY) process.stdout.write('\u001b[H\u001b[2J');
@@ -136,12 +139,12 @@ export async function waitForLeader(
 
 function show(views: readonly ServerAnswer[], { output }: StatusFlags): void {
   const text = output === 'json' ? JSON.stringify(views.map(jsonView)) : clusterTable(views);
-  process.stdout.write(`${text}\n`);
+  print(text);
 }
 
 /** One line for each step, oldest first. */
 function showTrace(steps: readonly TracedStep[], { output }: StatusFlags): void {
-  if (output === 'json') process.stdout.write(`${JSON.stringify(steps)}\n`);
+  if (output === 'json') print(JSON.stringify(steps));
   else for (const { time, text } of steps) process.stdout.write(`${time}  ${terminalText(text)}\n`);
 }
 

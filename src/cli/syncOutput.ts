@@ -1,7 +1,7 @@
 import type { SafetyCheck } from '../sync/safetyChecks.js';
 import type { AnyOperation, SyncEvent } from '../sync/plan.js';
 import type { SyncResult } from '../sync/syncFolder.js';
-import { terminalText } from './command.js';
+import { print, terminalText, warn } from './command.js';
 import { progressBar } from './progress.js';
 import { coloured } from './table.js';
 
@@ -38,7 +38,7 @@ interface Counts {
 export function jsonReport(): SyncReport {
   const counts: Counts = { up: 0, down: 0, spared: 0 };
   const write = (line: Readonly<Record<string, unknown>>): void => {
-    process.stdout.write(`${JSON.stringify(line)}\n`);
+    print(JSON.stringify(line));
   };
   let lastReason: string | undefined;
   return {
@@ -78,7 +78,7 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
   };
   const line = (text: string): void => {
     hideBar();
-    process.stdout.write(`${text}\n`);
+    print(text);
   };
   return {
     event: (event) => {
@@ -110,12 +110,14 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
       hideBar();
       isWaitingShown = reason !== undefined;
       if (process.stderr.isTTY)
-        process.stderr.write(`\r\u001b[K${reason === undefined ? '' : `waiting: ${reason}`}`);
-      else if (reason !== undefined) process.stderr.write(`surfstore: waiting: ${reason}\n`);
+        process.stderr.write(
+          `\r\u001b[K${reason === undefined ? '' : `waiting: ${terminalText(reason, true)}`}`,
+        );
+      else if (reason !== undefined) warn(`waiting: ${reason}`);
     },
     safetyCheck: ({ kind, reason }) => {
       hideBar();
-      process.stderr.write(`surfstore: stopped: ${shown(reason)} (to sync nevertheless: --allow ${kind})\n`);
+      warn(`stopped: ${reason} (to sync nevertheless: --allow ${kind})`);
     },
     result: ({ operations, left }) => {
       for (const { name, reason } of left)
@@ -129,7 +131,7 @@ export function textReport(isVerbose: boolean, isDryRun: boolean): SyncReport {
     },
     note: (text) => {
       hideBar();
-      process.stderr.write(`surfstore: ${text}\n`);
+      warn(text);
     },
     end: hideBar,
   };

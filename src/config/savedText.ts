@@ -58,6 +58,20 @@ export function shown(text: string): string {
   return JSON.stringify(cut).replaceAll(UNSEEN, escaped);
 }
 
+/** Characters that control a terminal, or invisibly change the direction or the look of the following text. */
+export const TERMINAL_CONTROLS = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Cs}]/gu;
+
+/**
+ * Escapes whatever could control a terminal in lines of output, except line feeds and tabs. JSON keeps its meaning.
+ * @param hasColours whether to keep the escape sequences that select a colour
+ */
+export function terminalLines(text: string, hasColours = false): string {
+  return text.replaceAll(TERMINAL_CONTROLS, (character, at: number) => {
+    const isColour = hasColours && character === '\u001b' && /^\[\d+m/.test(text.slice(at + 1, at + 5));
+    return isColour || '\n\t'.includes(character) ? character : character.split('').map(escaped).join('');
+  });
+}
+
 /** A character as JavaScript escapes it. */
 export function escaped(character: string): string {
   const codePoint = character.codePointAt(0) ?? 0;

@@ -1,6 +1,21 @@
 import { InvalidArgumentError } from 'commander';
 import { expect } from 'chai';
+import { parseAge } from '../../src/cli/age.js';
 import { parseDuration } from '../../src/cli/command.js';
+
+describe('command line: an age', () => {
+  it('has units from seconds to years, whose months and years are never too short', () => {
+    const days = ['43200s', '720min', '36h', '2d', '2w', '6mo', '1y'].map(
+      (text) => parseAge(text) / 86_400_000,
+    );
+    expect(days).to.deep.equal([0.5, 0.5, 1.5, 2, 14, 186, 366]);
+  });
+
+  it('is refused without a known unit', () => {
+    for (const text of ['6', '6M', '1y6m', '6constructor'])
+      expect(() => parseAge(text)).to.throw('the units are');
+  });
+});
 
 describe('command line: a duration', () => {
   for (const [text, ms] of [

@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, slowElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
-import { Program, surfstoreCommand } from '../../lab/cluster/program.js';
 import type { Session } from '../../src/cli/command.js';
 import { FileContents } from '../../src/cli/fileContents.js';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { readClusterFile } from '../../src/config/clusterFile.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { messageOf } from '../../src/util/errors.js';
+import { runScript } from './shell.js';
 
 describe('put, cat and rm, with the address of one server as the default cluster', function () {
   this.timeout(60_000);
@@ -29,16 +29,12 @@ describe('put, cat and rm, with the address of one server as the default cluster
     await stopEverything();
   });
 
-  /** Runs a shell script in which `surfstore` is the product; `onTerminal` gives it a terminal. */
-  async function run(script: string, { onTerminal = false } = {}) {
-    const terminal = ['python3', '-B', join(import.meta.dirname, 'python', 'terminal.py')];
-    const shell = ['bash', '-c', `main=("$@"); surfstore() { "\${main[@]}" "$@"; }; ${script}`, 'bash'];
-    const program = new Program([...(onTerminal ? terminal : []), ...shell, ...surfstoreCommand], {
-      cwd: folder,
-      env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` },
-    });
-    return { status: await program.closed, stdout: program.stdout, stderr: program.stderr };
-  }
+  const run = (script: string, { onTerminal = false } = {}) =>
+    runScript(
+      script,
+      { cwd: folder, env: { SURFSTORE_CLUSTER: `localhost:${cluster.port(1)}` } },
+      onTerminal,
+    );
 
   async function withContents<Result>(action: (contents: FileContents) => Promise<Result>) {
     const contents = new FileContents(session, 30_000);

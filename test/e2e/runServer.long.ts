@@ -183,13 +183,13 @@ describe('run-server.sh', function () {
   it('says so when node is missing or too old', async () => {
     const none = tree.start(['cluster.txt', '0'], { path: tree.commands(['bash', 'dirname', 'readlink']) });
     expect(await none.ended).to.equal(1);
-    expect(none.stderr).to.equal('surfstore: node is not on the PATH: install Node.js 20.15 or newer\n');
+    expect(none.stderr).to.equal('surfstore: node is not on the PATH: install Node.js ^20.15 || >=22.2\n');
 
     for (const version of ['v18.20.4', 'v20.14.0']) {
       const path = tree.commands(['bash', 'dirname', 'readlink'], { node: `echo ${version}` });
       const old = tree.start(['cluster.txt', '0'], { path });
       expect(await old.ended).to.equal(1);
-      expect(old.stderr).to.equal(`surfstore: node is ${version}: install Node.js 20.15 or newer\n`);
+      expect(old.stderr).to.equal(`surfstore: node is ${version}: install Node.js ^20.15 || >=22.2\n`);
     }
   });
 
@@ -214,9 +214,7 @@ describe('run-server.sh', function () {
       const path = withNpm('echo noise; echo noise >&2; mv packages node_modules');
       const runs = tree.startFive(path);
       await allRun(runs);
-      expect(stderrOf(runs)).to.equal(
-        'surfstore: first start: installing packages and building ...\n',
-      );
+      expect(stderrOf(runs)).to.equal('surfstore: first start: installing packages and building ...\n');
       expect(npmCalls()).to.have.length(1);
       expect(npmCalls()[0]).to.match(/^ci .*--include=dev/);
 

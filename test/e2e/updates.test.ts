@@ -66,6 +66,7 @@ describe('updatefile and the map', function () {
     'that is the tombstone ["0"]': ['0'],
     'that is the bare tombstone "0"': '0',
     'that is the bare tombstone 0': 0,
+    'with booleans': ['a', true, [false]],
     'that is an empty string': '',
   };
   for (const [kind, hashList] of Object.entries(hashLists)) {

@@ -1,4 +1,5 @@
 import { fstatSync } from 'node:fs';
+import { terminalLines } from '../../config/savedText.js';
 
 /** The syslog priority for a level of the log: 30 is info, 40 a warning, 50 an error. */
 const PRIORITIES: Readonly<Record<number, number>> = { 10: 7, 20: 7, 30: 6, 40: 4, 50: 3, 60: 2 };
@@ -20,5 +21,5 @@ export function withPriority(level: number, lines: string): string {
 
 /** Writes the error that ends a command to stderr. */
 export function printError(text: string): void {
-  process.stderr.write(withPriority(50, `${text}\n`));
+  process.stderr.write(withPriority(50, `${process.stderr.isTTY ? terminalLines(text) : text}\n`));
 }

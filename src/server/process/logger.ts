@@ -2,6 +2,7 @@ import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { type Logger, pino } from 'pino';
 import type { ServerOptions } from '../../config/options.js';
+import { terminalLines } from '../../config/savedText.js';
 import type { NodeId } from '../../raft/types.js';
 import { withPriority } from './journal.js';
 
@@ -15,9 +16,10 @@ export async function createLogger(
 ): Promise<Logger> {
   const output = new LogOutput(stderrSink());
   const form = logFormat === 'pretty' ? await prettyFormatter() : (line: string) => line;
+  const shown = isatty(2) ? (line: string) => terminalLines(form(line), true) : form;
   return pino(
     { level, base: { server }, timestamp: pino.stdTimeFunctions.isoTime },
-    { write: (line) => output.write(withPriority(levelOf(line), form(line))) },
+    { write: (line) => output.write(withPriority(levelOf(line), shown(line))) },
   );
 }
 

@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { basename } from 'node:path';
 
 /** The signals that request a graceful shutdown. A terminal sends SIGHUP when it is closed. */
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
@@ -7,11 +8,18 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 const DUPLICATE_MS = 100;
 
 /**
- * Whether this is SIGHUP in a process started by `nohup ./run-server.sh`. Node resets all signal dispositions at
- * startup, so the script detects that SIGHUP is ignored and reports that in the environment.
+ * Whether this is SIGHUP in a process that nohup has started. Node resets all signal dispositions at startup, so only the
+ * environment can tell: `run-server.sh` sets `SURFSTORE_NOHUP`, and bash, zsh and ksh set `_` to the program that they run.
  */
 function isIgnored(signal: NodeJS.Signals): boolean {
-  return signal === 'SIGHUP' && process.env['SURFSTORE_NOHUP'] === '1';
+  const { SURFSTORE_NOHUP: setting, _: starter = '' } = process.env;
+  return signal === 'SIGHUP' && (setting === '1' || basename(starter) === 'nohup');
+}
+
+/** Without a listener, SIGUSR1 makes Node open a debugger port, which no token protects. Log rotation sends that signal. */
+export function disableDebuggerSignal(): void {
+  const flags = [...process.execArgv, process.env['NODE_OPTIONS'] ?? ''].join(' ');
+  if (!/(?:^|\s)--inspect/.test(flags)) process.on('SIGUSR1', () => undefined);
 }
 
 /** The exit code that shells report for a program killed by this signal. */
@@ -24,6 +32,7 @@ export function exitCodeOf(signal: NodeJS.Signals): number {
  * The kernel drops signals that pid 1, the first process of a container, does not handle.
  */
 export function installDefaultSignalHandlers(): void {
+  disableDebuggerSignal();
   for (const signal of STOP_SIGNALS)
     if (isIgnored(signal)) process.on(signal, () => undefined);
     else if (process.pid === 1) exitUnlessHandled(signal);

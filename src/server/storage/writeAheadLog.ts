@@ -1,3 +1,4 @@
+import zlib from 'node:zlib';
 import { access, constants } from 'node:fs/promises';
 import { MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
@@ -36,7 +37,7 @@ import {
   type SnapshotFile,
   type SnapshotRecord,
 } from './snapshotFiles.js';
-import { Corruption, StorageError, storageErrorOf } from './storage.js';
+import { Corruption, StorageError, storageErrorOf, unusable } from './storage.js';
 import { nothingStored, type Storage, type StoredState } from '../../node/storage.js';
 
 type Done = (error: Error | null) => void;
@@ -130,6 +131,13 @@ export class WriteAheadLog implements Storage {
     owner: DirectoryOwner,
     sizes: SegmentSizes = SEGMENT_SIZES,
   ): Promise<WriteAheadLog> {
+    // Node.js 21, 22.0 and 22.1 lack this function, and run everything else.
+    if (!('crc32' in zlib))
+      throw unusable(
+        directory,
+        `Node.js ${process.version} lacks zlib.crc32`,
+        'install Node.js ^20.15 || >=22.2',
+      );
     try {
       await prepareDirectory(directory, owner);
       const lock = await DirectoryLock.acquire(directory);

@@ -279,7 +279,7 @@ export class HttpCall extends ClientCall {
     if (this.isGone) return true;
     if (status < 300 && this.answersPrecondition(headers)) return true;
     const release = openReplies.open(
-      pieces.map((piece) => (typeof piece === 'string' ? { length: piece.length } : piece)),
+      pieces.map((piece) => (typeof piece === 'string' ? { length: Buffer.byteLength(piece) } : piece)),
     );
     if (release === null) return false;
     this.reply.once('close', release);

@@ -1,0 +1,107 @@
+import { expect } from 'chai';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { runScript } from './shell.js';
+
+describe('commands in a shell', () => {
+  let cluster: Cluster;
+  let folder: string;
+
+  beforeEach(async () => {
+    ({ cluster } = await Cluster.startWithLeader(1, { durable: true }));
+    folder = temporaryFolder();
+  });
+  afterEach(stopEverything);
+
+  const run = (script: string, onTerminal = false) =>
+    runScript(script, { cwd: folder, env: { SURFSTORE_CLUSTER: cluster.configFile } }, onTerminal);
+
+  it('fail when only a part of their output fits into the file', async () => {
+    writeFileSync(join(folder, 'f'), 'x'.repeat(3_000));
+    await run('surfstore put f; surfstore kv put k --file f');
+    for (const command of ['cat f', 'kv get k', '--help']) {
+      const { status, stderr } = await run(`ulimit -f 1; surfstore ${command} >out`);
+      expect(status, command).to.equal(1);
+      expect(stderr).to.include('cannot write the answer to stdout: EFBIG');
+    }
+  });
+
+  it('do not take an input that cannot be read for an empty one', async () => {
+    const { stdout, stderr } = await run(
+      'echo kept | surfstore put - f >out; surfstore put - f <.; surfstore cat f',
+    );
+    expect(stdout).to.equal('kept\n');
+    expect(stderr).to.include('the input cannot be read (EISDIR');
+  });
+
+  it('finish their work and keep their exit code when the reader has gone, unless they only print', async () => {
+    const { stdout } = await run(`
+      echo 1 | surfstore put - f >out; mkdir a; exec 3> >(:); wait $!
+      for command in 'sync a --json' 'update f 9 h' watch 'status --watch'; do surfstore $command >&3; echo $?; done`);
+    expect(stdout).to.equal('0\n1\n0\n0\n');
+    expect(readdirSync(join(folder, 'a'))).to.include('f');
+  });
+
+  it('escape control characters on a terminal, in JSON and in errors', async () => {
+    const name = 'a\u009b\u202e\u{e0041}';
+    mkdirSync(join(folder, 'a'));
+    writeFileSync(join(folder, 'a', name), 'x');
+    for (const command of [
+      'sync a --json',
+      `update '${name}' 1 ${'a'.repeat(64)}; surfstore blocks verify --json`,
+      `kv get '${name}'`,
+      `mv '${name}x' b`,
+      `'${name}'`,
+    ]) {
+      const { stdout } = await run(`surfstore ${command}`, true);
+      expect(stdout, command)
+        .to.include('a\\u009b\\u202e\\udb40\\udc41')
+        .and.not.match(/[\u009b\u202e]/);
+    }
+  });
+
+  it('warn that an age in m counts minutes', async () => {
+    await run('surfstore backup save bk');
+    for (const command of ['forget --older-than', 'backup prune bk --keep-within']) {
+      const { status, stderr } = await run(`surfstore ${command} 6m && surfstore ${command} 6mo`);
+      expect(status).to.equal(0);
+      expect(stderr).to.match(
+        /^surfstore: 6m means minutes, so the cut-off is \S+Z; write 6mo for months.*\n$/,
+      );
+    }
+  });
+
+  it('warn when a key that is written may be meant as a cluster file', async () => {
+    const { stdout, stderr } = await run(
+      'surfstore kv put staging.txt color red; surfstore kv get staging.txt',
+    );
+    expect(stdout).to.equal('["color","red"]\n');
+    expect(stderr).to.match(
+      /^surfstore: "staging.txt" is not a cluster file, so it is taken as the key, in the cluster "\/.*\n$/,
+    );
+    const clear = await run(
+      'surfstore kv put -- staging.txt color red; surfstore kv append staging.txt x; surfstore update a.txt 1 h',
+    );
+    expect(clear).to.include({ status: 0, stderr: '' });
+  });
+
+  it('keep a server running under nohup, and open no debugger on SIGUSR1', async () => {
+    await cluster.kill(0);
+    const { status, stderr } = await run(`
+      nohup "\${main[@]}" server $SURFSTORE_CLUSTER 0 &
+      surfstore status --wait-leader 30s; kill -USR1 $!; kill -HUP $!; surfstore kv put k v; kill $!; wait $!`);
+    expect(status).to.equal(0);
+    expect(stderr)
+      .to.include('stopping on SIGTERM')
+      .and.not.match(/debugger|inspector|SIGHUP/i);
+  });
+
+  it('name the versions of Node.js that a data directory needs', async () => {
+    writeFileSync(join(folder, 'older.cjs'), "delete require('node:zlib').crc32;");
+    const { stderr } = await run(
+      'NODE_OPTIONS="-r ./older.cjs" surfstore server $SURFSTORE_CLUSTER 0 --data-dir d',
+    );
+    expect(stderr).to.include('install Node.js ^20.15 || >=22.2');
+  });
+});
