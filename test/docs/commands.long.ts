@@ -108,6 +108,9 @@ describe('documents: their commands', function () {
           const servers = new Program(['bash', '-c', start?.text ?? ''], { cwd: own.folder });
           await until('the table of servers', () => servers.stdout.includes('Dashboard'), PAGE_MS);
           await own.run(session, PAGE_MS);
+          // The tutorial says that it can continue on these servers.
+          own.pretendToStartServers();
+          await own.run(commands.get('docs/start.md') ?? expect.fail(), PAGE_MS);
           await servers.kill();
         } finally {
           own.remove();
