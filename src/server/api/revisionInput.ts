@@ -39,12 +39,20 @@ export function checkNames({ files, keys }: Members): { files: string[]; keys: s
 }
 
 /** The query of `getchanges`; null counts as omitted. @throws InputError */
-export function checkChangeQuery({ of, prefix, cursor: given, limit }: Members): ChangeQuery {
+export function checkChangeQuery({ of, prefix, name = null, cursor: given, limit }: Members): ChangeQuery {
   if (of !== 'files' && of !== 'keys') throw new InputError('of must be "files" or "keys"');
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
     throw new InputError('cursor must be the cursor of the previous page; omit it to begin a listing');
-  return { of, prefix: checkBound('prefix', prefix ?? ''), cursor, limit: checkPageLimit(limit) };
+  const query = {
+    of,
+    prefix: checkBound('prefix', prefix ?? ''),
+    cursor,
+    limit: checkPageLimit(limit),
+  } as const;
+  if (name === null) return query;
+  if (query.prefix !== '') throw new InputError('give either "prefix" or "name", not both');
+  return { ...query, prefix: checkBound('name', name), isExact: true };
 }
 
 /** @throws InputError, whose message names the step */

@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerOptions } from '../../config/options.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
 import type { RequestId } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { ChangePage, Records, Step, TransactionOutcome } from '../../protocol/records.js';
 import type { Caller } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
@@ -26,6 +28,9 @@ import { checkChangeQuery, checkNames, checkSteps, requireMembers, type Members 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
 const TIMELINE_ID_BYTES = 9;
+/** While removals are overdue by more than this, transactions that write several expiring keys wait. */
+const OVERDUE_MS_MAX = 250;
+const OVERDUE_POLL_MS = 50;
 
 /**
  * `getrecords`, `getchanges` and `transact` on any server, with arguments and results in their JSON form. Each method
@@ -37,6 +42,7 @@ export class RevisionService {
     private readonly reader: ChangeReader,
     private readonly writer: Pick<KeyValueService, 'transact'>,
     private readonly names: ServerOptions['names'],
+    private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
 
   async getRecords(given: Members, caller: Caller): Promise<Records> {
@@ -59,7 +65,7 @@ export class RevisionService {
   }
 
   async getChanges(given: Members, caller: Caller): Promise<ChangePage> {
-    requireMembers('getchanges', given, ['of', 'prefix', 'cursor', 'limit', 'wait_ms', 'timeout_ms']);
+    requireMembers('getchanges', given, ['of', 'prefix', 'name', 'cursor', 'limit', 'wait_ms', 'timeout_ms']);
     const waitMs = checkRange('wait_ms', given['wait_ms'] ?? 0, 0, TIMEOUT_MS_MAX);
     return this.reader.page(checkChangeQuery(given), waitMs, limitsOf(given, caller));
   }
@@ -88,9 +94,15 @@ export class RevisionService {
     epoch: number | undefined,
     limits: WriteLimits,
   ): Promise<TransactionOutcome> {
-    if (this.reader.isEnabled) return this.writer.transact(steps, epoch, limits);
+    if (this.reader.isEnabled && !this.outpacesExpiry(steps))
+      return this.writer.transact(steps, epoch, limits);
     const endsAt = performance.now() + limits.timeoutMs;
     await this.reader.confirm(limits);
+    while (this.outpacesExpiry(steps)) {
+      if (performance.now() + OVERDUE_POLL_MS >= endsAt)
+        throw new ServiceError('overloaded', 'keys expire faster than they can be removed; try again later');
+      await sleep(OVERDUE_POLL_MS, undefined, { ref: false });
+    }
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
     return this.writer.transact(steps, epoch, { ...limits, timeoutMs });
   }
@@ -99,6 +111,11 @@ export class RevisionService {
   revisionOfKey(key: string): number | undefined {
     const { keys, revisions } = this.state;
     return revisions.isEnabled ? revisions.of(keys.recordOf(key) ?? {}) : undefined;
+  }
+
+  /** A lock writes a single key, and so never waits. */
+  private outpacesExpiry(steps: readonly Step[]): boolean {
+    return this.expiry.overdueMs > OVERDUE_MS_MAX && steps.filter((step) => 'ttl_ms' in step).length > 1;
   }
 }
 
@@ -124,7 +141,7 @@ export function buildRevisionService(
     waiters.reconsider();
     expiry.reconsider();
   });
-  return { revisions: new RevisionService(state, reader, writer, names), waiters, expiry };
+  return { revisions: new RevisionService(state, reader, writer, names, expiry), waiters, expiry };
 }
 
 function limitsOf(given: Members, caller: Caller): WaitOptions {

@@ -99,7 +99,7 @@ export class ChangeReader {
   async page(query: ChangeQuery, waitMs: number, limits: ReadLimits): Promise<ChangePage> {
     const { state, waiters, clock, membersIndex } = this.parts;
     const members = membersIndex?.();
-    const { of, prefix } = query;
+    const { of, prefix, isExact } = query;
     const scope = this.scopeOf(limits);
     const waitEndsAtMs = clock.now() + waitMs;
     let { cursor } = query;
@@ -126,7 +126,7 @@ export class ChangeReader {
       if (leftMs <= 0 && isConfirmed) return page;
       // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
       isConfirmed = leftMs <= 0;
-      await (isConfirmed ? this.read(scope) : scope.runUntimed(waiters.wait(of, prefix, leftMs)));
+      await (isConfirmed ? this.read(scope) : scope.runUntimed(waiters.wait(of, prefix, leftMs, isExact)));
     }
   }
 

@@ -32,6 +32,10 @@ export class ChangeWaiters {
     files: new Map<string, Set<Waiter>>(),
     keys: new Map<string, Set<Waiter>>(),
   };
+  private readonly byName = {
+    files: new Map<string, Set<Waiter>>(),
+    keys: new Map<string, Set<Waiter>>(),
+  };
   private readonly changeCounts = { files: 0, keys: 0 };
   private readonly all = new Set<Waiter>();
   private due: Set<Waiter>[] = [];
@@ -45,9 +49,10 @@ export class ChangeWaiters {
 
   /**
    * Resolves when a name with this prefix may have changed, or after `timeoutMs`. The caller must check which.
+   * @param isExact waits only for the name `prefix` itself
    * @throws ServiceError at once if too many calls wait; as a rejection when this server goes down
    */
-  wait(of: NameSpace, prefix: string, timeoutMs: number): PendingCall<void> {
+  wait(of: NameSpace, prefix: string, timeoutMs: number, isExact = false): PendingCall<void> {
     const { changes, clock, requireRunning } = this.parts;
     requireRunning();
     if (this.size >= WAITING_MAX)
@@ -55,7 +60,7 @@ export class ChangeWaiters {
         'overloaded',
         `${WAITING_MAX} clients wait for a change already; try again later`,
       );
-    const prefixes = this.byPrefix[of];
+    const prefixes = (isExact ? this.byName : this.byPrefix)[of];
     const group = prefixes.get(prefix) ?? new Set();
     prefixes.set(prefix, group);
     changes[of].onChange ??= (name) => this.changed(of, name);
@@ -72,7 +77,7 @@ export class ChangeWaiters {
         this.all.delete(waiter);
         group.delete(waiter);
         if (group.size === 0 && prefixes.get(prefix) === group) prefixes.delete(prefix);
-        if (prefixes.size === 0) changes[of].onChange = undefined;
+        if (this.byPrefix[of].size + this.byName[of].size === 0) changes[of].onChange = undefined;
       };
       this.all.add(waiter);
       group.add(waiter);
@@ -97,11 +102,15 @@ export class ChangeWaiters {
   private changed(of: NameSpace, name: string | undefined): void {
     this.changeCounts[of] = (this.changeCounts[of] + 1) % UNRELATED_CHANGES_MAX;
     const wakesAll = name === undefined || this.changeCounts[of] === 0;
-    for (const [prefix, group] of this.byPrefix[of]) {
-      if (!wakesAll && !name.startsWith(prefix)) continue;
-      this.byPrefix[of].delete(prefix);
-      if (this.due.push(group) === 1) this.parts.defer(() => this.wakeDue());
-    }
+    for (const prefix of this.byPrefix[of].keys())
+      if (wakesAll || name.startsWith(prefix)) this.makeDue(this.byPrefix[of], prefix);
+    for (const each of wakesAll ? this.byName[of].keys() : [name]) this.makeDue(this.byName[of], each);
+  }
+
+  private makeDue(groups: Map<string, Set<Waiter>>, name: string): void {
+    const group = groups.get(name);
+    groups.delete(name);
+    if (group !== undefined && this.due.push(group) === 1) this.parts.defer(() => this.wakeDue());
   }
 
   private wakeDue(): void {

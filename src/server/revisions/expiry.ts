@@ -12,6 +12,8 @@ import { SortedSet } from '../stateMachine/sortedSet.js';
 const ENTRY_CHARS = 3_000;
 /** The punctuation and the revision that accompany each key in the entry. */
 const PAIR_CHARS = 22;
+/** The entries that are proposed together, and so share their round trips and syncs. */
+const ENTRIES_AT_ONCE = 256;
 /** The delay after an entry was refused or lost. */
 const RETRY_MS = 100;
 
@@ -55,6 +57,11 @@ export class ExpiryTimer {
     return deadline && Math.max(0, Math.round(deadline.atMs - this.clock.now()));
   }
 
+  /** For how long the next removal has been due, by this server's count. */
+  get overdueMs(): number {
+    return Math.max(0, this.clock.now() - (this.order.first?.atMs ?? Infinity));
+  }
+
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
@@ -95,31 +102,31 @@ export class ExpiryTimer {
   }
 
   private async expire(): Promise<void> {
-    const keys = this.node.isLeader ? this.dueKeys() : [];
-    let delayMs = 0;
-    if (keys.length > 0) {
-      this.isProposing = true;
-      try {
-        await this.node.propose(encodeCommand({ type: 'expireKeys', keys }), 'commit').promise;
-      } catch {
-        // This server is overloaded or no longer leads. The next leader has its own deadlines.
-        delayMs = RETRY_MS;
-      }
-      this.isProposing = false;
-    }
-    this.schedule(delayMs);
+    this.isProposing = true;
+    const proposals = (this.node.isLeader ? this.dueEntries() : []).map(
+      async (keys) => this.node.propose(encodeCommand({ type: 'expireKeys', keys }), 'commit').promise,
+    );
+    const outcomes = proposals.length === 0 ? [] : await Promise.allSettled(proposals);
+    this.isProposing = false;
+    // After a refusal, this server is overloaded or no longer leads. The next leader has its own deadlines.
+    this.schedule(outcomes[0]?.status === 'rejected' ? RETRY_MS : 0);
   }
 
-  /** The keys for one entry, earliest deadline first. */
-  private dueKeys(): (readonly [string, number])[] {
+  /** The keys of each entry, earliest deadline first. */
+  private dueEntries(): (readonly [string, number])[][] {
     const nowMs = this.clock.now();
-    const due: (readonly [string, number])[] = [];
-    let chars = 0;
+    const entries: (readonly [string, number])[][] = [];
+    let chars = Infinity;
     for (const { key, renewedAt, atMs } of this.order.from({ key: '', renewedAt: 0, atMs: -Infinity })) {
-      if (atMs > nowMs || chars > ENTRY_CHARS) break;
-      due.push([key, renewedAt]);
+      if (atMs > nowMs) break;
+      if (chars > ENTRY_CHARS) {
+        if (entries.length === ENTRIES_AT_ONCE) break;
+        entries.push([]);
+        chars = 0;
+      }
+      entries.at(-1)?.push([key, renewedAt]);
       chars += key.length + PAIR_CHARS;
     }
-    return due;
+    return entries;
   }
 }

@@ -13,6 +13,11 @@ const SKIPPED_MAX = 10_000;
 export interface ChangeQuery {
   readonly of: NameSpace;
   readonly prefix: string;
+  /**
+   * Selects only the name `prefix` itself. Its cursors are those of the prefix, so that a client can fall back to the
+   * prefix on a server of release 0.4.
+   */
+  readonly isExact?: boolean;
   /** The cursor of the previous page; undefined to begin a listing. */
   readonly cursor?: string | undefined;
   /** The maximum number of records, unless a single revision has more. At least 1. */
@@ -54,9 +59,10 @@ export function changePage(state: ServiceState, query: ChangeQuery): ChangePage 
 
 /** What to pass to `ChangeIndex.prepare`, so that {@link changePage} is fast. @throws CursorError */
 export function needOf(state: ServiceState, query: ChangeQuery): IndexNeed {
-  if (query.cursor === undefined) return { since: state.revisions.current, isListing: true };
+  const needsOrder = query.isExact !== true;
+  if (query.cursor === undefined) return { since: state.revisions.current, isListing: needsOrder };
   const { since, after } = usableCursor(state, query.cursor, query);
-  return { since, isListing: after !== undefined };
+  return { since, isListing: needsOrder && after !== undefined };
 }
 
 function usableCursor({ revisions, changes }: ServiceState, text: string, query: ChangeQuery): Cursor {
@@ -86,7 +92,12 @@ class PageBuilder {
 
   /** Continues the listing. Returns the last name that was added if the page is full, or undefined at the end. */
   addNames(after: string | undefined): string | undefined {
-    const { of, prefix } = this.query;
+    const { of, prefix, isExact = false } = this.query;
+    if (isExact) {
+      const record = recordOf(this.state, of, prefix);
+      if (after === undefined && !('removed' in record)) this.add(record);
+      return undefined;
+    }
     for (const name of this.state.changes[of].namesAfter(prefix, after)) {
       if (!this.fits(1)) return this.records.at(-1)?.name;
       this.add(recordOf(this.state, of, name));
@@ -96,10 +107,10 @@ class PageBuilder {
 
   /** Continues the feed. Returns the last revision that was covered if the page is full, or undefined at the end. */
   addChanges(since: number): number | undefined {
-    const { of, prefix } = this.query;
+    const { of, prefix, isExact = false } = this.query;
     let [covered, skipped] = [since, 0];
     for (const { revision, names } of byRevision(this.state.changes[of].changesAfter(since))) {
-      const wanted = names.filter((name) => name.startsWith(prefix));
+      const wanted = names.filter((name) => (isExact ? name === prefix : name.startsWith(prefix)));
       if (skipped >= SKIPPED_MAX || (wanted.length > 0 && !this.fits(wanted.length))) return covered;
       for (const name of wanted) this.add({ ...recordOf(this.state, of, name), revision });
       skipped += names.length - wanted.length;

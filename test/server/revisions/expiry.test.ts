@@ -101,7 +101,7 @@ describe('the expiry of keys', () => {
     expect(await server.after(1)).to.deep.equal([]);
   });
 
-  it('removes many keys in small entries, one after another', async () => {
+  it('removes many keys in small entries', async () => {
     const server = new Server();
     const steps = Array.from({ length: 1_000 }, (_, number) => ({
       key: `k${number}`,
@@ -112,6 +112,16 @@ describe('the expiry of keys', () => {
     expect(await server.after(1_000)).to.deep.equal([]);
     expect(server.proposed.length).to.be.within(5, 20);
     expect(Math.max(...server.proposed.map(({ length }) => length))).to.be.below(3_100);
+  });
+
+  it('proposes many entries before the first is answered, but a bounded number', () => {
+    const server = new Server();
+    for (let number = 0; number < 5_000; number += 1)
+      apply(server.state, expiring(String(number).padEnd(200)));
+    server.clock.pass(1_000);
+    expect(server.proposed.length).to.equal(256);
+    server.clock.pass(300);
+    expect(server.timer.overdueMs).to.equal(300);
   });
 
   it('tries again after a refusal', async () => {
