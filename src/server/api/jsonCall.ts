@@ -2,12 +2,15 @@ import { isUtf8 } from 'node:buffer';
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices, whenReady } from '../../wire/http/inSlices.js';
+import { replyInSlices } from '../../wire/http/longReply.js';
 import { mediaTypeOf, tooMuchUnread } from '../../wire/http/message.js';
 import { textOfUtf8 } from '../../wire/http/utf8.js';
 import type { RequestId } from '../../protocol/command.js';
 import { ServiceError, type ErrorKind } from '../../protocol/errors.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
+import { isShort } from '../../wire/slices/values.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
 import { InputError, notJson, requestIdFromHeader, TooLargeError } from './commands.js';
 
 const JSON_TYPE = 'application/json';
@@ -76,7 +79,22 @@ export function answerFailure(call: HttpCall, error: unknown): void {
 
 /** Answers with JSON. */
 export function sendJson(call: HttpCall, status: number, value: unknown): void {
-  call.send(status, JSON_TYPE, `${JSON.stringify(value)}\n`);
+  sendJsonPieces(call, status, [JSON.stringify(value), '\n']);
+}
+
+/** Answers with stored data of any size, or with `overloaded`. The value must not change afterwards. */
+export function sendLongJson(call: HttpCall, value: unknown): void {
+  if (isShort(value)) sendJson(call, 200, value);
+  else
+    replyInSlices(call, JSON_TYPE, linePieces(value), {
+      overloaded: () => call.text(503, `overloaded: ${tooMuchUnread}`),
+      fail: (error) => answerFailure(call, error),
+    });
+}
+
+function* linePieces(value: unknown): Generator<string, void, undefined> {
+  yield* jsonPieces(value);
+  yield '\n';
 }
 
 /** Answers with JSON that is already encoded, and perhaps shared with other replies. */

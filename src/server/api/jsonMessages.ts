@@ -106,7 +106,7 @@ export class JsonMessages implements Route {
           this.parts.access?.refuse(call, reply.payload.message);
           return;
         }
-        const json = await this.jsonOf(reply);
+        const json = await this.jsonOf(reply, call);
         if (!call.isGone) sendJsonPieces(call, status, [...json, '\n']);
       });
     });
@@ -115,17 +115,20 @@ export class JsonMessages implements Route {
   /** Answers one line. */
   async answer(line: string, call: ClientCall): Promise<readonly Uint8Array[]> {
     const { reply } = await this.reply(messageOf(line), call, 'lines');
-    return (await this.jsonOf(reply)).map(bytesOf);
+    return (await this.jsonOf(reply, call)).map(bytesOf);
   }
 
   /** The reply as JSON. A long value is serialized once for all its readers. */
-  private async jsonOf(reply: JsonReply): Promise<readonly (string | Uint8Array)[]> {
+  private async jsonOf(reply: JsonReply, call: ClientCall): Promise<readonly (string | Uint8Array)[]> {
     if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
       return [JSON.stringify(reply)];
     const { key, value } = reply.payload;
-    const { json } = await this.shared.of(value);
     const head = `{"code":"success","payload":{"key":${JSON.stringify(key)},"value":`;
-    return [head, ...json, '}}'];
+    try {
+      return [head, ...(await this.shared.of(value)).json, '}}'];
+    } catch (error) {
+      return [JSON.stringify(failureOf(call, error, key))];
+    }
   }
 
   private async reply(

@@ -1,11 +1,8 @@
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
-import type { Sliced } from '../../wire/slices/sliced.js';
-import { isShort } from '../../wire/slices/values.js';
-import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { Route } from './apis.js';
 import { InputError } from './commands.js';
-import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendJsonPieces } from './jsonCall.js';
+import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendLongJson } from './jsonCall.js';
 import type { Members } from './revisionInput.js';
 import type { RevisionService } from './revisionService.js';
 
@@ -74,16 +71,6 @@ export class RevisionHttp implements Route {
       throw new InputError('this call takes no query; put its parameters, such as timeout_ms, into the body');
     const body = inSlices(jsonObjectOf(text, example));
     const result = await run(this.service, body instanceof Promise ? await body : body, call);
-    const pieces = isShort(result) ? [JSON.stringify(result)] : await inSlices(piecesOf(result));
-    sendJsonPieces(call, 200, [...pieces, '\n']);
+    sendLongJson(call, result);
   }
-}
-
-function* piecesOf(result: object): Sliced<string[]> {
-  const pieces: string[] = [];
-  for (const piece of jsonPieces(result)) {
-    pieces.push(piece);
-    yield;
-  }
-  return pieces;
 }

@@ -1,23 +1,16 @@
 // `getrecords`, `getchanges` and `transact` over XML-RPC: converts arguments to their JSON form, and results back.
-import { STEPS_MAX, type NamedRecord } from '../../protocol/records.js';
+import { STEPS_MAX } from '../../protocol/records.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import { writeJson } from '../../wire/slices/writeJson.js';
-import {
-  carriedByXml,
-  indexOfForbidden,
-  type ParsedValue,
-  type XmlRpcValue,
-} from '../../wire/xmlrpc/index.js';
+import type { ParsedValue, XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import { InputError, notJson } from './commands.js';
-import { hashListFromXml, hashListToXml } from './fileXml.js';
+import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
+import { recordsToXml } from './recordXml.js';
 import type { Members } from './revisionInput.js';
 import type { RevisionService } from './revisionService.js';
 import { nameText, struct } from './validate.js';
-
-const RECORDS_PER_SLICE = 200;
 
 const COMMON = 'On any server, from feature level 2 on; waits for a majority for timeout_ms (10000) at most.';
 
@@ -34,8 +27,8 @@ export function revisionMethods(service: RevisionService): Method[] {
         const { revision, files, keys } = await service.getRecords(await inSlices(membersOf(names)), call);
         return structOf({
           revision: String(revision),
-          files: await inSlices(recordsToXml(files)),
-          keys: await inSlices(recordsToXml(keys)),
+          files: recordsToXml(files),
+          keys: recordsToXml(keys),
         });
       },
     ),
@@ -44,12 +37,12 @@ export function revisionMethods(service: RevisionService): Method[] {
       'read',
       [struct('query')],
       'struct',
-      'Takes {of, prefix, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
+      'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
         'more}. Without a cursor it lists the prefix; with the last cursor it continues, and then gives what has ' +
         `changed. Whenever more is false, the records so far equal the store at that revision. ${COMMON}`,
       async ([query], call) => {
         const page = await service.getChanges(await inSlices(membersOf(query)), call);
-        const records = await inSlices(recordsToXml(page.records));
+        const records = recordsToXml(page.records);
         return structOf({ ...page, records, revision: String(page.revision) });
       },
     ),
@@ -80,7 +73,7 @@ function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   if (name === 'value') return yield* valueIn(value);
   if (value === null) return value;
   if (name === 'hashlist') return hashListFromXml(value);
-  if (name === 'file' || name === 'key' || name === 'prefix') return nameText(name, value);
+  if (name === 'file' || name === 'key' || name === 'prefix' || name === 'name') return nameText(name, value);
   if (name === 'request' && value instanceof Map) return Object.fromEntries(value);
   if (!Array.isArray(value) || value.length > STEPS_MAX) return value;
   if (name !== 'steps') return name === 'files' || name === 'keys' ? value.map(nameInList) : value;
@@ -102,19 +95,6 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
   } catch (error) {
     throw new InputError(notJson('value', text, error));
   }
-}
-
-function* recordsToXml(records: readonly NamedRecord[]): Sliced<XmlRpcValue[]> {
-  const structs: XmlRpcValue[] = [];
-  for (const record of records) {
-    const { name, revision } = record;
-    const members: Record<string, unknown> = { ...record, revision: String(revision) };
-    if (indexOfForbidden(name) !== -1) members['name'] = Buffer.from(name);
-    if ('hashlist' in record) members['hashlist'] = hashListToXml(record.hashlist);
-    if ('value' in record) members['value'] = carriedByXml(yield* writeJson(record.value));
-    if (structs.push(structOf(members as Record<string, XmlRpcValue>)) % RECORDS_PER_SLICE === 0) yield;
-  }
-  return structs;
 }
 
 function structOf(members: Readonly<Record<string, XmlRpcValue>>): XmlRpcValue {

@@ -1,7 +1,9 @@
-import { sliceQueue } from '../../wire/http/limits.js';
+import { sliceQueue, UnfinishedReply } from '../../wire/http/limits.js';
+import { tooMuchUnread } from '../../wire/http/message.js';
 import { isShort } from '../../wire/slices/values.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
 import type { JsonValue } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
 
 /** The JSON of a value, in pieces. */
 interface RenderedValue {
@@ -18,29 +20,36 @@ export class SharedJson {
   /** The most recently serialized long value. */
   private last: { readonly value: JsonValue; readonly rendered: RenderedValue } | undefined;
 
-  /** Returns synchronously for a short value. */
+  /** Returns synchronously for a short value. Rejects with `overloaded` at the limit on unread replies. */
   of(value: JsonValue): RenderedValue | Promise<RenderedValue> {
     if (isShort(value)) return { json: [JSON.stringify(value)], isListOfStrings: isListOfStrings(value) };
     if (this.last?.value === value) return this.last.rendered;
     const known = this.inFlight.get(value);
     if (known !== undefined) return known;
     const rendered = this.render(value);
-    if (this.last?.value !== value) this.inFlight.set(value, rendered);
+    const forget = (): boolean => this.inFlight.delete(value);
+    this.inFlight.set(value, rendered);
+    rendered.then(forget, forget);
     return rendered;
   }
 
   private render(value: JsonValue): Promise<RenderedValue> {
     const pieces = jsonPieces(value);
     const json: Buffer[] = [];
-    return new Promise((resolve) => {
+    const held = new UnfinishedReply();
+    return new Promise((resolve, reject) => {
       sliceQueue.begin(() => {
         const piece = pieces.next();
         if (piece.done !== true) {
-          json.push(Buffer.from(piece.value));
-          return true;
+          const bytes = Buffer.from(piece.value);
+          json.push(bytes);
+          if (held.add(bytes)) return true;
+          held.release();
+          reject(new ServiceError('overloaded', tooMuchUnread));
+          return false;
         }
+        held.release();
         const rendered = { json, isListOfStrings: isListOfStrings(value) };
-        this.inFlight.delete(value);
         this.last = { value, rendered };
         resolve(rendered);
         return false;

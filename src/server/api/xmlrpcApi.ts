@@ -1,12 +1,15 @@
+import { inSlices } from '../../wire/http/inSlices.js';
 import { UnfinishedReply } from '../../wire/http/limits.js';
+import { UNCOUNTED_BYTES } from '../../wire/http/longReply.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
 import { ServiceError } from '../../protocol/errors.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
 import {
   type CallContext,
   type Dispatch,
   FAULT_CODES,
   type ParsedValue,
-  PrebuiltXml,
+  serializeValuePieces,
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
@@ -199,32 +202,68 @@ async function multicall(
 ): Promise<XmlRpcValue> {
   checkCount(calls);
   const results: XmlRpcValue[] = [];
-  let bytes = 0;
-  // Charge blocks to the shared reply budget, because many multicalls may collect blocks at once.
-  const blocks = new UnfinishedReply();
+  const reply = new MulticallReply();
+  // A call that is cancelled never settles.
+  context.onHangUp(() => reply.close());
   for (const item of calls) {
     try {
       const { name, params } = readCall(item);
       if (directory.find(name).name === MULTICALL) {
         throw new XmlRpcFault(FAULT_CODES.INVALID_REQUEST, 'a multicall cannot hold a multicall');
       }
-      if (bytes > MULTICALL_BYTES_MAX) {
-        throw new ServiceError(
-          'overloaded',
-          'the results of this multicall are too large; send the rest in another',
-        );
-      }
+      reply.requireRoom();
       const result = await directory.call(name, params, context);
-      bytes += bytesOf(result);
-      if (result instanceof Uint8Array && !blocks.add(result))
-        throw new ServiceError('overloaded', tooMuchUnread);
+      // Only a read may be refused after it was made.
+      if (!(await inSlices(reply.add(result))) && directory.find(name).needs === 'read') reply.requireRoom();
       results.push([result]);
     } catch (error) {
       results.push(structOf(directory.faultOf(error)));
     }
   }
-  blocks.release();
+  reply.close();
   return results;
+}
+
+/** Counts the results of a multicall by their encoded size, also towards the limit that all replies share. */
+class MulticallReply {
+  private held: UnfinishedReply | undefined = new UnfinishedReply();
+  private bytes = 0;
+  private isRefused = false;
+
+  /** @throws ServiceError if no further call may be made */
+  requireRoom(): void {
+    if (this.isRefused) throw new ServiceError('overloaded', tooMuchUnread);
+    if (this.bytes > MULTICALL_BYTES_MAX)
+      throw new ServiceError(
+        'overloaded',
+        'the results of this multicall are too large; send the rest in another',
+      );
+  }
+
+  /** Returns false if the shared limit leaves no room for the result. */
+  *add(result: XmlRpcValue): Sliced<boolean> {
+    // A block is held as it is until the reply is written.
+    if (result instanceof Uint8Array) return this.hold(result, Math.ceil(result.length / 3) * 4);
+    let isFirst = true;
+    for (const piece of serializeValuePieces([result])) {
+      if (!isFirst) yield;
+      isFirst = false;
+      const length = Buffer.byteLength(piece);
+      if (!this.hold(typeof piece === 'string' ? { length } : piece, length)) return false;
+    }
+    return true;
+  }
+
+  close(): void {
+    this.held?.release();
+    this.held = undefined;
+  }
+
+  private hold(piece: { readonly length: number }, encodedBytes: number): boolean {
+    this.bytes += encodedBytes;
+    this.isRefused = this.bytes > UNCOUNTED_BYTES && this.held?.add(piece) === false;
+    return !this.isRefused;
+  }
 }
 
 /** Concurrent proposals are batched in the log, so many updates take little longer than one. */
@@ -262,16 +301,6 @@ function structOf({ faultCode, faultString }: XmlRpcFault): XmlRpcValue {
     ['faultCode', faultCode],
     ['faultString', faultString],
   ]);
-}
-
-/** Approximate size of a result in the reply, in bytes. */
-function bytesOf(value: XmlRpcValue): number {
-  if (typeof value === 'string') return value.length;
-  if (value instanceof PrebuiltXml) return value.bytes;
-  if (value instanceof Uint8Array) return Math.ceil(value.length / 3) * 4;
-  if (Array.isArray(value)) return value.reduce<number>((sum, item: XmlRpcValue) => sum + bytesOf(item), 0);
-  if (value instanceof Map) return bytesOf([...value.values()]);
-  return 8;
 }
 
 function readCall(item: ParsedValue): { name: string; params: ParsedValue[] } {

@@ -5,10 +5,10 @@ import { counted } from '../../util/format.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import { jsonPieces, writeJson } from '../../wire/slices/writeJson.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
 import { answerError, queryOf } from '../api/blocksHttp.js';
 import { InputError } from '../api/inputError.js';
-import { sendJsonPieces } from '../api/jsonCall.js';
+import { sendLongJson } from '../api/jsonCall.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { Access } from '../listener/access.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
@@ -57,7 +57,7 @@ export class DataRoutes {
   async send(call: HttpCall, path: string): Promise<void> {
     try {
       const result = await this.routes.get(path)?.(call);
-      sendJsonPieces(call, 200, [await inSlices(writeJson(result))]);
+      sendLongJson(call, result);
     } catch (error) {
       answerError(call, error);
     }
@@ -119,7 +119,7 @@ export class DataRoutes {
     };
   }
 
-  /** Omits the member for a permanent key, because `writeJson` cannot write undefined. */
+  /** Omits the member for a permanent key, because `jsonPieces` cannot write undefined. */
   private expiryOf(key: string): { readonly expiresInMs?: number } {
     const expiresInMs = this.options.expiry.leftMsOf(key);
     return expiresInMs === undefined ? {} : { expiresInMs };

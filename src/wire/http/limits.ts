@@ -124,7 +124,7 @@ export class UnfinishedReply {
   constructor(private readonly replies = openReplies) {}
 
   /** Reserves capacity for one more piece. Returns false if that would exceed the limit shared by all replies. */
-  add(piece: Uint8Array): boolean {
+  add(piece: Sized): boolean {
     const release = this.replies.open([piece], this.bytes);
     if (release === null) return false;
     this.releases.push(release);
@@ -134,7 +134,8 @@ export class UnfinishedReply {
 
   /** Called when the reply is abandoned, or just before it is opened as a whole. */
   release(): void {
-    for (const release of this.releases) release();
+    for (const release of this.releases.splice(0)) release();
+    this.bytes = 0;
   }
 }
 

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { bytesOf } from '../http/body.js';
 import { inSlices } from '../http/inSlices.js';
-import { UnfinishedReply, sliceQueue, type ByteBudget } from '../http/limits.js';
+import type { ByteBudget } from '../http/limits.js';
+import { replyInSlices } from '../http/longReply.js';
 import type { ClientCall, HttpCall } from '../http/httpCall.js';
 import { tooMuchUnread } from '../http/message.js';
 import { SLICE_CHARS, type Sliced } from '../slices/sliced.js';
@@ -11,8 +11,6 @@ import { readMethodCall, type MethodCall, type ParserLimits } from './parser.js'
 import { methodResponsePieces, serializeFault, shortMethodResponse } from './writer.js';
 
 const BODY_BYTES_MAX = 8 * 1024 * 1024;
-/** The first piece of a reply does not count towards the limit while the rest is built, unless it exceeds this. */
-const UNCOUNTED_BYTES = 16 * 1024;
 const NOT_INFLATABLE = 'the body is not compressed as its Content-Encoding says';
 const CONTENT_TYPE = 'text/xml; charset=utf-8';
 
@@ -106,8 +104,17 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
   const succeed = (value: XmlRpcValue): void => {
     call.answered('ok');
     const short = shortMethodResponse(value);
-    if (short === null) replyInSlices(call, methodResponsePieces(value)[Symbol.iterator](), fail, options);
-    else replyXml(call, short);
+    if (short !== null) replyXml(call, short);
+    else
+      replyInSlices(call, CONTENT_TYPE, methodResponsePieces(value)[Symbol.iterator](), {
+        fail,
+        overloaded: () =>
+          replyFault(
+            call,
+            options.tooMuchUnreadCode ?? FAULT_CODES.INTERNAL_ERROR,
+            `overloaded: ${tooMuchUnread}`,
+          ),
+      });
   };
   let result: XmlRpcValue | Promise<XmlRpcValue>;
   try {
@@ -126,56 +133,6 @@ function replyFault(call: HttpCall, faultCode: number, faultString: string): voi
 
 function replyXml(call: HttpCall, xml: string): void {
   if (!call.isGone) call.send(200, CONTENT_TYPE, xml);
-}
-
-/**
- * Answers with the concatenated XML of the pieces. They are produced in slices, between which the event loop runs, and
- * only until the client goes away. When a piece cannot be produced, `fail` is called and nothing is sent.
- */
-function replyInSlices(
-  call: HttpCall,
-  pieces: Iterator<string | Uint8Array>,
-  fail: (error: unknown) => void,
-  { tooMuchUnreadCode = FAULT_CODES.INTERNAL_ERROR }: XmlRpcServerOptions,
-): void {
-  const made: Uint8Array[] = [];
-  let isShared = false;
-  let held: UnfinishedReply | undefined;
-  const add = (piece: Uint8Array): boolean => {
-    made.push(piece);
-    // Many replies are one short piece.
-    if (made.length === 1 && piece.length <= UNCOUNTED_BYTES) return true;
-    held ??= new UnfinishedReply();
-    return held.add(piece);
-  };
-  const giveUp = (): false => {
-    held?.release();
-    pieces.return?.();
-    return false;
-  };
-  const slice = (): boolean => {
-    if (call.isGone) return giveUp();
-    try {
-      const piece = pieces.next();
-      if (piece.done !== true) {
-        // Bytes that many replies share are not copied.
-        if (typeof piece.value !== 'string') isShared = true;
-        const bytes = bytesOf(piece.value);
-        if (bytes.length === 0 || add(bytes)) return true;
-        replyFault(call, tooMuchUnreadCode, tooMuchUnread);
-        return giveUp();
-      }
-    } catch (error) {
-      held?.release();
-      fail(error);
-      return false;
-    }
-    held?.release();
-    if (!call.sendPieces(200, CONTENT_TYPE, made, isShared))
-      replyFault(call, tooMuchUnreadCode, tooMuchUnread);
-    return false;
-  };
-  sliceQueue.begin(slice);
 }
 
 function internalError(): XmlRpcFault {

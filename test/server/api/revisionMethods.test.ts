@@ -2,7 +2,8 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { hashListFromXml } from '../../../src/server/api/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
-import type { ParsedValue } from '../../../src/wire/xmlrpc/index.js';
+import { openReplies } from '../../../src/wire/http/limits.js';
+import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { enableRevisions } from '../stateMachine/revisedStates.js';
 import { nobody, parsedValues, Service } from './service.js';
 
@@ -43,6 +44,39 @@ describe('api: records, changes and transactions', () => {
       false,
     ]);
   });
+
+  it('writes long values and hash lists as it writes short ones', async () => {
+    const service = await revised();
+    const value = JSON.stringify(['<&😀\r'.padEnd(70_000)]);
+    const hashlist = Array.from({ length: 2_000 }, (_, at) => [at, Buffer.from('b')]);
+    for (const step of [
+      { key: 'k', value },
+      { file: 'f', hashlist },
+    ])
+      await service.call('transact', toXml({ steps: [step] }));
+    const expected = toXml({
+      revision: '4',
+      files: [{ name: 'f', revision: '4', version: 1, hashlist }],
+      keys: [{ name: 'k', revision: '3', value }],
+    });
+    const records = await service.call('getrecords', toXml({ files: ['f'], keys: ['k'] }));
+    expect(serializeValue(records as XmlRpcValue) === serializeValue(expected as XmlRpcValue)).to.equal(true);
+  });
+
+  for (const character of ['&', '語'])
+    it(`limits a multicall by the encoded size of values of ${character}`, async function () {
+      this.timeout(30_000);
+      const service = await revised();
+      await service.call(
+        'transact',
+        toXml({ steps: [{ key: 'k', value: `"${character.repeat(16 * 1024)}"` }] }),
+      );
+      const calls = Array<unknown>(1_000).fill({ methodName: 'getrecords', params: [{ keys: ['k'] }] });
+      const heldBytes = openReplies.bytes;
+      const results = await service.call('system.multicall', toXml(calls));
+      expect(Buffer.byteLength(serializeValue(results as XmlRpcValue)) / 2 ** 20).to.be.within(16, 17);
+      expect(openReplies.bytes).to.be.at.most(heldBytes);
+    });
 
   it('sends a key that XML cannot carry as base64, and accepts it so', async () => {
     const service = await revised();
