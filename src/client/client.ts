@@ -1,6 +1,8 @@
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import type { ClusterMembers } from '../protocol/members.js';
+import type { KeyStep, TransactionOutcome } from '../protocol/records.js';
 import { PrebuiltXml, serializeValue, type ParsedValue, type XmlRpcValue } from '../wire/xmlrpc/index.js';
+import { cancellable } from './cancellation.js';
 import { ClusterCaller } from './clusterCaller.js';
 import {
   resolveOptions,
@@ -10,15 +12,20 @@ import {
 } from './options.js';
 import {
   Connections,
-  MessageConnections,
+  keyConnections,
   pageIn,
   sessionIdIn,
+  transactionCall,
+  type RecordCall,
   type RpcCall,
   type KeyValueMessage,
   type MessageAnswer,
 } from './connections.js';
 import { credentialsOf } from './credentials.js';
+import { abortError, conflict } from './errors.js';
+import { LIMITS, warnInMethods, warnOfOptions, warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
+import { requireTimeToLive } from './lock.js';
 import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
 import type { MemberChangeOptions, OperationOptions } from './operation.js';
 import {
@@ -87,8 +94,8 @@ export class SurfStoreClient {
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
   constructor(options: SurfStoreClientOptions);
-  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
-    const options = resolveOptions(cluster, settings);
+  constructor(...args: readonly unknown[]) {
+    const options = resolveOptions(...args);
     const opening = { call: call('openSession'), idIn: asText };
     const credentials = credentialsOf(options);
     this.caller = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
@@ -176,9 +183,11 @@ export class SurfStoreClient {
     const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
     if (isDryRun) return asInt(await this.caller.read(forgetting, options));
     // The response counts only the last attempt, so compare the totals before and after.
-    const before = await this.getForgotten(options);
+    const purged = async (): Promise<number> =>
+      asForgotten(await this.caller.read(call('getforgotten'), options)).names;
+    const before = await purged();
     await this.caller.writeNamed(forgetting, options);
-    return (await this.getForgotten(options)).names - before.names;
+    return (await purged()) - before;
   }
 
   /** Returns a summary of the tombstones that {@link forgetDeleted} has purged. The read is linearizable. */
@@ -317,7 +326,41 @@ export class SurfStoreClient {
   }
 }
 
-function paramsOf({ request, name, version, hashList, epoch }: NamedUpdate): XmlRpcValue[] {
+warnInMethods('SurfStoreClient', SurfStoreClient.prototype, {
+  getFileInfoMap: [1, LIMITS],
+  updateFile: [4, LIMITS],
+  updateFileNamed: [5, [...LIMITS, 'epoch']],
+  updateFilesNamed: [2, LIMITS],
+  forgetDeleted: [2, [...LIMITS, 'isDryRun']],
+  getForgotten: [1, LIMITS],
+  versionAt: [3, LIMITS],
+  putBlock: [3, LIMITS],
+  getBlock: [3, LIMITS],
+  hasBlocks: [3, LIMITS],
+  status: [2, LIMITS],
+  trace: [2, LIMITS],
+  isLeader: [2, LIMITS],
+  isCrashed: [2, LIMITS],
+  crash: [2, LIMITS],
+  restore: [2, LIMITS],
+  transfer: [2, LIMITS],
+  members: [1, [...LIMITS, 'server']],
+  addMember: [3, [...LIMITS, 'index']],
+  moveMember: [3, [...LIMITS, 'index']],
+  removeMember: [2, [...LIMITS, 'index', 'acceptLoss']],
+  findLeader: [1, LIMITS],
+  close: [0],
+});
+
+function paramsOf(update: NamedUpdate): XmlRpcValue[] {
+  warnOfOptions('an update of SurfStoreClient.updateFilesNamed', update, [
+    'request',
+    'name',
+    'version',
+    'hashList',
+    'epoch',
+  ]);
+  const { request, name, version, hashList, epoch } = update;
   requireCarried(name, 'the file name');
   requireCarried(hashList, 'the hash list');
   return [name, version, hashList, request, ...(epoch === undefined ? [] : [epoch])];
@@ -329,6 +372,18 @@ function call(name: string, ...params: readonly XmlRpcValue[]): RpcCall {
 
 /** The options of a {@link KeyValueClient} with the complete list of servers. */
 export type KeyValueClientOptions = SurfStoreClientOptions;
+
+/** The options of {@link KeyValueClient.delete}. */
+export interface DeleteOptions extends OperationOptions {
+  /** Writes only if the key has this [revision](../../docs/revisions.md); 0 means that the key must not exist. */
+  readonly ifRevision?: number;
+}
+
+/** The options of {@link KeyValueClient.put}. */
+export interface PutOptions extends DeleteOptions {
+  /** The key expires after this time, from 1,000 to 86,400,000. @default never */
+  readonly ttlMs?: number | undefined;
+}
 
 /**
  * `object` stands for values whose type is an interface, which TypeScript does not accept as a {@link JsonValue}.
@@ -353,7 +408,7 @@ type Storable = JsonValue | object;
  * ```
  */
 export class KeyValueClient {
-  private readonly caller: ClusterCaller<KeyValueMessage, MessageAnswer>;
+  private readonly caller: ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>;
 
   /**
    * Connects on the first operation, and finds the other servers then.
@@ -364,13 +419,13 @@ export class KeyValueClient {
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
   constructor(options: KeyValueClientOptions);
-  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
-    const options = resolveOptions(cluster, settings);
+  constructor(...args: readonly unknown[]) {
+    const options = resolveOptions(...args);
     const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
     const credentials = credentialsOf(options);
-    this.caller = new ClusterCaller<KeyValueMessage, MessageAnswer>(
+    this.caller = new ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>(
       options,
-      (http) => new MessageConnections(http),
+      keyConnections,
       opening,
       credentials,
     );
@@ -395,12 +450,11 @@ export class KeyValueClient {
    * Yields all keys that begin with a prefix, in order. Each page is read when it is needed, with its own deadline. A key
    * that is written or deleted during the iteration may or may not appear; every other key appears exactly once.
    */
-  async *keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
-    for (let after: string | null = ''; after !== null;) {
-      const page: KeyPage = await this.list({ prefix, after }, options);
-      yield* page.keys;
-      after = page.next;
-    }
+  keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
+    return cancellable(
+      (signal) => this.keysOf(prefix, signal, options),
+      () => options.signal,
+    );
   }
 
   /**
@@ -408,8 +462,22 @@ export class KeyValueClient {
    *
    * @throws TypeError if the value contains something that JSON cannot represent, such as `undefined` or a `Date`
    */
-  put(key: string, value: Storable, options: OperationOptions = {}): Promise<void> {
-    return this.write('put', key, value, options);
+  put(key: string, value: Storable, options?: OperationOptions): Promise<void>;
+  /**
+   * Stores a value under a condition, or with a time to live. Both need feature level 2.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  put(key: string, value: Storable, options?: PutOptions): Promise<void>;
+  async put(key: string, value: Storable, options: PutOptions = {}): Promise<void> {
+    const { ttlMs } = options;
+    const terms = {
+      ...conditionIn(options),
+      ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
+    };
+    if (Object.keys(terms).length === 0) return this.write('put', key, value, options);
+    return this.transact({ key, value: value as JsonValue, ...terms }, options);
   }
 
   /**
@@ -426,13 +494,48 @@ export class KeyValueClient {
    *
    * @returns false if the key did not exist
    */
-  async delete(key: string, options: OperationOptions = {}): Promise<boolean> {
-    return (await this.caller.write((request) => ({ type: 'delete', key, request }), options)) === true;
+  delete(key: string, options?: OperationOptions): Promise<boolean>;
+  /**
+   * Deletes a key under a condition, which needs feature level 2.
+   *
+   * @throws {@link ClientError} `refused`, for which {@link isConflict} is true, if the condition fails
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  delete(key: string, options?: DeleteOptions): Promise<boolean>;
+  async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
+    const { ifRevision } = conditionIn(options);
+    if (ifRevision === undefined)
+      return (await this.caller.write((request) => ({ type: 'delete', key, request }), options)) === true;
+    await this.transact({ key, ifRevision, delete: true }, options);
+    return ifRevision > 0;
   }
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
   close(): void {
     this.caller.close();
+  }
+
+  private async *keysOf(
+    prefix: string,
+    signal: AbortSignal,
+    { deadlineMs }: OperationOptions,
+  ): AsyncGenerator<string, void> {
+    const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
+    for (let after: string | null = ''; after !== null;) {
+      const page: KeyPage = await this.list({ prefix, after }, limits);
+      for (const key of page.keys) {
+        if (signal.aborted) throw abortError(signal, 'notDone');
+        yield key;
+      }
+      after = page.next;
+    }
+  }
+
+  private async transact(step: KeyStep, options: OperationOptions): Promise<void> {
+    const { applied } = (await this.caller.write(transactionCall([step]), options)) as TransactionOutcome;
+    if (applied) return;
+    const problem = step.ifRevision === 0 ? 'exists' : `does not have revision ${step.ifRevision ?? ''}`;
+    throw conflict('refused', `the key ${JSON.stringify(step.key)} ${problem}; nothing was changed`);
   }
 
   private async write(
@@ -444,4 +547,22 @@ export class KeyValueClient {
     const json = jsonOf(value);
     await this.caller.write((request) => ({ type, key, json, request }), options);
   }
+}
+
+warnInMethods('KeyValueClient', KeyValueClient.prototype, {
+  get: [2, LIMITS],
+  list: [2, LIMITS],
+  keys: [2, LIMITS],
+  put: [3, [...LIMITS, 'ifRevision', 'ttlMs']],
+  append: [3, LIMITS],
+  delete: [2, [...LIMITS, 'ifRevision']],
+  close: [0],
+});
+
+function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
+  const { ifRevision } = options;
+  if (ifRevision !== undefined) return { ifRevision };
+  if (Object.hasOwn(options, 'ifRevision'))
+    warnOnce('ifRevision is undefined, so the write has no condition; pass 0 for a key that must not exist');
+  return {};
 }

@@ -3,7 +3,7 @@ import { HttpClient, HttpError } from '../wire/http/client.js';
 import { lineOf } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf, endpointOf, type Endpoint } from '../wire/net/connections.js';
 import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../protocol/errors.js';
-import { REVISIONS_LEVEL } from '../protocol/records.js';
+import { REVISIONS_LEVEL, type Step } from '../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import {
   FAULT_CODES,
@@ -28,7 +28,7 @@ import {
 } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { timerMs } from './operation.js';
-import type { KeyPageQuery } from './values.js';
+import { jsonOf, type KeyPageQuery } from './values.js';
 
 /** A call of a method of the service. */
 export interface RpcCall {
@@ -139,7 +139,7 @@ export type KeyValueMessage =
     };
 
 /** The HTTP connections over which messages go to the servers of a cluster. */
-export class MessageConnections implements Carrier<KeyValueMessage, MessageAnswer> {
+class MessageConnections implements Carrier<KeyValueMessage, MessageAnswer> {
   constructor(private readonly http: HttpClient) {}
 
   async attempt(
@@ -186,7 +186,7 @@ export interface RecordCall {
   readonly path: keyof typeof RESULT_MEMBERS;
   /** The members of the body as JSON, without the braces, so that every attempt sends the same values. */
   readonly members: string;
-  readonly request?: RequestId | undefined;
+  readonly request?: RequestId | string | undefined;
   /** How long the server may wait for a change, in addition to the time limit of the attempt. */
   readonly waitMs?: number;
 }
@@ -232,6 +232,29 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
   close(): void {
     this.http.close();
   }
+}
+
+/** Carries messages, and transactions for the writes that a message cannot express. */
+export function keyConnections(http: HttpClient): Carrier<KeyValueMessage | RecordCall, MessageAnswer> {
+  const [messages, records] = [new MessageConnections(http), new RecordConnections(http)];
+  return {
+    attempt: (server, call, limits) =>
+      'path' in call ? records.attempt(server, call, limits) : messages.attempt(server, call, limits),
+    close: () => http.close(),
+  };
+}
+
+/**
+ * Builds the call of a transaction for a request id.
+ * @throws TypeError if JSON cannot represent the steps
+ */
+export function transactionCall(
+  steps: readonly Step[],
+  epoch?: number,
+): (request: RecordCall['request']) => RecordCall {
+  const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
+  const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
+  return (request) => ({ path: '/transactions', members, request });
 }
 
 /** A server of an earlier release. The other servers may have the path, so they are asked too. */

@@ -69,6 +69,24 @@ export function isCursorRefused(error: unknown): boolean {
   return isRefusedWith(error, 'cursorRefused');
 }
 
+const CONFLICT = 'conflict: ';
+
+/**
+ * Returns whether {@link KeyValueClient.put} or {@link KeyValueClient.delete} failed because of its `ifRevision`, or
+ * {@link MetadataClient.lock} because the lock was still held at its deadline.
+ */
+export function isConflict(error: unknown): boolean {
+  return error instanceof ClientError && error.message.startsWith(CONFLICT);
+}
+
+export function abortError(signal: AbortSignal, outcome: FailureOutcome): ClientError {
+  return new ClientError('aborted', 'the caller gave up, or the client was closed', outcome, signal.reason);
+}
+
+export function conflict(code: ClientErrorCode, reason: string): ClientError {
+  return new ClientError(code, CONFLICT + reason, 'notDone');
+}
+
 const NOTHING_LISTENING = 'nothing is listening at ';
 
 /** The reason for a failure when every server has refused the connection. */

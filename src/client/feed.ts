@@ -43,6 +43,9 @@ export interface FollowedPage<R extends NamedRecord> extends ChangePage<R> {
 
 const CHASED_PAGES_MAX = 10;
 
+/** The wait of each long poll. A server that stops responding is abandoned after this time plus `attemptMs`. */
+export const POLL_MS = 10_000;
+
 /** All pages after a cursor, without end. Without a cursor, and whenever one is refused, a new listing begins. */
 export async function* followPages<R extends NamedRecord>(
   read: PageReader<R>,

@@ -8,7 +8,8 @@
  * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
  * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
  * {@link ClientError}, which says whether a write may have taken effect. A `TypeError` means that an argument is invalid,
- * or that the answer did not come from a SurfStore server.
+ * or that the answer did not come from a SurfStore server. An unknown option or an extra argument is ignored, with a
+ * process warning of the type `SurfStoreWarning`.
  *
  * A client follows [membership changes](../../docs/operating.md#add-and-remove-servers). It learns of a change from
  * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
@@ -24,13 +25,18 @@
  */
 export type { Addresses, ClientSettings, ClusterLocation, SurfStoreClientOptions } from './options.js';
 export { SurfStoreClient, type NamedUpdate } from './client.js';
-export { KeyValueClient, type KeyValueClientOptions } from './client.js';
+export { KeyValueClient, type DeleteOptions, type KeyValueClientOptions, type PutOptions } from './client.js';
 export { hashesOf } from './values.js';
 export type { OperationOptions } from './operation.js';
-export { MetadataClient, type ChangeQuery, type MetadataClientOptions } from './metadataClient.js';
+export {
+  MetadataClient,
+  type ChangeQuery,
+  type MetadataClientOptions,
+  type TransactionOptions,
+} from './metadataClient.js';
 export type { RecordOf, WatchBatch } from './feed.js';
 export type { Lock, LockOptions } from './lock.js';
-export { ClientError, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
+export { ClientError, isConflict, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
 export type { MemberChangeOptions } from './operation.js';
 export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 export type { ServerInfo } from './leaderFinder.js';

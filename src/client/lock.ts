@@ -1,10 +1,26 @@
 // A lock is a key with a time to live, which its holder renews. The key's revision is the fencing token.
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { JsonValue } from '../protocol/command.js';
-import { TTL_MS_MAX, TTL_MS_MIN, type KeyStep, type TransactionOutcome } from '../protocol/records.js';
-import type { FollowedPage, RecordOf } from './feed.js';
+import {
+  TTL_MS_MAX,
+  TTL_MS_MIN,
+  type ChangePage,
+  type KeyRecord,
+  type KeyStep,
+  type TransactionOutcome,
+} from '../protocol/records.js';
+import { disposable } from './cancellation.js';
+import { ClientError, conflict } from './errors.js';
+import { followPages, POLL_MS, type FollowedPage, type RecordOf } from './feed.js';
+import { LIMITS, warnOfArguments, warnOnce } from './ignoredArguments.js';
 import type { OperationOptions } from './operation.js';
 import { described } from './values.js';
+
+/** A holder gives up after this share of the time to live, which leaves it the rest to stop its work. */
+const USABLE_SHARE = 4 / 5;
+const RENEWAL_SHARE = 1 / 6;
+/** A long poll takes this share of the time until the deadline, so that the server has the rest to confirm its read. */
+const POLL_SHARE = 1 / 2;
 
 /** The options of {@link MetadataClient.lock}. */
 export interface LockOptions {
@@ -14,16 +30,36 @@ export interface LockOptions {
   readonly value?: JsonValue | undefined;
   /** Ends the wait for the lock. It has no effect on a lock that has been acquired. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * How long to wait for the lock. With 0, exactly one attempt is made, which may take the client's `deadlineMs`.
+   *
+   * @default no limit
+   */
+  readonly deadlineMs?: number | undefined;
+  /**
+   * Called with the key's record for each holder that the call waits for.
+   *
+   * @default a process warning if the key is an ordinary one, which never expires
+   */
+  readonly onWait?: ((holder: KeyRecord) => void) | undefined;
+  /** Called when the lock is acquired and after each renewal, with the time before which the key cannot expire. */
+  readonly onRenewal?: ((leftMs: number) => void) | undefined;
 }
 
-/** An acquired lock. It is renewed, and keeps the process alive, until it is released or lost. */
+/**
+ * An acquired lock. It is renewed, and keeps the process alive, until it is released or lost. In JavaScript,
+ * `await using` releases it.
+ */
 export interface Lock {
   /**
    * The fencing token. Add the step `{ key, ifRevision: lock.revision }` to each transaction under the lock, and make
    * other systems refuse lower tokens: a paused holder learns too late that it has lost the lock.
    */
   readonly revision: number;
-  /** Aborted when the lock is lost or released, or the client is closed. Its `reason` is an Error that says which. */
+  /**
+   * Aborted when the lock is lost or released, or the client is closed. Its `reason` is an Error that says which. If
+   * renewals fail, it is aborted a fifth of `ttlMs` before the key can expire; stop the work within that time.
+   */
   readonly signal: AbortSignal;
   /**
    * Stops the renewals, and deletes the key if it still has this revision. If the call fails, the key expires by itself.
@@ -34,45 +70,103 @@ export interface Lock {
 }
 
 /** What a lock needs from its client. */
-interface LockClient {
+export interface LockClient {
   transact(steps: readonly KeyStep[], options: OperationOptions): Promise<TransactionOutcome>;
-  /** The pages of the keys that begin with the lock's key. */
-  readonly pages: AsyncIterable<FollowedPage<RecordOf<'keys'>>>;
+  /** Runs a step that writes or deletes the key. If the call fails, the key is removed all the same. */
+  transactOrUndo(step: KeyStep, options: OperationOptions): Promise<TransactionOutcome>;
+  /** A page of the key's change feed. */
+  getChanges(
+    query: { readonly cursor: string | undefined; readonly waitMs: number },
+    options: OperationOptions,
+  ): Promise<ChangePage<RecordOf<'keys'>>>;
   /** The locks that the client ends when it is closed. */
   readonly held: Set<HeldLock>;
 }
 
+/** @throws TypeError */
+export function requireTimeToLive(ttlMs: number): number {
+  if (Number.isInteger(ttlMs) && ttlMs >= TTL_MS_MIN && ttlMs <= TTL_MS_MAX) return ttlMs;
+  throw new TypeError(
+    `ttlMs must be a whole number from ${TTL_MS_MIN} to ${TTL_MS_MAX}, not ${described(ttlMs)}`,
+  );
+}
+
 /** Waits until the lock is acquired, through outages too. @throws ClientError */
 export async function acquireLock(client: LockClient, key: string, options: LockOptions): Promise<Lock> {
-  const { ttlMs, value = null, signal } = options;
-  if (!Number.isInteger(ttlMs) || ttlMs < TTL_MS_MIN || ttlMs > TTL_MS_MAX)
-    throw new TypeError(
-      `ttlMs must be a whole number from ${TTL_MS_MIN} to ${TTL_MS_MAX}, not ${described(ttlMs)}`,
-    );
-  const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
-  const pages = client.pages[Symbol.asyncIterator]();
-  for (;;) {
+  const { value = null, signal, onWait = warnIfPermanent } = options;
+  const ttlMs = requireTimeToLive(options.ttlMs);
+  const deadlineMs: unknown = options.deadlineMs ?? Infinity;
+  if (typeof deadlineMs !== 'number' || Number.isNaN(deadlineMs))
+    throw new TypeError(`deadlineMs must be a number of milliseconds, not ${described(deadlineMs)}`);
+  const endsAt = performance.now() + deadlineMs;
+  // The deadline of a long poll is extended by its wait.
+  const limits = (waitMs = 0): OperationOptions => ({
+    ...(deadlineMs > 0 && { deadlineMs: endsAt - performance.now() - waitMs }),
+    ...(signal !== undefined && { signal }),
+  });
+  const pages = followPages((cursor, mayWait) => {
+    const waitMs = mayWait
+      ? Math.max(0, Math.floor(Math.min(POLL_MS, (endsAt - performance.now()) * POLL_SHARE)))
+      : 0;
+    return client.getChanges({ cursor, waitMs }, limits(waitMs));
+  }, undefined);
+  for (let lateAnswers = 0; ;) {
     const sentAt = performance.now();
-    const outcome = await client.transact([{ key, ifRevision: 0, value, ttl_ms: ttlMs }], limits);
-    if (!outcome.applied) await untilRemoved(pages, key);
-    else if (performance.now() < sentAt + ttlMs)
-      return new HeldLock(client, key, outcome.revision, ttlMs, sentAt);
+    const outcome = await client.transactOrUndo({ key, ifRevision: 0, value, ttl_ms: ttlMs }, limits());
+    if (!outcome.applied) {
+      if (await untilRemoved(pages, key, endsAt, onWait)) continue;
+      throw conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
+    }
+    if (performance.now() < sentAt + ttlMs * USABLE_SHARE) {
+      const lock = new HeldLock(client, key, outcome.revision, ttlMs, options.onRenewal, sentAt);
+      // Nothing waits for a cluster that has just failed to renew the lock.
+      return disposable(lock, async () => lock.signal.aborted || lock.release());
+    }
     // The answer is too late to prove that the key exists. If the key does exist, nobody should wait for it to expire.
-    else await client.transact([{ key, ifRevision: outcome.revision, delete: true }], limits);
+    await client.transactOrUndo({ key, ifRevision: outcome.revision, delete: true }, limits());
+    // The first answer may have been delayed by an election, which must not make a single attempt fail.
+    if ((lateAnswers += 1) > 1 && performance.now() >= endsAt)
+      throw new ClientError(
+        'deadline',
+        `the cluster answers too slowly for a lock of ${ttlMs} ms`,
+        'notDone',
+      );
   }
 }
 
-/** Every page counts: writers of other keys with the same prefix may keep the reader from ever reaching the end. */
+/**
+ * Returns false at the deadline. Every page counts: on a server of release 0.4, writers of other keys with the same
+ * prefix may keep the reader from ever reaching the end.
+ */
 async function untilRemoved(
-  pages: AsyncIterator<FollowedPage<RecordOf<'keys'>>>,
+  pages: AsyncIterator<FollowedPage<RecordOf<'keys'>>, never>,
   key: string,
-): Promise<void> {
-  for (let next = await pages.next(); next.done !== true; next = await pages.next()) {
-    const { records, isReset } = next.value;
-    const record = records.findLast(({ name }) => name === key);
-    // A listing begins with the key itself, if the key exists.
-    if (record === undefined ? isReset : 'removed' in record) return;
+  endsAt: number,
+  onWait: (holder: KeyRecord) => void,
+): Promise<boolean> {
+  try {
+    while (performance.now() < endsAt) {
+      const { records, isReset } = (await pages.next()).value;
+      const record = records.findLast(({ name }) => name === key);
+      if (record !== undefined && !('removed' in record)) onWait(record);
+      // A listing begins with the key itself, if the key exists.
+      else if (record !== undefined || isReset) return true;
+    }
+  } catch (error) {
+    if (!isTimeout(error)) throw error;
   }
+  return false;
+}
+
+export function isTimeout(error: unknown): boolean {
+  return error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader');
+}
+
+function warnIfPermanent({ name, ttl_ms: ttlMs }: KeyRecord): void {
+  if (ttlMs === undefined)
+    warnOnce(
+      `MetadataClient.lock waits until the key ${JSON.stringify(name)} is deleted: it is an ordinary key that never expires`,
+    );
 }
 
 export class HeldLock implements Lock {
@@ -88,17 +182,20 @@ export class HeldLock implements Lock {
     private readonly key: string,
     readonly revision: number,
     private readonly ttlMs: number,
+    private readonly onRenewal: LockOptions['onRenewal'],
     sentAt: number,
   ) {
-    client.held.add(this);
     this.countFrom(sentAt);
+    client.held.add(this);
   }
 
   get signal(): AbortSignal {
     return this.controller.signal;
   }
 
-  readonly release = async (options: OperationOptions = {}): Promise<boolean> => {
+  readonly release = async (...args: [options?: OperationOptions]): Promise<boolean> => {
+    warnOfArguments('Lock.release', args, [1, LIMITS]);
+    const [options = {}] = args;
     this.end('was released');
     const step = { key: this.key, ifRevision: this.revision, delete: true } as const;
     return (await this.client.transact([step], options)).applied;
@@ -114,14 +211,16 @@ export class HeldLock implements Lock {
 
   /** The servers count from the moment at which they apply a write or a renewal, which is never earlier. */
   private countFrom(sentAt: number): void {
+    // In a task of its own, an exception or a release by the callback cannot leave the timers half set.
+    void Promise.resolve().then(() => this.onRenewal?.(sentAt + this.ttlMs - performance.now()));
     const elapsedMs = performance.now() - sentAt;
     clearTimeout(this.expiry);
     this.failure = undefined;
     this.expiry = setTimeout(
       () => this.end(`is lost: it could not be renewed within ${this.ttlMs} ms`, this.failure),
-      Math.max(0, this.ttlMs - elapsedMs),
+      Math.max(0, this.ttlMs * USABLE_SHARE - elapsedMs),
     );
-    this.renewAfter(this.ttlMs / 3 - elapsedMs);
+    this.renewAfter(this.ttlMs * RENEWAL_SHARE - elapsedMs);
   }
 
   private renewAfter(delayMs: number): void {

@@ -1,10 +1,33 @@
-import type { ChangePage, NameSpace, Records, Step, TransactionOutcome } from '../protocol/records.js';
+import type {
+  ChangePage,
+  KeyStep,
+  NameSpace,
+  Records,
+  Step,
+  TransactionOutcome,
+} from '../protocol/records.js';
+import { setTimeout } from '../util/realTime.js';
+import { cancellable } from './cancellation.js';
 import { ClusterCaller } from './clusterCaller.js';
-import { RecordConnections, sessionIdIn, type MessageAnswer, type RecordCall } from './connections.js';
+import {
+  RecordConnections,
+  sessionIdIn,
+  transactionCall,
+  type MessageAnswer,
+  type RecordCall,
+} from './connections.js';
 import { credentialsOf } from './credentials.js';
 import { ClientError } from './errors.js';
-import { batchesOf, followPages, type FollowedPage, type RecordOf, type WatchBatch } from './feed.js';
-import { acquireLock, type HeldLock, type Lock, type LockOptions } from './lock.js';
+import {
+  batchesOf,
+  followPages,
+  POLL_MS,
+  type FollowedPage,
+  type RecordOf,
+  type WatchBatch,
+} from './feed.js';
+import { LIMITS, warnInMethods } from './ignoredArguments.js';
+import { acquireLock, type HeldLock, type Lock, type LockClient, type LockOptions } from './lock.js';
 import type { OperationOptions } from './operation.js';
 import {
   resolveOptions,
@@ -12,7 +35,7 @@ import {
   type ClusterLocation,
   type SurfStoreClientOptions,
 } from './options.js';
-import { described, isPlainObject, jsonOf } from './values.js';
+import { described, isPlainObject } from './values.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
 export type MetadataClientOptions = SurfStoreClientOptions;
@@ -23,7 +46,9 @@ export interface ChangeQuery<Of extends NameSpace = NameSpace> {
   readonly of: Of;
   /** Only names that begin with this. @default all names */
   readonly prefix?: string | undefined;
-  /** The cursor of the previous page, which had the same `of` and `prefix`. Without a cursor, a listing begins. */
+  /** Only this name, instead of a prefix. */
+  readonly name?: string | undefined;
+  /** The cursor of the previous page, which selected the same names. Without a cursor, a listing begins. */
   readonly cursor?: string | undefined;
   /** At most this many records, from 1 to 10,000, unless a single revision has more. @default 1000 */
   readonly limit?: number | undefined;
@@ -42,8 +67,16 @@ interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The wait of each long poll. A server that stops responding is abandoned after this time plus `attemptMs`. */
-const POLL_MS = 10_000;
+/** The options of {@link MetadataClient.transact}. */
+export interface TransactionOptions extends OperationOptions {
+  /** As in {@link SurfStoreClient.updateFileNamed}. */
+  readonly epoch?: number | undefined;
+  /** A unique string such as a UUID, or [a session and its sequence number](../../docs/key-value.md#writes-that-take-effect-once). */
+  readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
+}
+
+/** A failed lock waits this long for the removal of its key, because the program may exit as soon as the call rejects. */
+const UNDO_WAIT_MS = 250;
 
 /**
  * A client for the calls that use [revisions](../../docs/revisions.md): consistent reads of several files and keys, listings, change
@@ -76,8 +109,8 @@ export class MetadataClient {
   constructor(cluster: ClusterLocation, settings?: ClientSettings);
   /** Uses a complete list of servers. */
   constructor(options: MetadataClientOptions);
-  constructor(cluster: ClusterLocation, settings?: ClientSettings) {
-    const options = resolveOptions(cluster, settings);
+  constructor(...args: readonly unknown[]) {
+    const options = resolveOptions(...args);
     const opening = {
       call: { path: '/sessions', members: '' } as const,
       idIn: (answer: MessageAnswer): string => sessionIdIn((answer as { clientId: string }).clientId),
@@ -113,10 +146,19 @@ export class MetadataClient {
     if (!Number.isInteger(waitMs) || waitMs < 0)
       throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
     const call = { path: '/feed', members: membersOf(others) } as const;
-    const page = await (waitMs === 0
-      ? this.caller.read(call, options)
-      : this.caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
-    return page as unknown as ChangePage<RecordOf<Of>>;
+    try {
+      const page = await (waitMs === 0
+        ? this.caller.read(call, options)
+        : this.caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
+      return page as unknown as ChangePage<RecordOf<Of>>;
+    } catch (error) {
+      const { name, ...byPrefix } = query;
+      const isOlder = error instanceof ClientError && error.message.includes('has no member "name"');
+      if (!isOlder || name === undefined || query.prefix !== undefined) throw error;
+      // A server of release 0.4 selects only by prefix.
+      const page = await this.getChanges({ ...byPrefix, prefix: name }, options);
+      return { ...page, records: page.records.filter((record) => record.name === name) };
+    }
   }
 
   /**
@@ -125,54 +167,82 @@ export class MetadataClient {
    *
    * @throws TypeError if a member of a step is `undefined`, so that a condition is never dropped by mistake
    */
-  async transact(
+  transact(
     steps: readonly Step[],
-    { epoch, ...options }: OperationOptions & { readonly epoch?: number | undefined } = {},
-  ): Promise<TransactionOutcome> {
-    const condition = epoch === undefined ? '' : `,"epoch":${jsonOf(epoch, 'epoch')}`;
-    const members = `"steps":${jsonOf(steps, 'steps')}${condition}`;
-    const outcome = await this.caller.write(
-      (request) => ({ path: '/transactions', members, request }),
-      options,
-    );
+    options?: OperationOptions & { readonly epoch?: number | undefined },
+  ): Promise<TransactionOutcome>;
+  /**
+   * With the option `request`, the transaction takes effect once, however often it is sent with that id, even by another
+   * client or after a restart. Each repetition gets the first outcome.
+   */
+  // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+  transact(steps: readonly Step[], options?: TransactionOptions): Promise<TransactionOutcome>;
+  async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
+    const callFor = transactionCall(steps, options.epoch);
+    // A null id would be sent as none, and a retry could then be applied twice.
+    const request = options.request ?? undefined;
+    const outcome = await (request === undefined
+      ? this.caller.write(callFor, options)
+      : this.caller.writeNamed(callFor(request), options));
     return outcome as TransactionOutcome;
   }
 
   /**
    * Yields all records under the prefix, or the changes since `cursor`, and then each further change. The watch has no
    * deadline: it waits through outages, and lists again if its cursor is refused. The iteration ends when `signal` is
-   * aborted or the client is closed.
+   * aborted, when the client is closed, and on `break`, `return()` or `throw()`, even while it waits.
    *
    * @throws {@link ClientError} `refused` or `denied`
    */
-  async *watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
-    try {
-      yield* batchesOf(this.follow(requireObject(query, "{ of: 'keys' }")));
-    } catch (error) {
-      if (!(error instanceof ClientError) || error.code !== 'aborted') throw error;
-    }
+  watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
+    return cancellable(
+      (signal) => untilAborted(batchesOf(this.follow({ ...query, signal }))),
+      () => requireObject(query, "{ of: 'keys' }").signal,
+    );
   }
 
   /**
-   * Acquires a lock, which is a key with a time to live, and renews it after each third of `ttlMs`. The call has no
-   * deadline: it waits for other holders, and through outages, until `signal` is aborted. Waiters are not served in
-   * order. See [the recipe](../../docs/recipes.md#a-lock).
+   * Acquires a lock, which is a key with a time to live, and renews it after each sixth of `ttlMs`. By default the call
+   * has no deadline: it waits for other holders, and through outages. Waiters are not served in order. If the call ends
+   * while its write is in flight, the client removes the key again. See [the recipe](../../docs/recipes.md#a-lock).
    *
-   * @throws {@link ClientError} `aborted`, `refused` or `denied`
+   * @throws {@link ClientError} `deadline`, for which {@link isConflict} is true, if the lock is still held after
+   *   `deadlineMs`
    */
   async lock(key: string, options: LockOptions): Promise<Lock> {
-    const { signal } = requireObject(options, '{ ttlMs: 10000 }');
-    const pages = this.follow({ of: 'keys', prefix: key, signal });
-    return acquireLock({ transact: this.transact.bind(this), pages, held: this.locks }, key, options);
+    const client: LockClient = {
+      transact: async (steps, limits) =>
+        (await this.caller.write(transactionCall(steps), limits)) as TransactionOutcome,
+      transactOrUndo: (...args) => this.transactOrUndo(...args),
+      getChanges: (query, limits) => this.getChanges({ of: 'keys', name: key, ...query }, limits),
+      held: this.locks,
+    };
+    return acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
   }
 
   /**
    * Ends all running and future operations with `aborted`, ends all watches, and closes the connections. Locks are no
-   * longer renewed, and their keys expire; release them first.
+   * longer renewed, and their keys expire; release them first. A {@link lock} whose write is in flight keeps the
+   * connections open for up to 3 s, in order to remove its key.
    */
   close(): void {
     this.caller.close();
     for (const lock of this.locks) lock.end('is lost: the client was closed');
+  }
+
+  private async transactOrUndo(step: KeyStep, options: OperationOptions): Promise<TransactionOutcome> {
+    const undoFor = (answer: MessageAnswer): ReturnType<typeof transactionCall> | undefined => {
+      const outcome = answer as TransactionOutcome;
+      if (!outcome.applied || step.delete === true) return undefined;
+      return transactionCall([{ key: step.key, ifRevision: outcome.revision, delete: true }]);
+    };
+    const { answer, settled } = this.caller.writeOrUndo(transactionCall([step]), undoFor, options);
+    try {
+      return (await answer) as TransactionOutcome;
+    } catch (error) {
+      await Promise.race([settled, new Promise((resolve) => setTimeout(resolve, UNDO_WAIT_MS).unref())]);
+      throw error;
+    }
   }
 
   private follow<Of extends NameSpace>({
@@ -184,6 +254,23 @@ export class MetadataClient {
       (cursor, mayWait) => this.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
       query.cursor,
     );
+  }
+}
+
+warnInMethods('MetadataClient', MetadataClient.prototype, {
+  getRecords: [2, LIMITS],
+  getChanges: [2, LIMITS],
+  transact: [2, [...LIMITS, 'epoch', 'request']],
+  watch: [1],
+  lock: [2, [...LIMITS, 'ttlMs', 'value', 'onWait', 'onRenewal']],
+  close: [0],
+});
+
+async function* untilAborted<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item, void> {
+  try {
+    yield* items;
+  } catch (error) {
+    if (!(error instanceof ClientError) || error.code !== 'aborted') throw error;
   }
 }
 

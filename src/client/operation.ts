@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
 import type { FailureOutcome } from '../protocol/errors.js';
-import { ClientError, type Failure } from './errors.js';
+import { abortError, ClientError, type Failure } from './errors.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { ServerFailures } from './serverFailures.js';
 
@@ -110,7 +110,7 @@ export class ClientOperation {
 
   /** @throws ClientError `aborted` when the caller gave up */
   checkAborted(): void {
-    if (this.signal.aborted) throw this.aborted();
+    if (this.signal.aborted) throw abortError(this.signal, this.outcome);
   }
 
   /** Waits before the next round, though never beyond the deadline. @throws ClientError like `check` */
@@ -158,11 +158,6 @@ export class ClientOperation {
       parts.push(`the last answer was: ${last}`);
     const code = this.mayBeDone || isSilent ? 'deadline' : 'noLeader';
     return new ClientError(code, parts.join('; '), outcome, lastFailure?.error);
-  }
-
-  private aborted(): ClientError {
-    const message = 'the caller gave up, or the client was closed';
-    return new ClientError('aborted', message, this.outcome, this.signal.reason);
   }
 }
 

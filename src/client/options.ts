@@ -2,9 +2,10 @@ import { addressOf, type Endpoint } from '../wire/net/connections.js';
 import { redactUrls } from '../wire/net/credentials.js';
 import { parseServerAddress } from './addresses.js';
 import type { CredentialOptions } from './credentials.js';
+import { warnOfArguments, warnOfOptions } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import type { BackoffOptions } from './operation.js';
-import { described } from './values.js';
+import { described, isPlainObject } from './values.js';
 
 /** The options of all three clients, apart from the servers. */
 export interface ClientSettings extends CredentialOptions {
@@ -65,20 +66,42 @@ export interface ResolvedOptions extends SurfStoreClientOptions {
 const EXAMPLES =
   "'localhost:9001', 'a:9001,b:9001', 'https://HOST:PORT' or { host: 'localhost', port: 9001 }";
 
-/** @throws TypeError */
-export function resolveOptions(location: unknown, settings: unknown = {}): ResolvedOptions {
-  if (!isObject(settings))
+const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff'];
+const CONSTRUCTOR = "a client's constructor";
+
+/** @param args all arguments of a constructor @throws TypeError */
+export function resolveOptions(...args: readonly unknown[]): ResolvedOptions {
+  const [location, settings = {}] = args;
+  // Release 0.3 took any value with a complete list in `servers`, and ignored all other members and arguments.
+  const fields = Object(location) as Fields;
+  const listed =
+    fields['servers'] instanceof Set ? [...(fields['servers'] as Set<unknown>)] : fields['servers'];
+  if (!isObject(settings) && !hasIds(listed))
     throw new TypeError(
       `the second argument must be an object such as { deadlineMs: 5000 }, not ${described(settings)}`,
     );
-  const isOptions = isObject(location) && !('href' in location);
-  const options: ClientSettings = isOptions ? { ...settingsIn(location), ...settings } : settings;
-  const given = isOptions && 'servers' in location ? location['servers'] : location;
-  if (Array.isArray(given) && given.some((server) => isObject(server) && 'id' in server))
-    return { ...options, servers: requireServers(given), needsDiscovery: false };
+  const isUrl = typeof fields['href'] === 'string' && parseServerAddress(fields['href']) !== undefined;
+  const isOptions = hasIds(listed) || (isObject(location) && !isUrl);
+  const options: ClientSettings = {
+    ...(isOptions && settingsIn(fields)),
+    ...(isObject(settings) && settings),
+  };
+  const given = isOptions && 'servers' in fields ? listed : location;
+  // `warnings` is part of the result of `readClusterFile`.
+  const placing =
+    given === location ? ['host', 'port'] : ['servers', ...('warnings' in fields ? ['warnings'] : [])];
+  if (isOptions) warnOfOptions(CONSTRUCTOR, location, [...placing, ...SETTINGS]);
+  else if (isPlainObject(location)) warnOfOptions(CONSTRUCTOR, location, ['href']);
+  warnOfArguments(CONSTRUCTOR, args, [2, SETTINGS]);
+  warnOfOptions('backoff', options.backoff, ['minMs', 'maxMs', 'random']);
+  if (hasIds(given)) return { ...options, servers: requireServers(given), needsDiscovery: false };
   const servers = endpointsOf(given).map((at, id) => ({ ...at, id }));
   if (servers.length === 0) throw new TypeError(`a cluster has at least one server: write ${EXAMPLES}`);
   return { ...options, servers, needsDiscovery: true };
+}
+
+function hasIds(servers: unknown): servers is readonly unknown[] {
+  return Array.isArray(servers) && servers.some((server) => isObject(server) && 'id' in server);
 }
 
 /** Not a spread, which would miss the getters and the inherited members of a configuration object. */

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import {
   isCursorRefused,
@@ -8,6 +9,7 @@ import {
   type Step,
   type WatchBatch,
 } from '../../src/client/index.js';
+import { until } from '../../lab/cluster/waiting.js';
 import { clientErrorOf } from './cluster.js';
 import { MessageCluster, type MessageReply, type MessageScript } from './messageCluster.js';
 
@@ -172,6 +174,22 @@ describe('the client for records, feeds and transactions', () => {
       ]);
     });
 
+    for (const way of ['return', 'throw', Symbol.asyncDispose])
+      it(`ends a pending next on ${String(way)}, as an iteration of keys does`, async () => {
+        await start(['silence']);
+        for (const [at, iterator] of [client.watch({ of: 'keys' }), cluster.client().keys()].entries()) {
+          const pending = iterator.next();
+          await until('the call waits', () => cluster.messages.length > at);
+          const ending = (Reflect.get(iterator, way) as (value: unknown) => Promise<unknown>).call(
+            iterator,
+            'why',
+          );
+          const [next, end] = await Promise.allSettled([pending, ending]);
+          expect(next).to.deep.include({ value: { done: true, value: undefined } });
+          expect(end).to.include(way === 'throw' ? { reason: 'why' } : { status: 'fulfilled' });
+        }
+      });
+
     it('ends on its signal, and when the client is closed', async () => {
       await start(['silence']);
       const controller = new AbortController();
@@ -233,6 +251,37 @@ describe('the client for records, feeds and transactions', () => {
       const { signal } = await client.lock('k', { ttlMs: 1_000 });
       await once(signal, 'abort');
       expect(String(signal.reason)).to.include('it could not be renewed within 1000 ms');
+    });
+
+    it('asks the feed for its own name only', async () => {
+      await start([[conflict, page(3, false), applied(4)]]);
+      await client.lock('k', { ttlMs: 60_000 });
+      expect([sent('name')[1], sent('prefix')[1]]).to.deep.equal(['k', undefined]);
+    });
+
+    for (const way of ['abort', 'close', 'deadline'])
+      it(`learns the outcome of a write in flight, and removes its key, after ${way}`, async () => {
+        await start([['silence', applied(4), applied(5)]]);
+        const controller = new AbortController();
+        const deadlineMs = way === 'deadline' ? 1_000 : undefined;
+        const failed = clientErrorOf(
+          client.lock('k', { ttlMs: 60_000, signal: controller.signal, deadlineMs }),
+        );
+        await until('the write has arrived', () => cluster.messages.length > 0);
+        if (way === 'abort') controller.abort();
+        if (way === 'close') client.close();
+        expect((await failed).code).to.equal(way === 'deadline' ? 'deadline' : 'aborted');
+        await until('the key is removed', () => cluster.messages.length === 3);
+        expect(sent('steps')).to.deep.equal([write, write, [{ key: 'k', ifRevision: 4, delete: true }]]);
+        expect(sent('request')[1]).to.deep.equal(sent('request')[0]);
+      });
+
+    it('aborts its signal before its key can expire', async () => {
+      await start([[applied(4), 'silence']]);
+      const late = sleep(1_900);
+      const { signal } = await client.lock('k', { ttlMs: 2_000 });
+      await late;
+      expect(signal.aborted).to.equal(true);
     });
 
     it('stops waiting on its signal', async () => {
