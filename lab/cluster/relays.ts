@@ -111,7 +111,7 @@ class RelayedConnection {
  * a connection in the same way whatever happened, whereas these faults depend on the difference between RST, FIN and a
  * refused connection.
  */
-class Relay {
+export class Relay {
   /** The number of probes with which the connecting server checked whether its leader is alive. */
   probes = 0;
   /** The last requests, the newest last. */

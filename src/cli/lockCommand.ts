@@ -1,17 +1,16 @@
-import { spawn } from 'node:child_process';
 import { hostname } from 'node:os';
 import { Option, type Command } from 'commander';
-import { ClientError, type Lock, type MetadataClient } from '../client/index.js';
+import type { KeyRecord, Lock, LockOptions, MetadataClient } from '../client/index.js';
+import { isTimeout } from '../client/lock.js';
 import { shown } from '../config/savedText.js';
 import { exitCodeOf, onStopSignal } from '../server/process/signals.js';
 import { messageOf } from '../util/errors.js';
 import { clientCommand, CommandError, EXIT, parseDuration, parseTimeToLive, warn } from './command.js';
+import { LockedCommand } from './lock/lockedCommand.js';
 import { withMetadataClient } from './revisionCommands.js';
 
-/** After the lock is lost, the command has this long to end on SIGTERM before it is killed. */
-const GRACE_MS = 2_000;
-/** The longest delay of a timer. */
-const WAIT_MS_MAX = 2 ** 31 - 1;
+/** After a stop signal, the release of the lock may take this much longer. */
+const RELEASE_MS = 1_000;
 
 const HOLDER_CHARS_MAX = 100;
 
@@ -32,85 +31,89 @@ export function lockCommand(program: Command): void {
     )
     .option(
       '--wait <duration>',
-      'give up if the lock is not free within this time (default: never)',
+      'give up if the lock is not free within this time; 0s tries once (default: never)',
       parseDuration,
     )
     .action((config: string, key: string, words: string[], flags: LockFlags) =>
-      withMetadataClient(config, flags.timeout, async (client) => {
-        await explainWait(client, key);
-        const lock = await acquire(client, key, flags);
-        try {
-          process.exitCode = await runHolding(lock, words);
-        } finally {
-          if (!lock.signal.aborted) await lock.release().catch(warnOfRelease);
-        }
-      }),
+      withMetadataClient(config, flags.timeout, (client) => runLocked(client, key, words, flags)),
     );
 }
 
-/** Says why the command is about to wait. Also reports a cluster that is down, which a lock would wait for. */
-async function explainWait(client: MetadataClient, key: string): Promise<void> {
+async function runLocked(
+  client: MetadataClient,
+  key: string,
+  words: readonly string[],
+  { ttl, wait }: LockFlags,
+): Promise<void> {
+  if (words[0] === '') throw new CommandError('the command is empty', EXIT.usage);
+  const onWait = waitExplainer();
+  // This read also reports a cluster that is down, which a lock would wait for.
   const [holder] = (await client.getRecords({ keys: [key] })).keys;
-  if (holder === undefined || 'removed' in holder) return;
-  warn(
-    holder.ttl_ms === undefined
-      ? `waiting until the key ${shown(key)} is deleted: it is an ordinary key that never expires; choose another name`
-      : `waiting for the lock ${shown(key)}, which is held by ${JSON.stringify(holder.value).slice(0, HOLDER_CHARS_MAX)}`,
-  );
-}
+  if (holder !== undefined && !('removed' in holder)) onWait(holder);
 
-async function acquire(client: MetadataClient, key: string, { ttl, wait }: LockFlags): Promise<Lock> {
-  const signal = wait === undefined ? undefined : AbortSignal.timeout(Math.min(Math.ceil(wait), WAIT_MS_MAX));
+  const waiting = new AbortController();
+  const { signal } = waiting;
+  let onSignal = (name: NodeJS.Signals): void => waiting.abort(name);
+  onStopSignal((name) => onSignal(name));
+  const command = new LockedCommand(words);
+  const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
+  const value = [`${hostname()} ${process.pid}`];
+  let lock: Lock;
   try {
-    return await client.lock(key, { ttlMs: ttl, value: [`${hostname()} ${process.pid}`], signal });
+    lock = await acquire(client, key, wait, { ttlMs: ttl, value, signal, onWait, onRenewal });
   } catch (error) {
-    if (!(error instanceof ClientError) || error.code !== 'aborted') throw error;
-    throw new CommandError(
-      `the lock ${JSON.stringify(key)} was not acquired in time; the command was not run`,
-    );
+    if (!signal.aborted) throw error;
+    exitBy(signal.reason as NodeJS.Signals);
+    return;
+  }
+  try {
+    onSignal = (name) => command.stop(name);
+    process.exitCode = await command.run(lock);
+    if (command.wasInterrupted) exitBy('SIGINT');
+  } finally {
+    onSignal = () => void setTimeout(() => client.close(), RELEASE_MS).unref();
+    if (!lock.signal.aborted) await lock.release().catch(warnOfRelease);
   }
 }
 
-/**
- * Runs the command, forwards stop signals to it, and ends it when the lock is lost.
- * @returns its exit code, as a shell would report it
- * @throws CommandError if it cannot be started, or the lock is lost while it runs
- */
-function runHolding(
-  { revision, signal: lost }: Lock,
-  [program = '', ...args]: readonly string[],
-): Promise<number> {
-  // In a process group of its own, the command's children can be ended too, but the command loses the terminal.
-  const hasGroup = !process.stdin.isTTY;
-  const env = { ...process.env, SURFSTORE_REVISION: String(revision) };
-  return new Promise((resolve, reject) => {
-    if (program === '') throw new CommandError('the command is empty', EXIT.usage);
-    const child = spawn(program, args, { stdio: 'inherit', env, detached: hasGroup });
-    const send = (signal: NodeJS.Signals): void => {
-      try {
-        if (child.pid !== undefined) process.kill(hasGroup ? -child.pid : child.pid, signal);
-      } catch {
-        // The command has ended.
-      }
-    };
-    const end = (): void => {
-      send('SIGTERM');
-      setTimeout(() => send('SIGKILL'), GRACE_MS).unref();
-    };
-    // The terminal sends its own SIGINT to a command in the same group.
-    onStopSignal((signal) => (hasGroup || signal !== 'SIGINT' ? send(signal) : undefined));
-    lost.addEventListener('abort', end);
-    child.once('error', (error) =>
-      reject(new CommandError(`cannot run ${program}: ${error.message}`, EXIT.usage)),
+/** Says why the command waits, once for each kind of holder. */
+function waitExplainer(): (holder: KeyRecord) => void {
+  let wasPermanent: boolean | undefined;
+  return ({ name, value, ttl_ms: ttlMs }) => {
+    if (wasPermanent === (ttlMs === undefined)) return;
+    wasPermanent = ttlMs === undefined;
+    warn(
+      wasPermanent
+        ? `waiting until the key ${shown(name)} is deleted: it is an ordinary key that never expires; choose another name`
+        : `waiting for the lock ${shown(name)}, which is held by ${JSON.stringify(value).slice(0, HOLDER_CHARS_MAX)}`,
     );
-    child.once('exit', (code, signal) => {
-      lost.removeEventListener('abort', end);
-      if (!lost.aborted) resolve(signal === null ? (code ?? EXIT.failure) : exitCodeOf(signal));
-      else {
-        if (hasGroup) send('SIGKILL');
-        reject(new CommandError(`${messageOf(lost.reason)}; the command was ended`));
-      }
-    });
+  };
+}
+
+/** The first attempt is limited by `--timeout`, however short the wait is. */
+async function acquire(
+  client: MetadataClient,
+  key: string,
+  waitMs: number | undefined,
+  options: LockOptions,
+): Promise<Lock> {
+  if (waitMs === undefined) return client.lock(key, options);
+  const endsAt = performance.now() + waitMs;
+  for (let deadlineMs = 0; deadlineMs >= 0; deadlineMs = endsAt - performance.now())
+    try {
+      return await client.lock(key, { ...options, deadlineMs });
+    } catch (error) {
+      if (!isTimeout(error)) throw error;
+    }
+  throw new CommandError(`the lock ${JSON.stringify(key)} was not acquired in time; the command was not run`);
+}
+
+/** Ends this process by the signal, once its work is done. A shell leaves a loop only then, not for an exit code. */
+function exitBy(signal: NodeJS.Signals): void {
+  process.exitCode = exitCodeOf(signal);
+  process.once('exit', () => {
+    process.removeAllListeners(signal);
+    process.kill(process.pid, signal);
   });
 }
 

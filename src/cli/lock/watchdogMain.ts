@@ -1,0 +1,26 @@
+// Kills the command of `surfstore lock` if that process cannot: when it has died, which closes the pipe on stdin, and
+// when it is stopped until the lock expires. Each line on stdin is an order, which replaces the previous one.
+import { createInterface } from 'node:readline';
+import { CommandProcesses, type CommandScope } from './commandProcesses.js';
+
+export interface WatchdogOrder {
+  readonly scope: CommandScope;
+  /** In milliseconds of `process.hrtime`, which all processes share. */
+  readonly killAtMs: number;
+}
+
+// With a name of its own, this process survives `killall node`.
+process.title = 'lock-watchdog';
+// A service manager signals all processes of a service, and the command may then take its time.
+for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGUSR1']) process.on(signal, () => undefined);
+
+let processes: CommandProcesses | undefined;
+let timer: NodeJS.Timeout | undefined;
+for await (const line of createInterface({ input: process.stdin })) {
+  const { scope, killAtMs } = JSON.parse(line) as WatchdogOrder;
+  processes ??= new CommandProcesses(scope);
+  clearTimeout(timer);
+  const leftMs = killAtMs - Number(process.hrtime.bigint()) / 1e6;
+  timer = setTimeout(() => processes?.kill(), Math.max(0, leftMs)).unref();
+}
+processes?.kill();
