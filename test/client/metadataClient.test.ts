@@ -25,7 +25,11 @@ function fault(word: string, status = 503): MessageReply {
 function page(revision: number, more: boolean, ...changes: string[]): MessageReply {
   const records = changes.map((change) => {
     const [, minus, name, at] = /^(-?)(.*)@(\d+)$/.exec(change) ?? [];
-    return { name, revision: Number(at), ...(minus === '-' ? { removed: true } : { value: 1 }) };
+    return {
+      name,
+      revision: Number(at),
+      ...(minus === '-' ? { removed: true } : { value: 1, ttl_ms: 60_000 }),
+    };
   });
   return { json: { records, revision, cursor: `c${revision}`, more } };
 }

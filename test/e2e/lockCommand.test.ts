@@ -44,8 +44,12 @@ describe('surfstore lock', function () {
     '-c',
     script,
   ];
-  const pidsOf = async (program: Program) =>
-    (await program.firstLine()).trim().split(' ').map(Number) as [number, number];
+
+  async function pidsOf(program: Program): Promise<[number, number]> {
+    const line = (await program.firstLine()).trim();
+    expect(line).to.match(/^\d\d+( \d\d+)?$/);
+    return line.split(' ').map(Number) as [number, number];
+  }
 
   /** The state of a process as the next holder sees it; empty if it has ended. */
   async function seenByNextHolder(pid: number): Promise<string> {

@@ -13,14 +13,15 @@ interface ProcessStatus {
 
 /** What identifies a command's processes. It is plain data, so that the watchdog can receive it. */
 export interface CommandScope {
-  readonly pid: number;
+  /** Absent while the command is being started; then only the marker identifies it. */
+  readonly pid?: number;
   /** Whether the command leads a session and a process group. Otherwise it shares those of `surfstore lock`. */
   readonly isDetached: boolean;
   /** A unique text in the command's environment, by which a process is recognized after its parent has ended. */
   readonly marker: string;
   /** Undefined without Linux's `/proc`; then only the command, or its own group, can be signalled. */
   readonly session: number | undefined;
-  readonly identity: string | undefined;
+  readonly identity?: string | undefined;
 }
 
 /** Undefined if the process has ended, and on systems other than Linux. */
@@ -63,8 +64,9 @@ export class CommandProcesses {
     }
   }
 
-  private get root(): number {
-    return this.scope.isDetached ? -this.scope.pid : this.scope.pid;
+  private get root(): number | undefined {
+    const { pid, isDetached } = this.scope;
+    return isDetached && pid !== undefined ? -pid : pid;
   }
 
   private list(): ProcessStatus[] {
@@ -72,11 +74,15 @@ export class CommandProcesses {
     if (session === undefined) return [];
     const candidates = readdirSync('/proc')
       .flatMap((name) => (/^\d+$/.test(name) ? (statusOf(Number(name)) ?? []) : []))
-      .filter((each) => each.session === session || each.identity === this.scope.identity);
+      .filter(
+        (each) =>
+          this.root === undefined || each.session === session || each.identity === this.scope.identity,
+      );
+    const hasSession = isDetached && this.root !== undefined;
     const members = new Set(
       candidates.filter(
         ({ pid, identity }) =>
-          isDetached || this.known.has(identity) || readProc(pid, 'environ').includes(marker),
+          hasSession || this.known.has(identity) || readProc(pid, 'environ').includes(marker),
       ),
     );
     // The loop also visits the members that it adds.
@@ -97,9 +103,9 @@ function readProc(pid: number, file: string): string {
 }
 
 /** Returns false if the process has ended, or belongs to another user. */
-function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+function send(pid: number | undefined, signal: NodeJS.Signals | 0): boolean {
   try {
-    return process.kill(pid, signal);
+    return pid !== undefined && process.kill(pid, signal);
   } catch {
     return false;
   }

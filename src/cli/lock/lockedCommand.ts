@@ -87,6 +87,8 @@ export class LockedCommand {
     // Under nested locks, a command keeps the markers of all of them.
     const markers = `${process.env['SURFSTORE_LOCKS'] ?? ''} ${marker}`.trim();
     const env = { ...process.env, SURFSTORE_REVISION: String(revision), SURFSTORE_LOCKS: markers };
+    this.scope = { isDetached, marker, session: own?.session };
+    this.instructWatchdog();
     const child = spawn(program, args, { stdio: inheritedDescriptors(), env, detached: isDetached });
     const { pid } = child;
     if (pid !== undefined) {

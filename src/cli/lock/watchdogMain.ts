@@ -18,7 +18,7 @@ let processes: CommandProcesses | undefined;
 let timer: NodeJS.Timeout | undefined;
 for await (const line of createInterface({ input: process.stdin })) {
   const { scope, killAtMs } = JSON.parse(line) as WatchdogOrder;
-  processes ??= new CommandProcesses(scope);
+  processes = new CommandProcesses(scope);
   clearTimeout(timer);
   const leftMs = killAtMs - Number(process.hrtime.bigint()) / 1e6;
   timer = setTimeout(() => processes?.kill(), Math.max(0, leftMs)).unref();
