@@ -1,4 +1,4 @@
-import { performance } from '../util/realTime.js';
+import { performance, setTimeout } from '../util/realTime.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import type { Credentials } from '../wire/net/credentials.js';
@@ -23,6 +23,11 @@ import { ServerList } from './serverList.js';
 
 /** More concurrent operations would only wait for each other, each on its own connection. */
 const OPERATIONS_AT_ONCE = 256;
+
+/** How long a closed client keeps its connections in order to undo writes. */
+const UNDO_AFTER_CLOSE_MS = 3_000;
+
+type CallFor<Call> = (request: RequestId | undefined) => Call;
 
 /** How a client opens a session for its writes. */
 interface SessionOpening<Call, Answer> {
@@ -50,6 +55,9 @@ export class ClusterCaller<Call, Answer> {
   private readonly attemptMs: number;
   private readonly operations = new Set<ClientOperation>();
   private readonly semaphore = new Semaphore(OPERATIONS_AT_ONCE);
+  /** The calls of `writeOrUndo` that are running or being undone. */
+  private readonly undoable = new Set<Promise<unknown>>();
+  private readonly disconnected = new AbortController();
   private isClosed = false;
 
   constructor(
@@ -109,6 +117,47 @@ export class ClusterCaller<Call, Answer> {
     return this.operate('write', options, (operation) =>
       this.semaphore.pass(operation, () => this.numbered(callFor, operation)),
     );
+  }
+
+  /**
+   * Like {@link write}. If the write fails with an unknown outcome, it is sent again in the background, under the same
+   * request id, and then undone.
+   *
+   * @param undoFor the write that undoes an answer, if the answer needs one
+   * @returns also `settled`, which resolves when the background work has ended
+   */
+  writeOrUndo(
+    callFor: CallFor<Call>,
+    undoFor: (answer: Answer) => CallFor<Call> | undefined,
+    options: OperationOptions,
+  ): { readonly answer: Promise<Answer>; readonly settled: Promise<unknown> } {
+    let write: NumberedWrite | undefined;
+    const send = (operation: ClientOperation): Promise<Answer> => {
+      const numbered = (write ??= new NumberedWrite(this.sessions));
+      return this.tryServers(operation, (server) => this.attemptWrite(server, callFor, numbered, operation));
+    };
+    const undo = async (error: unknown): Promise<void> => {
+      if (!(error instanceof ClientError) || error.outcome !== 'unknown') return;
+      const limits = { deadlineMs: DEFAULT_DEADLINE_MS, signal: this.disconnected.signal };
+      const operation = new ClientOperation('write', limits, this.defaults);
+      try {
+        const undoing = undoFor(await send(operation));
+        if (undoing !== undefined) await this.numbered(undoing, operation);
+      } catch {
+        // The caller has been told that the outcome is unknown.
+      }
+      operation.end();
+    };
+    const answer = this.operate('write', options, (operation) =>
+      this.semaphore.pass(operation, () => send(operation)),
+    );
+    const end = (): void => {
+      write?.end('unknown');
+      this.undoable.delete(settled);
+    };
+    const settled: Promise<unknown> = answer.then(end, (error: unknown) => undo(error).then(end));
+    this.undoable.add(settled);
+    return { answer, settled };
   }
 
   /**
@@ -176,6 +225,14 @@ export class ClusterCaller<Call, Answer> {
     if (this.isClosed) return;
     this.isClosed = true;
     for (const operation of this.operations) operation.abort();
+    if (this.undoable.size === 0) this.disconnect();
+    else {
+      setTimeout(() => this.disconnected.abort(), UNDO_AFTER_CLOSE_MS).unref();
+      void Promise.all(this.undoable).then(() => this.disconnect());
+    }
+  }
+
+  private disconnect(): void {
     this.watch.close();
     this.list.close();
     this.carrier.close();
