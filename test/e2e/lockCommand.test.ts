@@ -79,12 +79,13 @@ describe('surfstore lock', function () {
   });
 
   it('holds the lock until the children of a terminated command have ended', async () => {
-    const child = `trap "sleep 1; exit" TERM; echo $$; for i in $(seq 200); do sleep 0.1; done`;
+    const read = `curl -s localhost:${cluster.port(0)}/keys/k${tests}`;
+    const child = `trap "sleep 0.5; ${read}; exit" TERM; echo $$; for i in $(seq 200); do sleep 0.1; done`;
     const holder = surfstore(argsOf(`sh -c '${child}'; :`));
-    const [pid] = await pidsOf(holder);
+    await holder.firstLine();
     holder.signal('SIGTERM');
-    expect(await seenByNextHolder(pid)).to.equal('');
     expect(await holder.closed).to.equal(143);
+    expect(holder.stdout).to.include(` ${holder.pid}"]`);
   });
 
   for (const hasTerminal of [false, true])

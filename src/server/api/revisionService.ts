@@ -7,6 +7,8 @@ import { ServiceError } from '../../protocol/errors.js';
 import type { ChangePage, Records, Step, TransactionOutcome } from '../../protocol/records.js';
 import type { Caller } from '../../wire/http/httpCall.js';
 import { inSlices } from '../../wire/http/inSlices.js';
+import { reserveForReply } from '../../wire/http/longReply.js';
+import { tooMuchUnread } from '../../wire/http/message.js';
 import type { Replica } from '../replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
@@ -27,6 +29,8 @@ import { checkChangeQuery, checkNames, checkSteps, requireMembers, type Members 
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
+/** The memory of a record's object. Its name and value are shared with the state. */
+const RECORD_OBJECT_BYTES = 64;
 const TIMELINE_ID_BYTES = 9;
 /** While removals are overdue by more than this, transactions that write several expiring keys wait. */
 const OVERDUE_MS_MAX = 250;
@@ -57,6 +61,7 @@ export class RevisionService {
       throw new TooLargeError(
         `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
       );
+    admit(caller, files.length + keys.length);
     return {
       revision: state.revisions.current,
       files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
@@ -132,7 +137,16 @@ export function buildRevisionService(
   const generateId = (): string => randomBytes(TIMELINE_ID_BYTES).toString('base64url');
   const { members } = replica.status;
   const membersIndex = (): number => members.announcedIndex ?? 0;
-  const reader = new ChangeReader({ state, router, waiters, clock, generateId, inSlices, membersIndex });
+  const reader = new ChangeReader({
+    state,
+    router,
+    waiters,
+    clock,
+    generateId,
+    inSlices,
+    membersIndex,
+    admit,
+  });
   members.onChange(() => {
     if (membersIndex() > 0) waiters.wakeAll();
   });
@@ -142,6 +156,12 @@ export function buildRevisionService(
     expiry.reconsider();
   });
   return { revisions: new RevisionService(state, reader, writer, names, expiry), waiters, expiry };
+}
+
+/** @throws ServiceError */
+function admit(caller: Caller, records: number): void {
+  if (!reserveForReply(caller, records * RECORD_OBJECT_BYTES))
+    throw new ServiceError('overloaded', tooMuchUnread);
 }
 
 function limitsOf(given: Members, caller: Caller): WaitOptions {

@@ -24,6 +24,8 @@ interface ReaderParts {
   readonly inSlices: (work: Sliced<unknown>) => unknown;
   /** A long poll ends when this index changes, so that its client learns of new members while the old ones answer. */
   readonly membersIndex?: () => number;
+  /** Called as soon as a page exists, before other readers build theirs. Throws if memory is short. */
+  readonly admit?: (caller: Caller, records: number) => void;
 }
 
 /** The `Caller` of `wire/http`, which this file cannot import because the simulator also runs it in a browser. */
@@ -118,6 +120,7 @@ export class ChangeReader {
         isConfirmed = true;
         continue;
       }
+      this.parts.admit?.(limits.caller, page.records.length);
       if (page.records.length > 0 || page.more) return page;
       // Even an empty page is news to a reader that does not know yet that its copy is complete.
       if (cursor === undefined || !isAtEnd(cursor, query)) return page;

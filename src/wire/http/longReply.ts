@@ -1,9 +1,23 @@
 import { bytesOf } from './body.js';
-import type { HttpCall } from './httpCall.js';
+import { HttpCall, type Caller } from './httpCall.js';
 import { sliceQueue, UnfinishedReply } from './limits.js';
 
 /** The first piece of a reply does not count towards the limit while the rest is built, unless it exceeds this. */
 export const UNCOUNTED_BYTES = 16 * 1024;
+
+const reservations = new WeakMap<HttpCall, UnfinishedReply>();
+
+/**
+ * Counts the objects that a reply will be built from towards the limit on unread replies, until the reply is sent.
+ * Returns false if there is no room for them.
+ */
+export function reserveForReply(call: Caller, bytes: number): boolean {
+  if (bytes <= UNCOUNTED_BYTES || !(call instanceof HttpCall) || call.isGone) return true;
+  const held = reservations.get(call) ?? new UnfinishedReply();
+  if (!reservations.has(call)) call.reply.once('close', () => held.release());
+  reservations.set(call, held);
+  return held.add({ length: bytes });
+}
 
 /** Each of these must answer the call, to which nothing has been sent. */
 interface ReplyFailures {

@@ -60,7 +60,7 @@ describe('api: records, changes and transactions', () => {
       keys: [{ name: 'k', revision: '3', value }],
     });
     const records = await service.call('getrecords', toXml({ files: ['f'], keys: ['k'] }));
-    expect(serializeValue(records as XmlRpcValue) === serializeValue(expected as XmlRpcValue)).to.equal(true);
+    expect(serializeValue(records) === serializeValue(expected as XmlRpcValue)).to.equal(true);
   });
 
   for (const character of ['&', '語'])
@@ -74,7 +74,7 @@ describe('api: records, changes and transactions', () => {
       const calls = Array<unknown>(1_000).fill({ methodName: 'getrecords', params: [{ keys: ['k'] }] });
       const heldBytes = openReplies.bytes;
       const results = await service.call('system.multicall', toXml(calls));
-      expect(Buffer.byteLength(serializeValue(results as XmlRpcValue)) / 2 ** 20).to.be.within(16, 17);
+      expect(Buffer.byteLength(serializeValue(results)) / 2 ** 20).to.be.within(16, 17);
       expect(openReplies.bytes).to.be.at.most(heldBytes);
     });
 

@@ -1,0 +1,31 @@
+import { expect } from 'chai';
+import { RevisionService } from '../../../src/server/api/revisionService.js';
+import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
+import { revisedState } from '../stateMachine/revisedStates.js';
+import { nobody, turn } from './service.js';
+
+describe('transactions while removals are overdue', () => {
+  it('wait if they write several expiring keys, and are refused at their timeout', async () => {
+    const expiry = { overdueMs: 1_000 };
+    const written: number[] = [];
+    const service = new RevisionService(
+      revisedState(),
+      { isEnabled: true, confirm: () => Promise.resolve() } as unknown as ChangeReader,
+      { transact: (steps) => Promise.resolve({ applied: true, revision: written.push(steps.length) }) },
+      'all',
+      expiry,
+    );
+    const write = (timeoutMs: number, ...keys: string[]) =>
+      service.transact(
+        { steps: keys.map((key) => ({ key, value: 1, ttl_ms: 1_000 })), timeout_ms: timeoutMs },
+        nobody,
+      );
+    const waiting = write(60_000, 'a', 'b');
+    await turn();
+    await write(1, 'lock');
+    expect(await write(1, 'c', 'd', 'e').catch(String)).to.include('overloaded');
+    expiry.overdueMs = 0;
+    await waiting;
+    expect(written).to.deep.equal([1, 2]);
+  });
+});
