@@ -46,8 +46,6 @@ export interface ChangeQuery<Of extends NameSpace = NameSpace> {
   readonly of: Of;
   /** Only names that begin with this. @default all names */
   readonly prefix?: string | undefined;
-  /** Only this name, instead of a prefix. */
-  readonly name?: string | undefined;
   /** The cursor of the previous page, which selected the same names. Without a cursor, a listing begins. */
   readonly cursor?: string | undefined;
   /** At most this many records, from 1 to 10,000, unless a single revision has more. @default 1000 */
@@ -65,6 +63,11 @@ export interface ChangeQuery<Of extends NameSpace = NameSpace> {
 interface WatchQuery<Of extends NameSpace> extends Omit<ChangeQuery<Of>, 'waitMs'> {
   /** Ends the iteration. */
   readonly signal?: AbortSignal | undefined;
+}
+
+/** @inline */
+interface OneName {
+  readonly name?: string | undefined;
 }
 
 /** The options of {@link MetadataClient.transact}. */
@@ -138,8 +141,18 @@ export class MetadataClient {
    *
    * @throws {@link ClientError} for which {@link isCursorRefused} is true if the caller must list again
    */
-  async getChanges<Of extends NameSpace>(
+  getChanges<Of extends NameSpace>(
     query: ChangeQuery<Of>,
+    options?: OperationOptions,
+  ): Promise<ChangePage<RecordOf<Of>>>;
+  /** With `name` instead of `prefix`, reads the feed of a single name. */
+  getChanges<Of extends NameSpace>(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    query: ChangeQuery<Of> & OneName,
+    options?: OperationOptions,
+  ): Promise<ChangePage<RecordOf<Of>>>;
+  async getChanges<Of extends NameSpace>(
+    query: ChangeQuery<Of> & OneName,
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
     const { waitMs = 0, ...others } = requireObject(query, "{ of: 'keys' }");
@@ -194,6 +207,12 @@ export class MetadataClient {
    *
    * @throws {@link ClientError} `refused` or `denied`
    */
+  watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
+  /** With `name` instead of `prefix`, watches a single name. */
+  watch<Of extends NameSpace>(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    query: WatchQuery<Of> & OneName,
+  ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
   watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
     return cancellable(
       (signal) => untilAborted(batchesOf(this.follow({ ...query, signal }))),
