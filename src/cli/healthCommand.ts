@@ -5,6 +5,7 @@ import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { ClientError } from '../client/errors.js';
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
+import type { ClusterReport } from '../server/peers/clusterReport.js';
 import { ANSWER_MS, readSample, reasonOf } from '../server/peers/dashboardCalls.js';
 import { HealthCheck, type SampleAnswer } from '../server/health/healthCheck.js';
 import type { HealthStatus } from '../server/health/sample.js';
@@ -12,7 +13,7 @@ import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault } from '../wire/xmlrpc/index.js';
-import { CLUSTER_HELP, currentMembers, findMembers, FIND_MS, type FoundMembers } from './clusterArgument.js';
+import { CLUSTER_HELP, currentMembers, findCluster, FIND_MS, type FoundMembers } from './clusterArgument.js';
 import {
   addOutputFlags,
   CommandError,
@@ -22,6 +23,7 @@ import {
   terminalText,
   type ExitCode,
 } from './command.js';
+import { askListed, nonMembersAmong, splitAmong } from './listedClusters.js';
 
 /** The pause between two rounds of polling. */
 const STEP_MS = 250;
@@ -56,7 +58,7 @@ export function healthCommand(program: Command): void {
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const endsAt = performance.now() + wait;
-  let cluster = await findMembers(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
+  const listed = await findCluster(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
     (error: unknown) => {
       // Exit code 1 would mean degraded.
       throw error instanceof ClientError && error.code === 'denied'
@@ -64,6 +66,7 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
         : error;
     },
   );
+  let cluster = await currentMembers(listed);
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
   const healthCheck = new HealthCheck(only);
   const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
@@ -71,7 +74,7 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {
     for (;;) {
-      const answers = await askAll(connections, cluster);
+      const [answers, reports] = await Promise.all([askAll(connections, cluster), askListed(listed.servers)]);
       const askedAt = performance.now();
       const { newest } = cluster;
       if (answers.some((answer) => changedIndexOf(answer) > (newest?.index ?? 0))) {
@@ -79,7 +82,8 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
         if ((cluster.newest?.index ?? 0) > (newest?.index ?? 0)) continue;
       }
       const { servers } = cluster;
-      if (!isFinal(healthCheck.evaluate(answers, askedAt))) {
+      const mismatch = healthOfFile(config, cluster, reports);
+      if (!isFinal(mismatch ?? healthCheck.evaluate(answers, askedAt))) {
         await sleep(STEP_MS);
         continue;
       }
@@ -87,9 +91,11 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
       if (server !== undefined) serverOf(cluster, server);
       const checked = answers.map(async (answer) => {
         const at = servers.find(({ id }) => id === answer.id && (only ?? id) === id);
-        return at === undefined ? answer : withRestartCheck(connections, at, answer);
+        return at === undefined || mismatch !== undefined
+          ? answer
+          : withRestartCheck(connections, at, answer);
       });
-      const status = healthCheck.evaluate(await Promise.all(checked), askedAt);
+      const status = mismatch ?? healthCheck.evaluate(await Promise.all(checked), askedAt);
       if (isFinal(status)) {
         print(output === 'json' ? JSON.stringify(status) : textOf(status));
         process.exitCode = exitCodes[status.level];
@@ -100,6 +106,21 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
   } finally {
     connections.close();
   }
+}
+
+/** The status to report if the listed servers are not the members of one cluster; otherwise undefined. */
+function healthOfFile(
+  config: string,
+  { servers, newest }: FoundMembers,
+  reports: readonly ClusterReport[],
+): HealthStatus | undefined {
+  // After a change of the members, `servers` are the members, whatever the file lists.
+  const members =
+    newest?.isReconfigured === true ? undefined : reports.find((one) => one.isConfigured)?.members;
+  const mismatch = splitAmong(reports) ?? (members && nonMembersAmong(config, servers, members));
+  if (mismatch === undefined) return undefined;
+  const { problem, notes, next } = mismatch;
+  return { level: 'unknown', headline: `not judged: ${problem}`, next, notes, warnings: [] };
 }
 
 /** The index of the server's configuration if a command has changed the members; otherwise 0. */
@@ -124,7 +145,12 @@ async function askAll(connections: Connections, { servers, newest }: FoundMember
       return { ...who, failure: reasonOf(error), isDenied: isDenial === true };
     }
     try {
-      const { clusterSize = servers.length, configuration, isJoining } = readSample(attempt.value, undefined);
+      const {
+        id,
+        clusterSize = servers.length,
+        configuration,
+        isJoining,
+      } = readSample(attempt.value, undefined);
       // After a change of the members, and for a server that is about to join, files of different lengths are normal.
       const mayDiffer =
         (configuration?.isReconfigured ?? isJoining) === true || newest?.isReconfigured === true;
@@ -132,6 +158,7 @@ async function askAll(connections: Connections, { servers, newest }: FoundMember
         const failure = `it belongs to a cluster of ${clusterSize} servers, but the cluster file lists ${servers.length}`;
         return { ...who, failure, isOfOtherCluster: true };
       }
+      if (id !== server.id) return { ...who, failure: `server ${id} answers at its address, ${who.address}` };
       return { ...who, sample: readSample(attempt.value, server.id) };
     } catch (error) {
       return { ...who, failure: messageOf(error) };

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { ClientError, isUnsupported, SurfStoreClient, type ClusterMembers } from '../client/index.js';
 import { isNotChanged, memberIn } from '../client/memberChanges.js';
+import { parseAddress } from '../config/address.js';
 import { areSameServers, clusterSizeMax, readClusterFile, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
 import { isPlaceholder } from '../config/placeholder.js';
@@ -11,8 +12,9 @@ import { FETCHING_BLOCKS } from '../protocol/members.js';
 import { serverNames } from '../server/health/clusterSummary.js';
 import { evenVotersWarning } from '../server/health/notes.js';
 import { addressOf } from '../wire/net/connections.js';
-import { findMembers } from './clusterArgument.js';
+import { currentMembers, findCluster } from './clusterArgument.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, parseDuration, print, warn } from './command.js';
+import { askListed, splitAmong } from './listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
 import { ProgressLines, STEP_MS, waitForBlocks, waitForVoters } from './memberWaits.js';
 
@@ -120,6 +122,10 @@ async function move(config: string, id: number, { timeout, wait }: ChangeFlags):
       'Start the server there, on its old directory or with --join on an empty one; if the address is wrong, ' +
       'correct the cluster file and run this command again';
     reportVoters(await waitForVoters(client, [id], wait, advice));
+    if ((await askListed([{ id, ...parseAddress(address) }])).length === 0)
+      warn(
+        `warning: server ${id} does not answer at ${address}, and is called at its old address until it does. ${advice()}`,
+      );
   });
 }
 
@@ -229,7 +235,15 @@ async function withMembers(
   needs: AccessLevel,
   action: (client: SurfStoreClient, newest: ClusterMembers | undefined) => Promise<void>,
 ): Promise<void> {
-  const { servers, newest } = await findMembers(config, deadlineMs);
+  const listed = await findCluster(config, deadlineMs);
+  const [{ servers, newest }, reports] = await Promise.all([
+    currentMembers(listed),
+    askListed(listed.servers),
+  ]);
+  // A stray server without a leader cannot take the command, and must not prevent its own removal.
+  const split = splitAmong(reports.filter(({ knowsLeader }) => knowsLeader));
+  if (split !== undefined)
+    throw new CommandError(`${split.problem} (${split.notes.join('; ')}): ${split.next}`, EXIT.usage);
   // The file may list servers that are not members yet, which must not hide a denial by those that are.
   const members = servers.filter(({ id }) => newest !== undefined && memberIn(newest, id) !== undefined);
   const client = new SurfStoreClient({ servers: members.length > 0 ? members : servers, deadlineMs });

@@ -7,6 +7,7 @@ import {
   type SurfStoreClient,
 } from '../client/index.js';
 import { memberIn } from '../client/memberChanges.js';
+import { SLOW_LEARNER_FIX } from '../node/peerProblems.js';
 import { LOST_MS, serverNames } from '../server/health/clusterSummary.js';
 import { CommandError, warn } from './command.js';
 
@@ -15,6 +16,8 @@ export const STEP_MS = 200;
 const LINE_MS = 2_000;
 /** How long a single server may take to answer. */
 const ANSWER_MS = 5_000;
+
+const CATCHING_UP = `Run this command again to wait longer. If a server does not catch up, ${SLOW_LEARNER_FIX}`;
 
 type Client = Pick<SurfStoreClient, 'members' | 'status'>;
 
@@ -33,7 +36,7 @@ export class ProgressLines {
 /**
  * Waits until the leader counts all these servers as voters.
  *
- * @param advice what to do about the servers that do not vote in time
+ * @param advice what to do about the servers that the leader does not hear from
  * @throws CommandError with what the leader has seen
  */
 export async function waitForVoters(
@@ -52,7 +55,10 @@ export async function waitForVoters(
     const late = ids.filter((id) => whyNotVoting(id, view, leader) !== undefined);
     if (late.length === 0) return view;
     const seen = late.map((id) => `server ${id} does not vote yet: ${whyNotVoting(id, view, leader) ?? ''}`);
-    if (performance.now() >= endsAt) throw new CommandError(`${seen.join('; ')}. ${advice(late)}`);
+    if (performance.now() >= endsAt) {
+      const silent = late.filter((id) => !isHeard(id, leader));
+      throw new CommandError(`${seen.join('; ')}. ${silent.length > 0 ? advice(silent) : CATCHING_UP}`);
+    }
     progress.show(seen.join('; '));
     await sleep(STEP_MS);
   }
@@ -69,13 +75,19 @@ function whyNotVoting(
 ): string | undefined {
   const { state, problem = '' } = memberIn(view, id) ?? {};
   if (id === view.leader) return undefined;
+  const { matchIndex = 0 } = leader?.peers.find((peer) => peer.id === id) ?? {};
+  const counts = state === 'voter' && view.isCommitted && leader?.learners?.includes(id) !== true;
+  // Some requests to a voter with a slow disk time out, which is no reason to wait.
+  if (counts && matchIndex >= view.index && isHeard(id, leader)) return undefined;
   if (problem !== '') return `the leader reports: ${problem}`;
   if (leader?.role !== 'leader') return 'the leader is changing';
-  const { matchIndex = 0, lastContactMs = -1 } = leader.peers.find((peer) => peer.id === id) ?? {};
-  if (lastContactMs < 0 || lastContactMs >= LOST_MS) return 'it does not answer the leader';
-  const counts = state === 'voter' && view.isCommitted && leader.learners?.includes(id) !== true;
-  if (counts && matchIndex >= view.index) return undefined;
+  if (!isHeard(id, leader)) return 'it does not answer the leader';
   return `it has ${matchIndex} of ${leader.lastIndex} log entries`;
+}
+
+function isHeard(id: number, leader: ServerStatus | undefined): boolean {
+  const { lastContactMs = -1 } = leader?.peers.find((peer) => peer.id === id) ?? {};
+  return lastContactMs >= 0 && lastContactMs < LOST_MS;
 }
 
 /** Waits until the voters that answer have fetched their blocks under this configuration, or a newer one. */

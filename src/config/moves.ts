@@ -1,4 +1,19 @@
+import { parseAddress } from './address.js';
 import { areSameServers } from './clusterFile.js';
+
+/** Whether other machines cannot reach a server under this host. */
+export function isLocalHost(host: string): boolean {
+  return /^(?:localhost|127(?:\.\d+){3}|0\.0\.0\.0|::1?)$/i.test(host);
+}
+
+/**
+ * Whether two addresses may be the local and the public name of one server. A single server has no minority that could
+ * move, yet it must exchange `localhost` for its real host before other machines can join it.
+ */
+function isRenamed(before: string, after: string): boolean {
+  const [a, b] = [parseAddress(before), parseAddress(after)];
+  return a.port === b.port && (isLocalHost(a.host) || isLocalHost(b.host));
+}
 
 /**
  * Whether the new list of addresses results from the old one by moving a minority of the servers. The list of another
@@ -9,6 +24,7 @@ export function isMove(before: readonly string[], after: readonly string[]): boo
   const placeOf = (address: string): number => before.findIndex((old) => areSameServers([old], [address]));
   const fresh = after.filter((address, id) => placeOf(address) !== id);
   if (before.length !== after.length || fresh.some((address) => placeOf(address) >= 0)) return false;
+  if (after.length === 1) return fresh.some((address) => before.some((old) => isRenamed(old, address)));
   return fresh.length > 0 && 2 * fresh.length < after.length;
 }
 
@@ -32,5 +48,6 @@ export function listsMembers(
   });
   const fresh = listed.filter(({ isKnown }) => !isKnown);
   const all = [...known.values()].flat();
+  if (known.size === 1 && fresh.some(({ line }) => all.some((old) => isRenamed(old, line)))) return true;
   return 2 * fresh.length < listed.length && !fresh.some(({ line }) => isAmong(all, line));
 }

@@ -8,6 +8,14 @@ export const WITHOUT_DIRECTORY =
   'runs without --data-dir in a cluster of data directories, so it follows the log and serves clients, but never ' +
   'votes or counts towards a quorum: restart it with --data-dir';
 
+/** What to do about a server that receives the log, but is not promoted. */
+export const SLOW_LEARNER_FIX =
+  'give it a faster disk or link, pause the writes until it votes, or raise --election-max-ms on all servers';
+
+export function slowDiskText(writeMs: number): string {
+  return `its disk is too slow to catch up within an election timeout: its last write took ${(writeMs / 1000).toFixed(1)} s`;
+}
+
 const OTHER_SERVERS =
   'was started with another list of servers: give all servers the same cluster file, or the same --cluster-name where ' +
   'the files must differ';

@@ -7,10 +7,12 @@ import type { NodeStatus } from './nodeOptions.js';
  * The readiness check: why a server cannot serve clients, starting with a stable keyword; undefined if it can.
  *
  * @param deniedCalls the peers that this server cannot call because of a certificate or a token, with the reason
+ * @param whyNoBootstrap why this server leaves its empty directory out of a bootstrap
  */
 export function whyNotReady(
   { lifecycle, core, lastApplied, unreachableFrom }: NodeStatus,
   deniedCalls?: ReadonlyMap<number, string>,
+  whyNoBootstrap?: string,
 ): string | undefined {
   if (lifecycle === 'crashed' || lifecycle === 'restoring')
     return 'crashed: this server is in the crashed state until restore is called';
@@ -20,6 +22,7 @@ export function whyNotReady(
   for (const [peer, reason] of core.mismatches)
     if (core.leader === null || (reason === 'history' && peer === core.leader))
       return `estranged: ${mismatchText(peer, reason)}`;
+  if (whyNoBootstrap !== undefined) return `no leader: ${whyNoBootstrap}`;
   if (core.isWaiting)
     return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files? A new server must be added with surfstore member add';
   if (core.standing === 'learner')

@@ -18,6 +18,7 @@ import { reportingHooks, type ChaosHooks } from './api/chaosHooks.js';
 import { Proposals } from './api/proposals.js';
 import { ElectionLog } from './health/electionLog.js';
 import { MembershipLog } from './health/membershipLog.js';
+import { SlowDisks } from './health/slowDisks.js';
 import { generateId } from './dataDirectory.js';
 import { ChecksumComparison } from './health/checksumComparison.js';
 import { LevelledNode } from './upgrade/levelledNode.js';
@@ -92,6 +93,7 @@ export function buildReplica(
   const { state, disk } = stored;
   const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
   const elections = new ElectionLog();
+  const slowDisks = new SlowDisks(options.electionMaxMs);
   const followers = [(): void => node.raiseIfBootstrapping(), (): void => router.reconsider()];
   const changed = (): void => followers.forEach((follow) => follow());
   const listener = listeners(
@@ -102,6 +104,7 @@ export function buildReplica(
       new MembershipLog(log, peers.members),
       trace,
       elections,
+      slowDisks,
       stored.listener,
       { roleChanged: changed, lifecycleChanged: changed },
     ],
@@ -110,11 +113,11 @@ export function buildReplica(
   const raft = raftConfig(setup, stored);
   const levels = levelsOf(setup, raft, state);
   const checksums = new ChecksumComparison(state.results, log);
-  const reports = peerReportsOf(state, checksums, elections);
+  const reports = peerReportsOf(state, checksums, elections, slowDisks);
   const nodeOptions: RaftNodeOptions<CommandResult> = {
     raft,
     storage: stored.storage,
-    transport: reports.sending(peers.transport),
+    transport: peers.guard.sending(reports.sending(peers.transport)),
     cutLinks: peers.cutLinks,
     stateMachine: state,
     stateLimit: stored.stateLimit,
@@ -148,7 +151,7 @@ export function buildReplica(
     { node, state, raft },
     peers,
     (stranger) => log.warn({ stranger }, misconfiguredPeerText(stranger)),
-    reports.receiving(node),
+    peers.guard.receiving(reports.receiving(node)),
   );
   return {
     ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
@@ -156,7 +159,7 @@ export function buildReplica(
     proposals: new Proposals(state, options.bodyBytesMax, options.names),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
-    status: statusSource(setup, stored, { node, levels }, receiver, peers),
+    status: { ...statusSource(setup, stored, { node, levels }, receiver, peers), slowDisks },
     onChange: (follow) => void followers.push(follow),
   };
 }
@@ -165,15 +168,18 @@ function peerReportsOf(
   { results }: ServiceState,
   checksums: ChecksumComparison,
   elections: ElectionLog,
+  slowDisks: SlowDisks,
 ): PeerReports {
   return new PeerReports({
     own: () => {
-      const report = { checksum: results.sums.at(-1), elections: elections.recent() };
-      return report.checksum === undefined && report.elections.length === 0 ? undefined : report;
+      const { slowWriteMs } = slowDisks;
+      const report = { checksum: results.sums.at(-1), elections: elections.recent(), slowWriteMs };
+      return (report.checksum ?? report.elections[0] ?? slowWriteMs) === undefined ? undefined : report;
     },
     heard: (peer, report) => {
       if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
       elections.merge(report.elections);
+      slowDisks.heard(peer, report.slowWriteMs);
     },
   });
 }
@@ -194,7 +200,7 @@ function statusSource(
   { state, openedAt }: StateAndStorage,
   { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
   { misconfiguredPeers }: RaftReceiver,
-  { probes, members }: PeerNetwork,
+  { probes, members, guard }: PeerNetwork,
 ): StatusSource {
   return {
     id: server.id,
@@ -202,6 +208,7 @@ function statusSource(
     node,
     misconfiguredPeers,
     deniedCalls: probes.denied,
+    whyNoBootstrap: () => guard.reason,
     tickMs: options.tickMs,
     version: programVersion,
     counts: () => ({

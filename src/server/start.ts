@@ -95,6 +95,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     await new Promise<void>((resolve, reject) =>
       replica.node.start(presumeLeader, (error) => (error === null ? resolve() : reject(error))),
     );
+    if (!options.join) void peers.guard.start(() => replica.node.status.core.standing === 'founder');
     await listener.listen(server.host, server.port, options.bind);
   } catch (error) {
     await stop();

@@ -9,6 +9,7 @@ import type { NodeStatus } from '../../node/nodeOptions.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Role } from '../../raft/types.js';
 import type { XmlRpcValue } from '../../wire/xmlrpc/index.js';
+import type { SlowDisks } from '../health/slowDisks.js';
 import type { Members } from '../peers/members.js';
 import type { StateChecksum } from '../stateMachine/stateChecksums.js';
 import { sendJson } from './jsonCall.js';
@@ -209,6 +210,9 @@ export interface StatusSource {
   readonly misconfiguredPeers: ReadonlySet<number>;
   /** The peers that this server cannot call because of a certificate or a token, with the reason. */
   readonly deniedCalls?: ReadonlyMap<number, string>;
+  /** See `BootstrapGuard.reason`. */
+  readonly whyNoBootstrap?: () => string | undefined;
+  readonly slowDisks?: SlowDisks;
   readonly tickMs: number;
   readonly version: string;
   counts(): StateCounts;

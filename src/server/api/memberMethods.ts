@@ -2,7 +2,7 @@ import { AddressError, parseAddress } from '../../config/address.js';
 import { areSameServers } from '../../config/clusterFile.js';
 import type { ServerOptions } from '../../config/options.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import { mismatchText, WITHOUT_DIRECTORY } from '../../node/peerProblems.js';
+import { mismatchText, slowDiskText, WITHOUT_DIRECTORY } from '../../node/peerProblems.js';
 import { notTaken, ServiceError } from '../../protocol/errors.js';
 import { votersOf, type RequestedChange } from '../../raft/membership/configuration.js';
 import type { NodeId } from '../../raft/types.js';
@@ -162,8 +162,11 @@ function listing(replica: Replica, parts: MemberParts, hasAllBlocks: boolean): X
 
 /** Why the leader cannot use a member; empty if it can. */
 function problemOf({ node, status }: Replica, { failureOf }: MemberParts, id: NodeId): string {
-  const { mismatches, peers, configuration } = node.status.core;
+  const { mismatches, peers, configuration, learners } = node.status.core;
   if (id === status.id) return '';
+  // Appends to such a server time out, which says less.
+  const slowWriteMs = learners.includes(id) ? status.slowDisks?.slowWriteMsOf(id) : undefined;
+  if (slowWriteMs !== undefined) return slowDiskText(slowWriteMs);
   const [failure, mismatch] = [failureOf(id), mismatches.get(id)];
   if (failure !== undefined) return failure;
   if (mismatch !== undefined) return mismatchText(id, mismatch);

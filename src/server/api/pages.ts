@@ -55,8 +55,8 @@ export function probePages(source: StatusSource, methodNames: readonly string[],
   ]);
 }
 
-function readiness({ node, deniedCalls }: StatusSource): Page {
-  const reason = whyNotReady(node.status, deniedCalls);
+function readiness({ node, deniedCalls, whyNoBootstrap }: StatusSource): Page {
+  const reason = whyNotReady(node.status, deniedCalls, whyNoBootstrap?.());
   return reason === undefined ? textPage(200, 'ok') : textPage(503, reason);
 }
 

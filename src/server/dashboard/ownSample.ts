@@ -68,6 +68,9 @@ export class OwnSample {
       estranged: mismatchesOf(core, source.misconfiguredPeers),
       isLearner: core.standing === 'learner',
       isJoining: core.isWaiting,
+      whyNoBootstrap: source.whyNoBootstrap?.(),
+      slowWriteMs: source.slowDisks?.slowWriteMs,
+      unusedAddresses: source.members.unusedAddresses,
       peers: core.peers.map(({ id, matchIndex, contactTicks }) => ({
         id,
         matchIndex,

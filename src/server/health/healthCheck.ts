@@ -74,16 +74,21 @@ export class HealthCheck {
   }
 }
 
-/** The status to report if the only servers that answer belong to a cluster of another size; otherwise undefined. */
+/** The status to report if the only cluster that answers has another size; otherwise undefined. */
 function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | undefined {
   const [other] = answers.flatMap((answer) =>
     'failure' in answer && answer.isOfOtherCluster === true ? answer : [],
   );
-  if (other === undefined || answers.some((answer) => 'sample' in answer)) return undefined;
+  const samples = answers.flatMap((answer) => ('sample' in answer ? answer.sample : []));
+  const areWaiting = samples.every((one) => one.isJoining === true || one.whyNoBootstrap !== undefined);
+  if (other === undefined || !areWaiting) return undefined;
   return {
     level: 'unknown',
     headline: `not judged: ${other.address} answers: ${other.failure}`,
-    next: "use the cluster file with the servers' own addresses, not the address of a load balancer",
+    next:
+      samples.length > 0
+        ? 'add the new servers with surfstore member add'
+        : "use the cluster file with the servers' own addresses, not the address of a load balancer",
     notes: [],
     warnings: [],
   };

@@ -1,3 +1,4 @@
+import { SLOW_LEARNER_FIX } from '../../node/peerProblems.js';
 import {
   summarize,
   hasLost,
@@ -209,6 +210,8 @@ function repairs(cluster: ClusterSummary): string[] {
     const ids = up.filter(applies).map(({ id }) => id);
     return ids.length === 0 ? [] : [serverNames(ids)];
   };
+  for (const { id } of up.filter(({ isLearner, slowWriteMs }) => isLearner && slowWriteMs !== undefined))
+    steps.push(`to have server ${id} promoted, ${SLOW_LEARNER_FIX}`);
   for (const names of namesOf((sample) => isDiskless(cluster, sample)))
     steps.push(`restart ${names} with --data-dir`);
   for (const names of namesOf(({ concerns }) => (concerns?.restartProblems ?? []).length > 0))

@@ -1,3 +1,4 @@
+import { slowDiskText } from '../../node/peerProblems.js';
 import {
   hasLost,
   hearEachOther,
@@ -61,13 +62,15 @@ function notesOfGone({ id, failure, isDenied, sample }: ServerView): string[] {
 }
 
 function notesOfMembership(sample: Sample, cluster: ClusterSummary): string[] {
-  const { id, estranged, isLearner, isJoining, concerns } = sample;
+  const { id, estranged, isLearner, isJoining, concerns, whyNoBootstrap, slowWriteMs } = sample;
   const notes: string[] = [];
   const ignored = ignoredBy(sample, cluster.isolated);
   if (ignored.length > 0)
     notes.push(`server ${id} ignores ${ignored.join(', ')}: fault injection has cut the link`);
   for (const { reason } of estranged) notes.push(`server ${id}: ${reason}`);
   if (isJoining === true) notes.push(`server ${id} waits for its cluster (--join)`);
+  if (whyNoBootstrap !== undefined) notes.push(`server ${id}: ${whyNoBootstrap}`);
+  if (isLearner && slowWriteMs !== undefined) notes.push(`server ${id}: ${slowDiskText(slowWriteMs)}`);
   if (isDiskless(cluster, sample))
     notes.push(
       `server ${id} runs without --data-dir, so it never votes: it would forget its votes and its log`,
@@ -178,11 +181,16 @@ function notesOfResults(up: readonly Sample[]): Note[] {
 
 /** Warnings that do not block a restart; restarting clears most of them. */
 export function warningsOf(
-  { up, configuration, voters }: ClusterSummary,
+  { up, configuration, voters, leader }: ClusterSummary,
   elections: readonly ClusterElection[],
 ): string[] {
   const even = configuration?.isReconfigured === true ? evenVotersWarning(voters.length) : undefined;
   const warnings = even === undefined ? [] : [even];
+  for (const { id, recorded, inUse } of leader?.unusedAddresses ?? [])
+    warnings.push(
+      `server ${id} answers at ${inUse}, but its recorded address is ${recorded}: unless it is about to move there, ` +
+        `run surfstore member move for it, with ${inUse} in the cluster file`,
+    );
   const warn = (
     applies: (sample: Sample) => boolean,
     text: (names: string, all: Sample[]) => string,

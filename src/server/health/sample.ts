@@ -124,6 +124,13 @@ export interface ConfigurationSample {
   readonly members: readonly Pick<ClusterMember, 'id' | 'state'>[];
 }
 
+/** A member that answers only at another address than the one that a command has recorded. */
+export interface UnusedAddress {
+  readonly id: number;
+  readonly recorded: string;
+  readonly inUse: string;
+}
+
 /** The status of one server at one moment, as reported by that server. */
 export interface ServerSample {
   readonly id: number;
@@ -157,6 +164,12 @@ export interface ServerSample {
   readonly isLearner: boolean;
   /** Whether it runs with `--join` and has not found its cluster yet; absent in servers of earlier versions. */
   readonly isJoining?: boolean;
+  /** Why it takes no part in a bootstrap, although it runs without `--join`. */
+  readonly whyNoBootstrap?: string | undefined;
+  /** The duration of its last disk write, if that is too slow for a promotion. */
+  readonly slowWriteMs?: number | undefined;
+  /** The members that it reaches, but not at their address in the configuration; absent in earlier versions. */
+  readonly unusedAddresses?: readonly UnusedAddress[];
   /** On the leader only. */
   readonly peers: readonly PeerSample[];
   readonly files: number;

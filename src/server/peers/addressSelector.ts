@@ -1,3 +1,4 @@
+import { isLocalHost } from '../../config/moves.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
 import type { Members } from './members.js';
@@ -20,7 +21,8 @@ interface SelectorParts {
 
 /**
  * Decides where a member is dialed whose line in the cluster file differs from its address in the configuration. The
- * line may be stale after a move, or name a proxy. It comes first, and is kept while the member answers there.
+ * line may be stale after a move, or name a proxy. It comes first, and is kept while the member answers there. An
+ * address from an earlier configuration is kept only until the member answers at the new one.
  *
  * If two processes answer, the old one was left running after a move. The configuration's address then wins, so that
  * the new data directory catches up and the old one is retired.
@@ -61,31 +63,52 @@ export class AddressSelector {
 
   private async selectFor(id: NodeId): Promise<void> {
     const { members, switched } = this.parts;
-    const [line, configured] = members.addressesOf(id);
-    if (line === undefined || configured === undefined) return;
+    const recorded = members.recordedAddressOf(id);
+    if (recorded === undefined) return;
     const last = this.answeredAt.get(id);
     // The old line is left alone after a move: another machine may have that address by now.
-    if (last === configured && (await this.memberAt(configured))?.isVoter === true) return;
-    const [atLine, atConfigured] = await Promise.all([this.memberAt(line), this.memberAt(configured)]);
-    if (this.isClosed || members.addressesOf(id)[1] !== configured) return;
-    // A leader stays reachable until it has transferred leadership: see `checkOwnAddress`.
-    const keepsLine =
-      atLine !== undefined && (atLine.isLeader || (atConfigured ?? atLine).name === atLine.name);
-    const chosen = keepsLine ? line : configured;
-    if (keepsLine || atConfigured !== undefined) this.answeredAt.set(id, chosen);
-    else if (last !== undefined) return;
-    if (members.addressOf(id) === chosen) return;
-    members.use(id, keepsLine ? 'file' : 'configuration');
-    switched(chosen);
+    const isSettled = last === recorded && (await this.memberAt(recorded))?.isVoter === true;
+    const { found, isAtRecorded } = isSettled
+      ? { found: recorded, isAtRecorded: true }
+      : await this.find(recorded);
+    if (this.isClosed || members.recordedAddressOf(id) !== recorded) return;
+    if (found !== undefined) this.answeredAt.set(id, found);
+    else if (last !== undefined && last === members.lineOf(id)) return;
+    const [before, chosen] = [members.addressOf(id), found ?? recorded];
+    members.use(chosen, isAtRecorded);
+    if (chosen !== before) switched(chosen);
   }
 
-  /** A leader never dials itself, so its successor at the new address would wait for ever. */
+  /** The best of the addresses at which the member answers. */
+  private async find(
+    recorded: LeaderAddress,
+  ): Promise<{ readonly found: LeaderAddress | undefined; readonly isAtRecorded: boolean }> {
+    const { members } = this.parts;
+    const others = members.addressesOf(recorded.id).filter((address) => address !== recorded);
+    const [atRecorded, ...claims] = await Promise.all([recorded, ...others].map((at) => this.memberAt(at)));
+    const kept = others.filter((address, position) => {
+      const claim = claims[position];
+      if (claim === undefined || atRecorded === undefined) return claim !== undefined;
+      // A leader stays reachable until it has transferred leadership: see `checkOwnAddress`.
+      return claim.name === atRecorded.name ? address === members.lineOf(address.id) : claim.isLeader;
+    });
+    const found = kept.find((address) => address === members.addressOf(address.id)) ?? kept[0];
+    return { found: found ?? (atRecorded && recorded), isAtRecorded: atRecorded !== undefined };
+  }
+
+  /**
+   * Finds out whether this server's recorded address is out of date. Also, a leader never dials itself, so its successor
+   * at the new address would wait for ever.
+   */
   private async checkOwnAddress(): Promise<void> {
     const { members, own, superseded } = this.parts;
-    const [, configured] = members.addressesOf(members.self);
-    if (configured === undefined || !own().isLeader) return;
-    const found = await this.memberAt(configured);
-    if (found !== undefined && found.name !== own().name && !this.isClosed) superseded();
+    const [line, recorded] = members.addressesOf(members.self);
+    if (line === undefined || recorded === undefined) return;
+    const found = await this.memberAt(recorded);
+    if (this.isClosed || members.recordedAddressOf(members.self) !== recorded) return;
+    // A container may be unable to reach its own public address, and its line would be of no use to others.
+    members.use(line, found !== undefined || (isLocalHost(line.host) && !isLocalHost(recorded.host)));
+    if (found !== undefined && found.name !== own().name && own().isLeader) superseded();
   }
 
   /** Another server id, another cluster or a retired directory counts as no answer. A new directory has no cluster. */

@@ -10,6 +10,10 @@ import {
 } from '../../raft/membership/configuration.js';
 import type { NodeId } from '../../raft/types.js';
 import { addressOf } from '../../wire/net/connections.js';
+import type { UnusedAddress } from '../health/sample.js';
+
+/** How many earlier addresses of a member are kept. The one in use is never dropped. */
+const FORMER_MAX = 4;
 
 /** `vacant` is a voter whose slot names no data directory. */
 export const memberStates = ['voter', 'learner', 'vacant'] as const;
@@ -18,7 +22,10 @@ export const memberStates = ['voter', 'learner', 'vacant'] as const;
 interface ListedMember {
   readonly id: NodeId;
   readonly state: (typeof memberStates)[number];
-  /** `HOST:PORT` from the configuration, else from this server's cluster file; empty if neither has one. */
+  /**
+   * `HOST:PORT` from the configuration, else from this server's cluster file; empty if neither has one. If the member
+   * answers only at another address, that one.
+   */
   readonly address: string;
   /** Empty if the configuration names none. */
   readonly directory: string;
@@ -31,9 +38,13 @@ interface ListedMember {
 export class Members {
   private current: Configuration;
   /** The addresses that the configuration gives, where they differ from the cluster file. */
-  private configured = new Map<NodeId, LeaderAddress>();
-  /** The members that are dialed at the configuration's address although the cluster file has a line for them. */
-  private readonly relocated = new Set<NodeId>();
+  private readonly configured = new Map<NodeId, LeaderAddress>();
+  /** Addresses from earlier configurations. They are kept until the member answers at the new one, which may be mistyped. */
+  private readonly former = new Map<NodeId, readonly LeaderAddress[]>();
+  /** The address in use for each member that has, or has had, more than one. */
+  private readonly chosen = new Map<NodeId, LeaderAddress>();
+  /** The members that have answered at the address in use, but not at the recorded one. */
+  private readonly elsewhere = new Set<NodeId>();
   private readonly lines: ReadonlyMap<NodeId, LeaderAddress>;
   private readonly followers: (() => void)[] = [];
 
@@ -74,14 +85,23 @@ export class Members {
   }
 
   get list(): ListedMember[] {
+    const unused = this.unusedAddresses;
     return this.current.members.map((member) => {
       const line = this.lines.get(member.id);
+      const inUse = unused.find(({ id }) => id === member.id)?.inUse;
       return {
         id: member.id,
         state: this.stateOf(member),
-        address: member.address ?? (line === undefined ? '' : addressOf(line)),
+        address: inUse ?? member.address ?? (line === undefined ? '' : addressOf(line)),
         directory: member.directory ?? '',
       };
+    });
+  }
+
+  get unusedAddresses(): UnusedAddress[] {
+    return this.current.members.flatMap(({ id, address: recorded }) => {
+      const inUse = this.elsewhere.has(id) ? this.addressOf(id) : undefined;
+      return recorded === undefined || inUse === undefined ? [] : { id, recorded, inUse: addressOf(inUse) };
     });
   }
 
@@ -99,22 +119,39 @@ export class Members {
    * be in the configuration of a follower that is catching up.
    */
   addressOf(id: NodeId): LeaderAddress | undefined {
-    const line = this.relocated.has(id) ? undefined : this.lines.get(id);
-    return line ?? this.configured.get(id);
+    return this.chosen.get(id) ?? this.lines.get(id) ?? this.configured.get(id);
+  }
+
+  lineOf(id: NodeId): LeaderAddress | undefined {
+    return this.lines.get(id);
+  }
+
+  /** Where a server should run: at its address in the configuration, else at its line in the cluster file. */
+  recordedAddressOf(id: NodeId): LeaderAddress | undefined {
+    return this.configured.get(id) ?? this.lines.get(id);
   }
 
   /**
-   * The distinct addresses of a server: its line in the cluster file, then its address in the configuration. An
-   * address stays the same object until it changes.
+   * The distinct addresses of a server: its line in the cluster file, those in earlier configurations, and that in the
+   * current one. An address stays the same object until it changes.
    */
   addressesOf(id: NodeId): LeaderAddress[] {
-    return [this.lines.get(id), this.configured.get(id)].filter((address) => address !== undefined);
+    const all = [this.lines.get(id), ...(this.former.get(id) ?? []), this.configured.get(id)];
+    return all.filter((address) => address !== undefined);
   }
 
-  /** Chooses between the two addresses of a member: see `AddressSelector`. */
-  use(id: NodeId, source: 'file' | 'configuration'): void {
-    if (this.relocated.has(id) === (source === 'configuration')) return;
-    if (!this.relocated.delete(id)) this.relocated.add(id);
+  /**
+   * Chooses among the addresses of a member: see `AddressSelector`.
+   *
+   * @param isAtRecorded whether the member has answered at its recorded address
+   */
+  use(address: LeaderAddress, isAtRecorded: boolean): void {
+    const { id } = address;
+    if (isAtRecorded || address === this.recordedAddressOf(id)) this.elsewhere.delete(id);
+    else this.elsewhere.add(id);
+    if (isAtRecorded && this.former.get(id)?.includes(address) !== true) this.former.delete(id);
+    if (this.addressOf(id) === address) return;
+    this.chosen.set(id, address);
     this.notify();
   }
 
@@ -125,18 +162,27 @@ export class Members {
 
   /** See `NodeListener.configurationChanged`. */
   configurationChanged(configuration: Configuration): void {
-    const [before, known] = [this.current, this.configured];
+    const before = this.current;
     this.current = configuration;
-    this.configured = new Map();
-    for (const { id, address } of configuration.members) {
-      const line = this.lines.get(id);
-      if (address === undefined || (line !== undefined && areSameServers([addressOf(line)], [address])))
-        continue;
-      const unchanged = memberOf(before, id)?.address === address ? known.get(id) : undefined;
-      this.configured.set(id, unchanged ?? { id, ...parseAddress(address) });
+    for (const id of new Set([...before.members.map((member) => member.id), ...this.ids])) {
+      const address = memberOf(configuration, id)?.address;
+      if (address !== memberOf(before, id)?.address) this.addressChanged(id, address);
     }
-    for (const id of this.relocated) if (!this.configured.has(id)) this.relocated.delete(id);
     this.notify();
+  }
+
+  /** A member that is given a new address stays at the one in use, until the selector has asked both. */
+  private addressChanged(id: NodeId, address: string | undefined): void {
+    const [line, inUse, known] = [this.lines.get(id), this.addressOf(id), this.addressesOf(id)];
+    for (const each of [this.configured, this.former, this.chosen, this.elsewhere]) each.delete(id);
+    if (address === undefined) return;
+    const isSame = (other: LeaderAddress): boolean => areSameServers([addressOf(other)], [address]);
+    const recorded = known.find(isSame) ?? { id, ...parseAddress(address) };
+    if (recorded !== line) this.configured.set(id, recorded);
+    if (inUse === undefined || id === this.self) return;
+    const former = [...new Set([inUse, ...known])].filter((each) => each !== line && each !== recorded);
+    this.former.set(id, former.slice(0, FORMER_MAX));
+    this.chosen.set(id, inUse);
   }
 
   private stateOf({ isVoter, directory }: Member): ListedMember['state'] {

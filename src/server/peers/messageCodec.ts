@@ -180,16 +180,19 @@ export interface PeerReport {
   /** The sender's latest state checksum. */
   readonly checksum?: ResultChecksum | undefined;
   readonly elections: readonly RecentElection[];
+  /** See `SlowDisks`. */
+  readonly slowWriteMs?: number | undefined;
 }
 
 /** Invalid parts are dropped: monitoring must never stop replication. */
 function report(fields: Fields): Pick<Address, 'report'> {
   if (fields['report'] === undefined) return {};
   const membersOf = (value: unknown): Fields => Object(value) as Fields;
-  const { checksum, elections } = membersOf(fields['report']);
+  const { checksum, elections, slowWriteMs } = membersOf(fields['report']);
   const { index, crc } = membersOf(checksum);
   return {
     report: {
+      ...(isCount(slowWriteMs) && { slowWriteMs }),
       checksum: isCount(index) && isId(crc) ? { index, crc } : undefined,
       elections: (Array.isArray(elections) ? elections : []).flatMap((election) => {
         const { term, agoMs, isHandedOver } = membersOf(election);

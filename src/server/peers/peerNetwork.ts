@@ -8,6 +8,7 @@ import type { Credentials } from '../../wire/net/credentials.js';
 import { AddressBook } from './addressBook.js';
 import { AddressSelector } from './addressSelector.js';
 import { HttpBlockPeer } from './blockPeer.js';
+import { BootstrapGuard } from './bootstrapGuard.js';
 import { CutLinks } from '../../node/cutLinks.js';
 import { DashboardCalls } from './dashboardCalls.js';
 import { DenialLog } from './denialLog.js';
@@ -38,10 +39,12 @@ export class PeerNetwork {
   readonly dashboardCalls: DashboardCalls;
   readonly reached: PeerResolver;
   readonly probes: PeerProbes;
+  readonly guard: BootstrapGuard;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly claims: ClaimCalls;
   private readonly name: string;
   private selector: AddressSelector | undefined;
+  private node: Pick<RaftNode<unknown>, 'isCrashed'> | undefined;
   private isClosed = false;
 
   /** @param shares `forwardedMax` is the number of connections to each peer for forwarded calls */
@@ -73,6 +76,15 @@ export class PeerNetwork {
       members,
       (peer, isInDoubt) => this.leaderCalls.reachedBy(peer, isInDoubt),
     );
+    this.guard = new BootstrapGuard({
+      members,
+      ask: async (peer) => {
+        const address = members.addressOf(peer);
+        const isCut = this.node?.isCrashed === true || this.cutLinks.peers.includes(peer);
+        return address === undefined || isCut ? undefined : this.claims.askCluster(address);
+      },
+      warn: (reason) => log.warn(reason),
+    });
     members.onChange(() => this.followMembers());
   }
 
@@ -82,7 +94,8 @@ export class PeerNetwork {
   }
 
   /** Connects the parts that depend on the state of the node, which is built after this network. */
-  attach(node: Pick<RaftNode<unknown>, 'status' | 'isLeader' | 'handOver'>): void {
+  attach(node: Pick<RaftNode<unknown>, 'status' | 'isLeader' | 'isCrashed' | 'handOver'>): void {
+    this.node = node;
     const { members, name, setup } = this;
     const { clusterName } = setup.options;
     const named = clusterName === undefined ? {} : { nameHash: nameHashOf(clusterName) };
@@ -112,6 +125,7 @@ export class PeerNetwork {
 
   close(): void {
     this.isClosed = true;
+    this.guard.close();
     this.selector?.close();
     this.claims.close();
     this.probes.close();

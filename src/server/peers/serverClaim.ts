@@ -4,9 +4,12 @@ import type { NodeId } from '../../raft/types.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { XmlRpcClient } from '../../wire/xmlrpc/index.js';
+import { clusterReportIn, type ClusterReport } from './clusterReport.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 
 const ANSWER_MS = 1_000;
+/** A listed server that hangs delays the bootstrap of a new cluster until this long after the start. */
+const REPORT_MS = 2_000;
 
 /** The digest by which servers compare their cluster names. Unlike the peer-list hash, it omits the cluster's size. */
 export function nameHashOf(name: string): string {
@@ -40,17 +43,21 @@ export class ClaimCalls {
   ) {}
 
   /** Undefined if no server of this version answers. */
-  async ask({ host, port }: PeerAddress): Promise<ServerClaim | undefined> {
-    const key = addressOf({ host, port });
-    const client =
-      this.clients.get(key) ?? new XmlRpcClient({ host, port, ...this.connecting, headers: peerHeaders });
-    this.clients.set(key, client);
+  async ask(address: PeerAddress): Promise<ServerClaim | undefined> {
+    const client = this.clientOf(address);
     try {
       const text = await client.call('surfstore.reached', [false], { timeoutMs: ANSWER_MS });
       return typeof text === 'string' ? (JSON.parse(text) as { claim?: ServerClaim }).claim : undefined;
     } catch {
       return undefined;
     }
+  }
+
+  /** Undefined if no server answers. */
+  askCluster(address: PeerAddress): Promise<ClusterReport | undefined> {
+    return this.clientOf(address)
+      .call('surfstore.status', [], { timeoutMs: REPORT_MS })
+      .then(clusterReportIn, () => undefined);
   }
 
   /** Closes the connections to all other addresses. */
@@ -65,5 +72,13 @@ export class ClaimCalls {
 
   close(): void {
     this.keepOnly([]);
+  }
+
+  private clientOf({ host, port }: PeerAddress): XmlRpcClient {
+    const key = addressOf({ host, port });
+    const client =
+      this.clients.get(key) ?? new XmlRpcClient({ host, port, ...this.connecting, headers: peerHeaders });
+    this.clients.set(key, client);
+    return client;
   }
 }

@@ -151,13 +151,11 @@ export async function requireOwner(
   const hasChanged = !areSame(servers, own.servers);
   if (hasChanged && own.isMove?.(servers, own.servers) !== true) {
     const { isUnused, configuration } = await summarize();
-    const isResized = configuration === undefined && servers.length !== own.servers.length;
-    const advice = isResized ? OTHER_SIZE : configuration === undefined ? OTHER_ADDRESSES : OTHER_MEMBERS;
     if (configuration === undefined || own.fits?.(servers, configuration) !== true)
       throw unusable(
         path,
         `it belongs to a cluster of ${servers.join(', ')}, not of ${own.servers.join(', ')}`,
-        isUnused ? NEVER_JOINED : advice,
+        isUnused ? NEVER_JOINED : adviceFor(servers, own.servers, configuration),
       );
   }
   if (server !== own.server)
@@ -169,6 +167,16 @@ export async function requireOwner(
   return hasChanged;
 }
 
+function adviceFor(
+  stored: readonly string[],
+  given: readonly string[],
+  configuration: ConfigurationRecord | undefined,
+): string {
+  if (configuration === undefined && stored.length !== given.length) return OTHER_SIZE;
+  if ((configuration?.members ?? stored).length === 1) return ONLY_SERVER;
+  return configuration === undefined ? OTHER_ADDRESSES : OTHER_MEMBERS;
+}
+
 /** The advice spares `blocks`: a server accepts blocks even without a cluster, and may have the only copy. */
 const NEVER_JOINED =
   'it never joined a cluster, and its log is empty: if this cluster file is the right one, remove everything in the ' +
@@ -177,6 +185,10 @@ const NEVER_JOINED =
 const OTHER_SIZE =
   'give the cluster file it was made with: the number of servers of a cluster cannot change by its file alone, but ' +
   'only with surfstore member add and surfstore member remove';
+
+const ONLY_SERVER =
+  'give the cluster file it was last used with; if this server has moved, start it with --cluster-name NAME from now ' +
+  'on, and give the same name to the servers that you add';
 
 const OTHER_ADDRESSES =
   'give the cluster file it was last used with, in the same order, and change fewer than half of the addresses at a ' +

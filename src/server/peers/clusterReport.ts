@@ -1,0 +1,36 @@
+import type { NodeId } from '../../raft/types.js';
+import type { ParsedValue } from '../../wire/xmlrpc/index.js';
+
+/** What the status of a server says about its cluster. Unlike a `ServerClaim`, earlier releases provide it too. */
+export interface ClusterReport {
+  readonly id: NodeId;
+  /** The cluster id; empty for a new data directory, and for a cluster in memory. */
+  readonly cluster: string;
+  /** Undefined for releases up to 0.3. */
+  readonly members: readonly NodeId[] | undefined;
+  /** Whether the members are those of a configuration, and not those of the server's cluster file. */
+  readonly isConfigured: boolean;
+  readonly knowsLeader: boolean;
+  readonly isRetired: boolean;
+  readonly files: number;
+  readonly keys: number;
+}
+
+/** Reads an answer to `surfstore.status`; undefined for that of another implementation. */
+export function clusterReportIn(status: ParsedValue): ClusterReport | undefined {
+  if (!(status instanceof Map)) return undefined;
+  const [id, cluster, members] = [status.get('id'), status.get('cluster'), status.get('members')];
+  if (typeof id !== 'number' || typeof cluster !== 'string') return undefined;
+  return {
+    id,
+    cluster,
+    members: Array.isArray(members)
+      ? members.flatMap((member) => (member instanceof Map ? Number(member.get('id')) : []))
+      : undefined,
+    isConfigured: Number(status.get('configurationIndex')) > 0,
+    knowsLeader: Number(status.get('leader')) >= 0,
+    isRetired: status.get('lifecycle') === 'replaced',
+    files: Number(status.get('files')),
+    keys: Number(status.get('keys')),
+  };
+}
