@@ -18,6 +18,7 @@ import { ignoreRules } from '../sync/ignoreRules.js';
 import { MapCache } from '../sync/mapCache.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { problemOfPrefix } from '../sync/prefix.js';
+import { otherSpellingInFeed, otherSpellingInMap } from '../sync/prefixSpelling.js';
 import { TRANSFERS_AT_ONCE } from '../sync/round.js';
 import { SyncState } from '../sync/state.js';
 import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
@@ -236,6 +237,10 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       store,
       cache,
       prefix: flags.prefix,
+      otherSpellingOf: (prefix) =>
+        store.hasFeed
+          ? otherSpellingInFeed(prefix, servers, stopper.signal)
+          : otherSpellingInMap(prefix, store),
       profile: flags.tree === true ? 'tree' : 'classic',
       blockSize,
       host: hostname(),

@@ -6,7 +6,7 @@ import { decodeText, shown, utf16OrderOf } from '../config/savedText.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import { FolderError } from './folder.js';
 import { IGNORE_FILE, OWN_FOLDER } from './names.js';
-import { patternsMeantBy } from './nearMisses.js';
+import { patternsMeantBy, withoutTypos } from './nearMisses.js';
 
 /** Notepad saves it under this name, and Windows does not show the difference. */
 const MISNAMED_FILE = `${IGNORE_FILE}.txt`;
@@ -28,6 +28,8 @@ export interface IgnoreRules {
   readonly isIgnored: (name: string) => boolean;
   /** For a name that is ignored only because a rule almost matches it. */
   readonly doubtAbout?: ((name: string) => Doubt | undefined) | undefined;
+  /** For a name that is not ignored: a rule that may have been meant for it. */
+  readonly ruleMeantFor?: ((name: string) => string | undefined) | undefined;
   /** The rules that this folder would have with another ignore file; undefined when the bytes are not text. */
   readonly parse?: (bytes: Buffer) => Promise<IgnoreRules | undefined>;
 }
@@ -40,8 +42,8 @@ interface RuleFile {
 }
 
 /**
- * The rules of `.surfignore`, written as in `.gitignore`. An upload cannot be taken back, so a file that a rule was
- * probably meant for is not synced either, and is reported.
+ * The rules of `.surfignore`, written as in `.gitignore`. An upload cannot be taken back, so a file that a rule misses
+ * only by a typo is not synced either, and is reported.
  *
  * @throws FolderError
  */
@@ -79,17 +81,20 @@ async function rulesOf(
   const exact = ignore({ ignorecase }).add(own?.lines ?? []);
   const anyCase = ignore({ ignorecase: true }).add(own?.lines ?? []);
   const lenient = ignore({ ignorecase: true });
+  const guessed = ignore({ ignorecase: true });
   const origins: { readonly file: string; readonly line: string }[] = [];
   for (const { name, lines, isLegacy } of own === undefined ? others : [...others, own])
     for (const line of lines) {
       const mark = String(origins.push({ file: name, line }) - 1);
-      for (const pattern of await patternsMeantBy(line, folder, isLegacy)) lenient.add({ pattern, mark });
+      for (const pattern of new Set([line, withoutTypos(line)])) lenient.add({ pattern, mark });
+      for (const pattern of await patternsMeantBy(line, folder, isLegacy)) guessed.add({ pattern, mark });
     }
   // Names from other clients may not be valid paths, which no rule can match.
   const test = (rules: ignore.Ignore, name: string): ignore.TestResult | undefined =>
     ignore.isPathValid(name) ? rules.test(name.normalize()) : undefined;
   return {
     isIgnored: (name) => test(exact, name)?.ignored === true || test(lenient, name)?.ignored === true,
+    ruleMeantFor: (name) => origins[Number(test(guessed, name)?.rule?.mark)]?.line,
     doubtAbout: (name) => {
       const origin = origins[Number(test(lenient, name)?.rule?.mark)];
       if (origin === undefined || test(exact, name)?.ignored === true) return undefined;

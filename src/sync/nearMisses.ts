@@ -5,8 +5,19 @@ import { unlessRefused } from './fileSystem.js';
 /** The start of an absolute path that cannot be resolved here: a drive, a network share, a home directory. */
 const OTHER_ROOT = /^(?:[a-z]:|~|\$\{?HOME\}?|%\w+%|\/)\//i;
 
+/** A rule without invisible characters, surrounding spaces, `./` and backslashes. What it matches is held back. */
+export function withoutTypos(line: string): string {
+  return line
+    .replaceAll(/[\p{Cc}\p{Cf}]/gu, '')
+    .replaceAll(/\p{Z}/gu, ' ')
+    .trim()
+    .replaceAll(/\\(?![ #![\]])/g, '/')
+    .replace(/^(!?)\.\//, '$1/');
+}
+
 /**
- * The patterns that the author of a line of the ignore file may have meant, the line itself included.
+ * The patterns that the author of a line of the ignore file may have meant, the line itself included. The line is valid
+ * as it stands, so these guesses only cause a warning.
  *
  * @param folder the real path of the synced folder
  * @param isLegacy the file is not Unicode, so its code page is a guess
@@ -23,7 +34,8 @@ export async function patternsMeantBy(line: string, folder: string, isLegacy: bo
   const add = (correct: (pattern: string) => string | readonly string[]): void => {
     for (const pattern of [...meant].flatMap(correct)) meant.add(pattern);
   };
-  add((pattern) => pattern.replace(/ +#.*$/, ''));
+  // `Invoice #*` and `Track #1.mp3` have no comment.
+  add((pattern) => pattern.replace(/ +#(?: .*|[^\d*?[][^*?[]*)$/, ''));
   add((pattern) => pattern.replace(/^["'“‘](.+)["'”’]$/, '$1'));
   add((pattern) => pattern.replaceAll(/\\(?![ #![\]])/g, '/').replace(/^\.\//, '/'));
   for (const pattern of [...meant]) meant.add((await withinFolder(pattern, folder)) ?? pattern);
@@ -32,6 +44,11 @@ export async function patternsMeantBy(line: string, folder: string, isLegacy: bo
   if (isLegacy) add((pattern) => pattern.replaceAll(/[^\0-\x7f]/g, '[\u00a1-\ud7ff]'));
   const corrected = [...meant].filter((pattern) => pattern !== '').map((pattern) => `${sign}${pattern}`);
   return [...new Set([line, ...corrected])];
+}
+
+/** A rule that matches this name, and is safe to print. */
+export function ruleFor(name: string): string {
+  return `/${name.replaceAll(/[\\*?[\]]| $/g, '\\$&').replaceAll(/[\p{Cc}\p{Cf}]/gu, '?')}`;
 }
 
 /** The anchored rule for an absolute path that leads into the folder; undefined for any other pattern. */

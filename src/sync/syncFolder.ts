@@ -36,6 +36,7 @@ import {
   type SyncOperation,
   type Trees,
 } from './plan.js';
+import { ruleFor } from './nearMisses.js';
 import { storeUnder } from './prefix.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
 import { Spellings } from './spellings.js';
@@ -49,6 +50,8 @@ export interface SyncOptions extends IgnoreRules {
   readonly store: Store;
   /** The folder stands for the names that begin with this, which ends with a slash. @default the whole store */
   readonly prefix?: string | undefined;
+  /** Looks for files of the store under this prefix in another letter case or Unicode form, and returns that spelling. */
+  readonly otherSpellingOf?: (prefix: string) => Promise<string | undefined>;
   /** The cache through which `store` reads the map. It is saved when the base is. */
   readonly cache?: MapCache | undefined;
   readonly profile: Profile;
@@ -217,6 +220,8 @@ class Sync {
       marker === undefined && prefix === undefined ? await this.firstLook(state) : await this.look(state);
     this.index.know(view.map.files.keys());
     const { header } = state;
+    if (marker === undefined || header.prefix !== prefix || view.map.files.size === 0)
+      await this.checkPrefix();
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
     const selection = this.selectFiles(view.scan, view.map, state);
     const { trees } = selection;
@@ -387,7 +392,7 @@ class Sync {
 
   /** The paths on either side that a rule only almost matches. Those that differ only in case get a note instead. */
   private reportDoubts(map: RemoteMap, scan: Scan): LeftFile[] {
-    const { profile, emit } = this.options;
+    const { profile } = this.options;
     const { doubtAbout } = this.rules.current;
     if (doubtAbout === undefined) return [];
     const reported = new Set([...scan.skipped, ...scan.doubts].map(({ name }) => name));
@@ -401,12 +406,38 @@ class Sync {
     for (const { name, reason, isOnlyCase } of [...scan.doubts, ...inStore]) {
       const text = `${shown(name)} is ignored: ${reason}`;
       if (!isOnlyCase) left.push({ name, reason });
-      else if (this.notes.size < this.notes.add(text).size) emit({ kind: 'note', text });
+      else this.note(text);
     }
     return left;
   }
 
+  private async checkPrefix(): Promise<void> {
+    const { prefix, otherSpellingOf } = this.options;
+    if (prefix === undefined) return;
+    const other = await otherSpellingOf?.(prefix);
+    if (other === undefined) return;
+    const difference = other.normalize() === prefix.normalize() ? 'Unicode form' : 'letter case';
+    this.note(
+      `warning: the store has the folder ${JSON.stringify(other)}, which differs from --prefix ${shown(prefix)} in ${difference}, ` +
+        'so its files are not synced: if you meant that folder, copy its name from this message',
+    );
+  }
+
+  /** Emits a note once for each key. */
+  private note(text: string, key = text): void {
+    if (this.notes.size < this.notes.add(key).size) this.options.emit({ kind: 'note', text });
+  }
+
   private announce(operations: readonly SyncOperation[], scan: Scan): void {
+    for (const { kind, name } of operations) {
+      const rule = kind === 'upload' ? this.rules.current.ruleMeantFor?.(name) : undefined;
+      if (rule === undefined) continue;
+      const advice = `to ignore it, add the line ${ruleFor(name)}`;
+      this.note(
+        `warning: ${shown(name)} is synced, because the rule ${shown(rule)} does not match it: ${advice}`,
+        rule,
+      );
+    }
     const sizes = operations.map(({ kind, name }) =>
       kind === 'upload' ? (scan.files.get(name)?.stat.size ?? 0) : 0,
     );

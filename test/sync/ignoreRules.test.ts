@@ -23,6 +23,17 @@ describe('the ignore file of a folder', () => {
     return ignoreRules(a.path);
   }
 
+  /** A sync that must skip nothing. */
+  async function syncUnder(content: string | Buffer): Promise<{ uploaded: string[]; notes: string[] }> {
+    const notes: string[] = [];
+    const emit = (event: SyncEvent): void => {
+      if (event.kind === 'note') notes.push(event.text);
+    };
+    const { operations, left } = await a.sync({ emit, ...(await rulesOf(content)) });
+    expect(left).to.deep.equal([]);
+    return { uploaded: operations.map(({ name }) => name), notes };
+  }
+
   const text = 'secret.key\r\nclé*\r\n';
   for (const [how, content] of [
     ['in UTF-16', Buffer.from(`\ufeff${text}`, 'utf16le')],
@@ -104,15 +115,21 @@ describe('the ignore file of a folder', () => {
     // As cmd.exe writes it, in code page 850.
     ['cl\x82.pem ', 'clé.pem'],
   ] as const)
-    it(`does not upload ${name} under the rule ${JSON.stringify(rule)}, until the user allows it`, async () => {
+    it(`warns that the rule ${JSON.stringify(rule)} does not match ${name}, and gives one that does`, async () => {
       await symlink(a.path, join(root, 'link'));
       for (const each of [name, 'other', 'cle.txt']) await a.write(each, each);
       const line = Buffer.from(`${rule.replace('ROOT', root)}\n`, 'latin1');
-      const first = await a.sync(await rulesOf(line));
-      expect(kindsOf(first)).to.deep.equal(['upload cle.txt', 'upload other']);
-      expect(first.left.map((file) => file.name)).to.deep.equal([name]);
-      const second = await a.sync(await rulesOf(Buffer.concat([line, Buffer.from(`!${name}\n`)])));
-      expect([kindsOf(second), second.left]).to.deep.equal([[`upload ${name}`], []]);
+      const { uploaded, notes } = await syncUnder(line);
+      expect(uploaded).to.have.members([name, 'other', 'cle.txt']);
+      expect(notes).to.have.length(1);
+      const { isIgnored, doubtAbout } = await rulesOf(notes[0]?.split('add the line ')[1] ?? '');
+      expect([isIgnored(name), doubtAbout?.(name)]).to.deep.equal([true, undefined]);
+    });
+
+  for (const rule of ['* #*', 'Invoice #*', 'Invoice #1'])
+    it(`takes the rule "${rule}" literally, without a warning`, async () => {
+      for (const name of ['Invoice', 'Invoice #1', 'other']) await a.write(name, name);
+      expect(await syncUnder(rule)).to.deep.equal({ uploaded: ['Invoice', 'other'], notes: [] });
     });
 
   it('is refused when it is a symbolic link to a missing file', async () => {

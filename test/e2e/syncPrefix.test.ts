@@ -1,0 +1,33 @@
+import { expect } from 'chai';
+import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+import { SurfStoreClient } from '../../src/client/index.js';
+import { readClusterFile } from '../../src/config/clusterFile.js';
+
+describe('sync with a prefix that the store spells differently', () => {
+  const decomposed = 'café/'.normalize('NFD');
+  let config: string;
+
+  before(async () => {
+    config = (await Cluster.startWithLeader(1, { flags: quickElections })).cluster.configFile;
+    const client = new SurfStoreClient({ servers: readClusterFile(config).servers });
+    for (const folder of ['Fotos/2026/Mai/', 'fotos2/', decomposed])
+      await client.updateFile(`${folder}a`, 1, []);
+    await client.updateFile('Gone/a', 1, ['0']);
+    client.close();
+  });
+  after(stopEverything);
+
+  for (const [prefix, stored] of [
+    ['fotos/', 'Fotos/'],
+    ['Fotos/2026/MAI/', 'Fotos/2026/Mai/'],
+    ['café/', decomposed],
+    ['Fotos/', undefined],
+    ['gone/', undefined],
+  ] as const)
+    it(`${stored === undefined ? 'does not warn' : 'names that spelling'} for ${prefix}`, async () => {
+      const sync = surfstore(['sync', config, temporaryFolder(), '--tree', '--prefix', prefix]);
+      expect(await sync.closed, sync.stderr).to.equal(0);
+      expect(/the store has the folder "(.*?)"/.exec(sync.stderr)?.[1]).to.equal(stored);
+    });
+});
