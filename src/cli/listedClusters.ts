@@ -9,8 +9,14 @@ import { clusterReportIn, type ClusterReport } from '../server/peers/clusterRepo
 import { ANSWER_MS } from '../server/peers/dashboardCalls.js';
 import { HttpClient } from '../wire/http/client.js';
 
+const MERGE =
+  'stop the other servers, move their data directories aside, and start them with --join on empty ones; then add ' +
+  'those that are not members with surfstore member add';
+const MERGE_IN_MEMORY =
+  'stop the other servers; a cluster in memory changes its size only by surfstore backup save and backup restore';
+
 /** A difference between a cluster file and its servers. */
-export interface FileMismatch {
+interface FileMismatch {
   readonly problem: string;
   readonly notes: readonly string[];
   readonly next: string;
@@ -44,9 +50,9 @@ export function splitAmong(reports: readonly ClusterReport[]): FileMismatch | un
   return {
     problem: `the servers belong to ${clusters.length} clusters`,
     notes: clusters.map(summaryOf),
-    next:
-      'if the addresses are right, decide which cluster to keep; stop the other servers, move their data directories ' +
-      'aside, and start them with --join on empty ones; then add those that are not members with surfstore member add',
+    next: `if the addresses are right, decide which cluster to keep; ${
+      reports.every(({ cluster }) => cluster === '') ? MERGE_IN_MEMORY : MERGE
+    }`,
   };
 }
 

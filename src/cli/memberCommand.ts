@@ -1,7 +1,15 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { ClientError, isUnsupported, SurfStoreClient, type ClusterMembers } from '../client/index.js';
+import {
+  ClientError,
+  isUnsupported,
+  SurfStoreClient,
+  type ClusterMembers,
+  type ServerInfo,
+} from '../client/index.js';
+import { credentialsOf } from '../client/credentials.js';
+import { MemberSurvey } from '../client/memberSurvey.js';
 import { isNotChanged, memberIn } from '../client/memberChanges.js';
 import { parseAddress } from '../config/address.js';
 import { areSameServers, clusterSizeMax, readClusterFile, serverOf } from '../config/clusterFile.js';
@@ -12,7 +20,7 @@ import { FETCHING_BLOCKS } from '../protocol/members.js';
 import { serverNames } from '../server/health/clusterSummary.js';
 import { evenVotersWarning } from '../server/health/notes.js';
 import { addressOf } from '../wire/net/connections.js';
-import { currentMembers, findCluster } from './clusterArgument.js';
+import { currentMembers, findCluster, type FoundMembers } from './clusterArgument.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, parseDuration, print, warn } from './command.js';
 import { askListed, splitAmong } from './listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
@@ -228,6 +236,18 @@ async function change(
   }
 }
 
+/**
+ * The members at the addresses at which they answer. The file may have the address to which the leader is about to move.
+ * It may also list servers that are not members yet, which must not hide a denial by those that are.
+ */
+async function located({ servers, newest }: FoundMembers): Promise<readonly ServerInfo[]> {
+  if (newest === undefined || newest.isReconfigured) return servers;
+  const survey = new MemberSurvey(credentialsOf());
+  const members = await survey.locate(newest, servers).finally(() => survey.close());
+  const listed = members.filter(({ id }) => servers.some((server) => server.id === id));
+  return listed.length > 0 ? listed : servers;
+}
+
 /** Runs an action with a client of the current members, and with the newest configuration that a server has reported. */
 async function withMembers(
   config: string,
@@ -244,9 +264,7 @@ async function withMembers(
   const split = splitAmong(reports.filter(({ knowsLeader }) => knowsLeader));
   if (split !== undefined)
     throw new CommandError(`${split.problem} (${split.notes.join('; ')}): ${split.next}`, EXIT.usage);
-  // The file may list servers that are not members yet, which must not hide a denial by those that are.
-  const members = servers.filter(({ id }) => newest !== undefined && memberIn(newest, id) !== undefined);
-  const client = new SurfStoreClient({ servers: members.length > 0 ? members : servers, deadlineMs });
+  const client = new SurfStoreClient({ servers: await located({ servers, newest }), deadlineMs });
   try {
     await action(client, newest);
   } catch (error) {

@@ -83,7 +83,7 @@ export const changeRefusals: Readonly<Record<ChangeRefusal, string>> = {
   staleConfiguration: 'the members have changed since you listed them; list them again',
   changeInProgress: 'another membership change or a leadership transfer is in progress; try again',
   noMajority:
-    'a majority of the voters, as they would be after the change, does not answer; start the servers that are down, or remove those first',
+    'a majority of the voters, as they would be after the change, does not answer; start the servers that are down, or remove those first while the others are a majority; if a server has moved, restart the others with the new cluster file',
   isMember: 'a server with this number is a member already; move that server, or choose another number',
   notMember: 'no member has this number; add the server instead',
   isLeader: 'a leader does not remove itself; transfer leadership to another voter first',

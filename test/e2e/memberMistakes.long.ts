@@ -114,6 +114,32 @@ describe('an operator who follows the advice about members', function () {
     expect(await run('member', 'move', moved, '1')).to.not.include('warning');
   });
 
+  it('moves the leader of two servers before it changes its address', async () => {
+    const [two, moved] = [fileOf(0, 1), fileOf(0, 3)];
+    await stop(0);
+    rmSync(directoryOf(0), { recursive: true });
+    await start(two, [0, 1]);
+    await healthy(two);
+    await run('transfer', two, '1');
+    await run('member', 'move', moved, '1');
+    await start(moved, [1]);
+    await healthy(moved);
+  });
+
+  it('moves a server without a majority, by restarting its peer', async () => {
+    await grow();
+    await run('transfer', three, '0');
+    await stop(2);
+    const moved = fileOf(0, 3, 2);
+    await start(moved, [1]);
+    expect(await exits(1, 'member', 'move', moved, '1')).to.include(
+      'restart the others with the new cluster file',
+    );
+    expect(await exits(3, 'health', moved)).to.include('restart server 0 with the new cluster file');
+    await start(moved, [0]);
+    await run('member', 'move', moved, '1');
+  });
+
   it('restarts a single server under another host than localhost, and adds servers', async function () {
     // Other systems have only one loopback address.
     if (process.platform !== 'linux') this.skip();

@@ -87,7 +87,7 @@ function healthOfOtherCluster(answers: readonly SampleAnswer[]): HealthStatus | 
     headline: `not judged: ${other.address} answers: ${other.failure}`,
     next:
       samples.length > 0
-        ? 'add the new servers with surfstore member add'
+        ? 'keep the servers of that cluster in their old lines of the cluster file, and add the new ones with surfstore member add'
         : "use the cluster file with the servers' own addresses, not the address of a load balancer",
     notes: [],
     warnings: [],

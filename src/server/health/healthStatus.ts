@@ -140,8 +140,8 @@ function noLeader(cluster: ClusterSummary, leaderlessMs: number | null): Summary
     return { level: 'down', headline, next: afterLoss(cluster) ?? sentence(repairs(cluster)) };
   const wait = 'wait: a majority answers, and an election takes about a second';
   const stuck = 'look at the logs of the servers: a majority answers, so an election should be over';
-  const isLong = (leaderlessMs ?? 0) > ELECTION_MS;
-  return { level: 'down', headline, next: isLong ? (sentence(repairs(cluster)) ?? stuck) : wait };
+  const isStuck = (leaderlessMs ?? 0) > ELECTION_MS || up.some((sample) => failsToCall(cluster, sample));
+  return { level: 'down', headline, next: isStuck ? (sentence(repairs(cluster)) ?? stuck) : wait };
 }
 
 /** The advice for when so many data directories are new that the others cannot form a majority; otherwise undefined. */
@@ -218,11 +218,16 @@ function repairs(cluster: ClusterSummary): string[] {
     steps.push(`correct the files of ${names}`);
   for (const names of namesOf(({ concerns }) => (concerns?.blockStoreProblem ?? null) !== null))
     steps.push(`repair the block store of ${names}`);
-  for (const names of namesOf(({ failedCalls = [] }) =>
-    failedCalls.some((call) => up.some(({ id }) => id === call.id)),
-  ))
-    steps.push(`check the network, clock, certificates and tokens of ${names}`);
+  for (const names of namesOf((sample) => failsToCall(cluster, sample)))
+    steps.push(
+      `check the network, clock, certificates and tokens of ${names}; if a server has moved, restart ${names} with the new cluster file`,
+    );
   return steps;
+}
+
+/** Whether the server's restart check could not call a server that is running. */
+function failsToCall({ up }: ClusterSummary, { failedCalls = [] }: Sample): boolean {
+  return failedCalls.some((call) => up.some(({ id }) => id === call.id));
 }
 
 /**

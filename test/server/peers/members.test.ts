@@ -101,6 +101,31 @@ describe('the address of a member that was moved', () => {
     expect(dialer.asked).to.deep.equal(['new']);
   });
 
+  for (const mistake of ['typo:1', 'host1:9001'])
+    it(`stays in use after a further move to ${mistake}, until the member answers there`, async () => {
+      const dialer = new Dialer();
+      const { members } = dialer;
+      const [host = ''] = mistake.split(':');
+      await dialer.after({ new: claimOf('b') });
+      members.configurationChanged(configurationAfter(3, { kind: 'move', id: 1, address: mistake }));
+      expect(members.addressOf(1)?.host).to.equal('new');
+      await dialer.after({});
+      expect(await dialer.after({ new: claimOf('b') }), 'after an outage').to.equal('new');
+      expect(members.list[1]?.address).to.equal('new:1');
+      expect(await dialer.after({ new: claimOf('b'), [host]: claimOf('b') })).to.equal(host);
+      expect(members.list[1]?.address).to.equal(mistake);
+      expect(members.addressesOf(1).map((each) => each.host)).to.not.include('new');
+    });
+
+  for (const self of [0, 1])
+    it(`is listed by server ${self} as the line of its file only while the recorded address does not answer`, async () => {
+      const dialer = new Dialer(self);
+      await dialer.after({ host1: claimOf('own') });
+      expect(dialer.members.list[1]?.address).to.equal('host1:9001');
+      await dialer.after({ host1: claimOf('own'), new: claimOf('own') });
+      expect(dialer.members.list[1]?.address).to.equal('new:1');
+    });
+
   for (const [what, fields] of [
     ['another server id', { id: 2 }],
     ['another cluster', { cluster: 'theirs' }],

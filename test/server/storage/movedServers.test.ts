@@ -68,6 +68,12 @@ describe('a data directory whose servers move', () => {
       expect(hostsOf((await readOwner(directory))?.servers)).to.equal(before);
     });
 
+  it('tells a single server on another host to use a name, which works', async () => {
+    const directory = await written('a');
+    expect(await reopen(directory, 'z').catch(String)).to.include('start it with --cluster-name NAME');
+    await reopen(directory, 'z', 'name');
+  });
+
   it('keeps its list when the cluster has a name', async () => {
     const directory = await written('abc');
     await reopen(directory, 'abz', 'name');
