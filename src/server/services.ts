@@ -6,6 +6,7 @@ import { errorTable } from '../protocol/errors.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { peerMethods } from './peers/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
+import { clusterIdOf } from './peers/recipient.js';
 import { openAccessControl } from './listener/accessControl.js';
 import { tokenIn } from './listener/access.js';
 import { AdminStatus } from './api/adminStatus.js';
@@ -124,6 +125,7 @@ export async function buildServices(
     lines: messages,
     access,
     allowedHosts: options.allowedHosts?.split(',').concat(setup.cluster.servers.map(({ host }) => host)),
+    recipient: { id: members.self, cluster: () => clusterIdOf(members) },
     membersIndex: () => members.announcedIndex,
     memberHosts: () => members.ids.flatMap((id) => members.addressesOf(id).map(({ host }) => host)),
     allowedOrigins: options.allowOrigins?.split(',') ?? [],

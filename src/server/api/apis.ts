@@ -3,6 +3,7 @@ import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access } from '../listener/access.js';
+import type { Recipient } from '../peers/recipient.js';
 
 /** Everything that one port serves. */
 export interface Apis {
@@ -22,6 +23,8 @@ export interface Apis {
   readonly allowedOrigins?: readonly string[];
   /** The host names that requests may carry, in addition to `localhost` and IP addresses. @default any name */
   readonly allowedHosts?: readonly string[] | undefined;
+  /** This server, which refuses requests that name another recipient. */
+  readonly recipient?: Recipient;
   /** The host names of the current members, which are allowed too. */
   readonly memberHosts?: () => readonly string[];
   /** The value of `MEMBERS_HEADER` in responses to clients; undefined for no such header. */

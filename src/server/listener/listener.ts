@@ -20,6 +20,7 @@ import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/pages.js';
 import type { Apis } from '../api/apis.js';
+import { wrongRecipient } from '../peers/recipient.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
 
 /** The keep-alive timeout of idle connections, which peers and clients reuse. */
@@ -177,6 +178,7 @@ export class HttpListener {
     const route = isXmlRpc ? undefined : routes?.find((candidate) => candidate.matches(path));
     const refusal =
       this.hosts?.check(request) ??
+      (this.apis.recipient && wrongRecipient(request, this.apis.recipient)) ??
       this.origins.check(request, response) ??
       misdirected(request, path) ??
       unsupportedPrecondition(request, route?.evaluatesConditions?.(path) === true);

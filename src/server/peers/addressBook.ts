@@ -48,6 +48,12 @@ export class AddressBook {
     });
   };
 
+  /** Resolves a name again, because its cached address has led to the wrong server. */
+  readonly refresh = (hostname: string): void => {
+    const name = this.names.get(hostname);
+    if (name !== undefined) this.ask(hostname, name);
+  };
+
   private find(hostname: string, answer: Answer): void {
     const name = this.nameOf(hostname);
     const ageMs = this.now() - name.knownAt;

@@ -19,6 +19,7 @@ import { InputError } from '../api/commands.js';
 import { reasonOf } from './dashboardCalls.js';
 import { LinkCutError, unknownAddressText, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';
+import { MISDIRECTED } from './recipient.js';
 
 const PING_MS = 300;
 /** Longer than a peer waits for its backfill pass. */
@@ -89,7 +90,7 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
 
   /** Fetches a peer's `ReachabilityReport` as JSON. */
   reachedBy(peer: number, isInDoubt: boolean): Promise<string> {
-    return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String).promise;
+    return this.call(peer, 'surfstore.reached', [isInDoubt], ATTEMPT_MS, String, 'identity').promise;
   }
 
   /** Has a peer look for the blocks that it lacks. Never rejects. */
@@ -120,13 +121,14 @@ export class RpcLeaderCalls implements LeaderCalls<CommandResult> {
     params: readonly XmlRpcValue[],
     timeoutMs: number,
     read: (value: ParsedValue) => T,
+    pool: 'forwarded' | 'identity' = 'forwarded',
   ): PendingCall<T> {
     const client = this.peers.get(server);
     if (client === undefined) {
       const error = new ServiceError('noLeader', unknownAddressText(server));
       return { promise: Promise.reject(error), cancel: () => undefined };
     }
-    const { promise, cancel } = client.call('forwarded', methodName, params, timeoutMs);
+    const { promise, cancel } = client.call(pool, methodName, params, timeoutMs);
     return {
       promise: promise.then(read, (error: unknown) => Promise.reject(errorOf(server, error as Error))),
       cancel,
@@ -151,7 +153,7 @@ function errorOf(leader: number, error: Error): Error {
     if (kind === undefined) return error;
     return new ServiceError(kind, error.faultString.replace(`${errorTable[kind].word}: `, ''));
   }
-  const wasSent = !(error instanceof XmlRpcTransportError) || error.sent;
+  const wasSent = !(error instanceof XmlRpcTransportError) || (error.sent && error.status !== MISDIRECTED);
   const explanation = `server ${leader} does not answer: ${error.message}`;
   return new ServiceError(wasSent ? 'timedOut' : 'noLeader', explanation);
 }

@@ -8,6 +8,7 @@ import type { Credentials } from '../../wire/net/credentials.js';
 import type { SilenceLimit } from '../../wire/net/silence.js';
 import { XmlRpcClient, type ParsedValue, type XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import type { CutLinks } from '../../node/cutLinks.js';
+import { headersFor, MISDIRECTED, type Recipient } from './recipient.js';
 
 /** Identifies a connection as a peer's to a server that is at its connection limit. It grants no permission. */
 export const PEER_HEADER = 'surfstore-peer';
@@ -17,6 +18,9 @@ export const peerHeaders = { [PEER_HEADER]: '1' };
 const DASHBOARD_CONNECTIONS_MAX = 3;
 /** Far larger than any sample. */
 const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
+
+/** Limits the name lookups and TLS handshakes for an address that keeps leading to the wrong server. */
+const RECONNECT_MS = 500;
 
 /** Where a peer listens. */
 export interface PeerAddress {
@@ -31,6 +35,10 @@ interface PeerClientOptions {
   readonly forwardedMax: number;
   /** Resolves the peer's host name. @default the system resolver */
   readonly lookup?: LookupFunction;
+  /** Makes `lookup` resolve a name again. */
+  readonly refresh?: (host: string) => void;
+  /** The id of this server's cluster, to which the peer must belong. */
+  readonly cluster?: Recipient['cluster'];
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
   /** Receives the error of each failed {@link PeerClient.call}. */
@@ -56,21 +64,33 @@ export class PeerClient {
   readonly raft: XmlRpcClient;
   /** For the dashboard, which ignores `CutLinks` so that it can still reach a partitioned peer. */
   readonly dashboard: XmlRpcClient;
-  /** Each probe opens a new connection, because a refused connection shows that the process has exited. */
-  private readonly pools: Readonly<Record<'forwarded' | 'probe', XmlRpcClient>>;
+  /**
+   * Each probe opens a new connection, because a refused connection shows that the process has exited. `identity` is for
+   * finding out which cluster the peer belongs to, so its requests name none.
+   */
+  private readonly pools: Readonly<Record<'forwarded' | 'identity' | 'probe', XmlRpcClient>>;
   private readonly blocks: HttpClient;
   private readonly cutLinks: CutLinks;
   private readonly failed: PeerClientOptions['failed'];
+  private readonly refresh: PeerClientOptions['refresh'];
+  /** Names the peer and its cluster, for requests that carry data. */
+  private readonly recipient: Readonly<Record<string, string>>;
+  private reconnectedAt = Number.NEGATIVE_INFINITY;
 
   constructor(
     readonly address: PeerAddress,
-    { cutLinks, forwardedMax, lookup, credentials, failed }: PeerClientOptions,
+    { cutLinks, forwardedMax, lookup, refresh, cluster, credentials, failed }: PeerClientOptions,
   ) {
-    const connecting = { credentials, ...(lookup === undefined ? {} : { lookup }) };
-    const to = { host: address.host, port: address.port, ...connecting };
+    const onResponse = (_server: unknown, { status }: HttpResponse): void => {
+      if (status === MISDIRECTED) this.reconnect();
+    };
+    const connecting = { credentials, onResponse, ...(lookup === undefined ? {} : { lookup }) };
+    const to = { host: address.host, port: address.port, headers: headersFor(address.id), ...connecting };
     this.id = address.id;
     this.cutLinks = cutLinks;
     this.failed = failed;
+    this.refresh = refresh;
+    this.recipient = headersFor(address.id, cluster);
     this.raft = new XmlRpcClient({ ...to, headers: peerHeaders });
     this.dashboard = new XmlRpcClient({
       ...to,
@@ -78,7 +98,8 @@ export class PeerClient {
       bodyBytesMax: DASHBOARD_BODY_BYTES_MAX,
     });
     this.pools = {
-      forwarded: new XmlRpcClient({ ...to, maxSockets: forwardedMax }),
+      forwarded: new XmlRpcClient({ ...to, headers: this.recipient, maxSockets: forwardedMax }),
+      identity: new XmlRpcClient({ ...to, maxSockets: 1 }),
       probe: new XmlRpcClient({ ...to, keepAlive: false }),
     };
     this.blocks = new HttpClient(connecting);
@@ -86,7 +107,7 @@ export class PeerClient {
 
   /** Calls a method of the peer; rejects with XmlRpcFault, XmlRpcTransportError or LinkCutError. */
   call(
-    pool: 'forwarded' | 'probe',
+    pool: keyof PeerClient['pools'],
     method: string,
     params: readonly XmlRpcValue[],
     timeoutMs: number,
@@ -107,7 +128,9 @@ export class PeerClient {
    * with HttpError or LinkCutError.
    */
   async requestBlocks(request: HttpRequest, limit: SilenceLimit): Promise<HttpResponse> {
-    const outcome = await requestWithIdleTimeout(this.blocks, asPeer(request), limit);
+    // The response would be dropped, so there is nothing to wait for.
+    if (this.cutLinks.peers.includes(this.id)) throw new LinkCutError(this.id);
+    const outcome = await requestWithIdleTimeout(this.blocks, this.asPeer(request), limit);
     return new Promise((resolve, reject) =>
       this.deliver(() => (outcome instanceof HttpError ? reject(outcome) : resolve(outcome)), reject),
     );
@@ -115,12 +138,28 @@ export class PeerClient {
 
   /** Whether the peer answers a block query at all. Used as a liveness check during a transfer. */
   answersBlocks(question: HttpRequest, limit: SilenceLimit): Promise<boolean> {
-    return isAnswered(this.blocks, asPeer(question), limit);
+    return isAnswered(this.blocks, this.asPeer(question), limit);
+  }
+
+  /** Closes the idle connections and resolves the name again, after an answer from what may be the wrong server. */
+  reconnect(): void {
+    if (performance.now() - this.reconnectedAt < RECONNECT_MS) return;
+    this.reconnectedAt = performance.now();
+    this.refresh?.(this.address.host);
+    for (const pool of this.allPools) pool.closeIdle();
   }
 
   /** Aborts all requests, and closes the connections. */
   close(): void {
-    for (const pool of [this.raft, this.dashboard, this.blocks, ...Object.values(this.pools)]) pool.close();
+    for (const pool of this.allPools) pool.close();
+  }
+
+  private get allPools(): (XmlRpcClient | HttpClient)[] {
+    return [this.raft, this.dashboard, this.blocks, ...Object.values(this.pools)];
+  }
+
+  private asPeer(request: HttpRequest): HttpRequest {
+    return { ...request, headers: { ...peerHeaders, ...this.recipient, ...request.headers } };
   }
 
   private deliver(arrive: () => void, reject: (error: Error) => void): void {
@@ -137,8 +176,4 @@ export interface PeerClients {
 /** Why a server without a client cannot be called. */
 export function unknownAddressText(peer: NodeId): string {
   return `the address of server ${peer} is not known: add it to the cluster file, or run surfstore member move`;
-}
-
-function asPeer(request: HttpRequest): HttpRequest {
-  return { ...request, headers: { ...peerHeaders, ...request.headers } };
 }

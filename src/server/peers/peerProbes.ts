@@ -9,6 +9,7 @@ import { readSample, reasonOf } from './dashboardCalls.js';
 import type { DenialLog } from './denialLog.js';
 import type { Members } from './members.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
+import { headersFor } from './recipient.js';
 
 /** Timeout of a probe. It covers a DNS lookup, a TLS handshake and a call while all servers probe each other. */
 const PROBE_MS = 3_000;
@@ -93,7 +94,8 @@ export class PeerProbes {
   /** Returns the reason for a failure, or undefined if the expected server answers and accepts the peer token. */
   private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
     const { credentials } = this;
-    const client = new XmlRpcClient({ host, port, credentials, headers: peerHeaders, keepAlive: false });
+    const headers = { ...peerHeaders, ...headersFor(id) };
+    const client = new XmlRpcClient({ host, port, credentials, headers, keepAlive: false });
     try {
       readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
       return undefined;

@@ -8,6 +8,7 @@ import { decodeLongRequest, decodeRequest, encodeMessage, MessageError } from '.
 import type { Members } from './members.js';
 import type { PeerNetwork } from './peerNetwork.js';
 import { PeerWatch } from './peerWatch.js';
+import { wrongAddressText } from './recipient.js';
 import type { PeerRequestHandler } from '../../node/transport.js';
 
 /** The receiving end of `RpcTransport`: passes requests to the node, and notifies it when the leader is found dead. */
@@ -15,6 +16,7 @@ export class RaftReceiver {
   private readonly misconfiguredPeerCheck: MisconfiguredPeerCheck;
   private readonly watch: PeerWatch;
   private readonly state: CommandDecoder;
+  private readonly raft: RaftConfig;
 
   /**
    * @param onMisconfiguredPeer called once for each server of another cluster that sends messages here
@@ -31,6 +33,7 @@ export class RaftReceiver {
     receive: PeerRequestHandler['receive'] = (request, reply) => node.receive(request, reply),
   ) {
     this.state = state;
+    this.raft = raft;
     const handler = { receive, requireRunning: () => node.requireRunning() };
     this.misconfiguredPeerCheck = new MisconfiguredPeerCheck(
       handler,
@@ -52,7 +55,11 @@ export class RaftReceiver {
 
   /** As {@link answerPeer}, for a request that came over this connection. */
   answer(text: string, connection: Connection): Promise<string> {
-    const heard = ({ type, from }: RequestMessage): void => {
+    const heard = ({ type, from, to, sender }: RequestMessage): void => {
+      const { id, roster } = this.raft;
+      // With another peer list, the sender gets a refusal that names its cluster file as the cause.
+      if (to !== id && sender?.roster === roster)
+        throw new XmlRpcFault(FAULT_CODES.INVALID_REQUEST, wrongAddressText(`server ${id}`));
       if (type === 'appendEntries' || type === 'heartbeat') this.watch.heard(from, connection);
     };
     return answerPeer(this.misconfiguredPeerCheck, text, heard, this.state);
@@ -62,7 +69,7 @@ export class RaftReceiver {
 /**
  * Decodes a peer's request, and encodes the handler's response.
  * @param text a request as JSON
- * @param heard called with the request before it is passed to the handler
+ * @param heard called with the request before it is passed to the handler; may refuse it by throwing
  * @param state decodes long commands in advance, so that applying them later blocks the event loop only briefly
  * @returns the response as JSON. Rejects with fault -32602 if the text is not a request, with -32600 if the handler has
  * no response, or with the handler's own error

@@ -1,6 +1,8 @@
+import { errorTable } from '../../protocol/errors.js';
 import type { NodeId, RequestMessage, ResponseMessage } from '../../raft/types.js';
 import { messageOf } from '../../util/errors.js';
 import {
+  FAULT_CODES,
   XmlRpcFault,
   XmlRpcTransportError,
   type ParsedValue,
@@ -120,7 +122,7 @@ export class RpcTransport implements Transport {
 
   private linkTo(peer: NodeId): Link | undefined {
     const client = this.links.has(peer) ? undefined : this.peers.get(peer);
-    if (client !== undefined) this.links.set(peer, new Link(client.raft));
+    if (client !== undefined) this.links.set(peer, new Link(client.raft, () => client.reconnect()));
     return this.links.get(peer);
   }
 }
@@ -131,7 +133,11 @@ class Link {
   /** Abort functions of the requests that have timed out but are still open, oldest first. */
   private readonly late = new Set<() => void>();
 
-  constructor(private readonly client: XmlRpcClient) {}
+  /** @param reconnect called after an answer that may have come from the wrong server */
+  constructor(
+    private readonly client: XmlRpcClient,
+    private readonly reconnect: () => void,
+  ) {}
 
   send(
     request: RequestMessage,
@@ -169,6 +175,7 @@ class Link {
       end();
       if (before === 'ended') return;
       const outcome = error === null ? readAnswer(request, value) : { failure: reasonOf(error) };
+      if (mayBeFromWrongServer(error, outcome)) this.reconnect();
       if (before === 'open') {
         if ('response' in outcome) this.speed.answered(bytes, performance.now() - startedAt);
         done(outcome);
@@ -219,6 +226,19 @@ class Link {
 function isBroken(error: Error | null): boolean {
   return error instanceof XmlRpcTransportError && (error.code === 'ECONNRESET' || error.code === 'EPIPE');
 }
+
+/** Covers servers of earlier releases, which only have no answer, servers of other clusters, and other programs. */
+function mayBeFromWrongServer(error: Error | null, outcome: SendOutcome): boolean {
+  if (error === null) return 'failure' in outcome || outcome.response.type === 'refusal';
+  if (error instanceof XmlRpcTransportError) return error.code === 'EHTTP' || error.code === 'EPROTO';
+  return error instanceof XmlRpcFault && WRONG_SERVER_FAULTS.includes(error.faultCode);
+}
+
+const WRONG_SERVER_FAULTS: readonly number[] = [
+  FAULT_CODES.INVALID_REQUEST,
+  FAULT_CODES.METHOD_NOT_FOUND,
+  errorTable.notAllowed.code,
+];
 
 /** The approximate size of a message in bytes. */
 function sizeOf(message: string | PrebuiltXml): number {

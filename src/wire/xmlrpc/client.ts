@@ -1,5 +1,5 @@
 import type { LookupFunction } from 'node:net';
-import { HttpClient, HttpError, type HttpExchange } from '../http/client.js';
+import { HttpClient, HttpError, type HttpClientOptions, type HttpExchange } from '../http/client.js';
 import { lineOf } from '../http/idleTimeoutRequest.js';
 import type { HttpResponse } from '../http/message.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
@@ -41,6 +41,8 @@ export interface XmlRpcClientOptions extends Endpoint {
   readonly lookup?: LookupFunction;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
+  /** See `HttpClientOptions.onResponse`. Ignored with `http`. */
+  readonly onResponse?: HttpClientOptions['onResponse'];
   /** Headers of every request, in addition to those that XML-RPC needs. */
   readonly headers?: Readonly<Record<string, string>>;
   /** Limits for reading responses. @default RESPONSE_LIMITS */
@@ -80,8 +82,10 @@ export class XmlRpcClient {
 
   constructor(options: XmlRpcClientOptions) {
     this.options = options;
-    const { keepAlive = true, maxSockets = Infinity, lookup, credentials } = options;
-    this.http = options.http ?? new HttpClient({ keepAlive, maxSockets, lookup, credentials });
+    const { keepAlive = true, maxSockets = Infinity, lookup, credentials, onResponse } = options;
+    this.http =
+      options.http ??
+      new HttpClient({ keepAlive, maxSockets, lookup, credentials, ...(onResponse && { onResponse }) });
   }
 
   /**
