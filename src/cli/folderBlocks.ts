@@ -1,5 +1,6 @@
-import { open, readdir } from 'node:fs/promises';
+import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { BLOCK_BYTES_MAX, isKey } from '../protocol/blocks.js';
 import { OWN_FOLDER } from '../sync/names.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { SyncState } from '../sync/state.js';
@@ -31,7 +32,11 @@ export async function* blocksIn(
       const path = join(folder, entry.name);
       try {
         if (entry.isDirectory()) yield* below(path);
-        else if (entry.isFile()) for (const size of sizesOf(path)) yield* blocksOf(path, size);
+        if (!entry.isFile()) continue;
+        // In a data directory or a backup, each file is one block, of any size.
+        const bytes = isKey(entry.name) ? (await stat(path)).size : 0;
+        if (bytes > 0 && bytes <= BLOCK_BYTES_MAX) yield* blocksOf(path, bytes);
+        for (const size of sizesOf(path)) yield* blocksOf(path, size);
       } catch (error) {
         onSkipped(error);
       }
