@@ -25,6 +25,7 @@ import { addOutputFlags, clientCommand, CommandError, EXIT, parseDuration, print
 import { askListed, splitAmong } from './listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
 import { ProgressLines, STEP_MS, waitForBlocks, waitForVoters } from './memberWaits.js';
+import { reportMissingBlocks } from './missingBlocks.js';
 
 interface ListFlags {
   readonly timeout: number;
@@ -150,7 +151,7 @@ function remove(config: string, id: number, flags: ChangeFlags): Promise<void> {
     reportVoters(view);
     const { fetching, silent } = await waitForBlocks(client, view, wait);
     if (silent.length > 0) warn(`the blocks of ${serverNames(silent)} were not checked: no answer`);
-    if (fetching.length + silent.length === 0) print('the remaining voters have all their blocks');
+    if (fetching.length + silent.length === 0) await reportMissingBlocks(config, view);
     if (member !== undefined) print(afterRemoval(config, id));
     if (fetching.length > 0)
       throw new CommandError(

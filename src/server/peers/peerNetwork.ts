@@ -17,6 +17,7 @@ import type { Members } from './members.js';
 import { PeerClient, type PeerAddress } from './peerClient.js';
 import { PeerProbes } from './peerProbes.js';
 import { nameOfServer, PeerResolver } from './peerResolver.js';
+import { clusterIdOf } from './recipient.js';
 import { RpcTransport } from './rpcTransport.js';
 import { ClaimCalls, nameHashOf, type ServerClaim } from './serverClaim.js';
 
@@ -32,7 +33,8 @@ interface Peer {
  */
 export class PeerNetwork {
   readonly cutLinks = new CutLinks();
-  readonly lookup = new AddressBook().lookup;
+  private readonly addresses = new AddressBook();
+  readonly lookup = this.addresses.lookup;
   /** Votes, heartbeats, appends and snapshots. */
   readonly transport: RpcTransport;
   readonly leaderCalls: RpcLeaderCalls;
@@ -142,6 +144,8 @@ export class PeerNetwork {
         cutLinks,
         forwardedMax,
         lookup,
+        refresh: this.addresses.refresh,
+        cluster: () => clusterIdOf(members),
         credentials,
         failed: this.probes.failed,
       });
