@@ -174,8 +174,10 @@ describe('an operator who follows the advice about members', function () {
     const paused = new AbortController();
     const writes = (async () => {
       const request = { method: 'POST', headers: { 'Content-Type': 'application/json' } };
-      for (; !paused.signal.aborted; await sleep(50))
+      while (!paused.signal.aborted) {
         await fetch(`http://${address(0)}/keys/load`, { ...request, body: '{"type":"PUT","value":[]}' });
+        await sleep(50);
+      }
     })();
     try {
       const add = (): Promise<string> => exits(1, 'member', 'add', two, '1', '--wait', '1s');

@@ -47,7 +47,9 @@ export class ClaimCalls {
     const client = this.clientOf(address);
     try {
       const text = await client.call('surfstore.reached', [false], { timeoutMs: ANSWER_MS });
-      return typeof text === 'string' ? (JSON.parse(text) as { claim?: ServerClaim }).claim : undefined;
+      const claim =
+        typeof text === 'string' ? (JSON.parse(text) as { claim?: ServerClaim }).claim : undefined;
+      return this.answered(address, claim);
     } catch {
       return undefined;
     }
@@ -57,7 +59,10 @@ export class ClaimCalls {
   askCluster(address: PeerAddress): Promise<ClusterReport | undefined> {
     return this.clientOf(address)
       .call('surfstore.status', [], { timeoutMs: REPORT_MS })
-      .then(clusterReportIn, () => undefined);
+      .then(
+        (status) => this.answered(address, clusterReportIn(status)),
+        () => undefined,
+      );
   }
 
   /** Closes the connections to all other addresses. */
@@ -72,6 +77,15 @@ export class ClaimCalls {
 
   close(): void {
     this.keepOnly([]);
+  }
+
+  /** An open connection would keep leading to the wrong server after its host name was corrected. */
+  private answered<Answer extends { readonly id: NodeId }>(
+    at: PeerAddress,
+    answer: Answer | undefined,
+  ): Answer | undefined {
+    if (answer?.id !== at.id) this.clients.get(addressOf(at))?.closeIdle();
+    return answer;
   }
 
   private clientOf({ host, port }: PeerAddress): XmlRpcClient {

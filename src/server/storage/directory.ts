@@ -188,7 +188,7 @@ const OTHER_SIZE =
 
 const ONLY_SERVER =
   'give the cluster file it was last used with; if this server has moved, start it with --cluster-name NAME from now ' +
-  'on, and give the same name to the servers that you add';
+  'on; when you add servers, start all of them with the same --cluster-name';
 
 const OTHER_ADDRESSES =
   'give the cluster file it was last used with, in the same order, and change fewer than half of the addresses at a ' +
