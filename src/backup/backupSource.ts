@@ -2,6 +2,7 @@ import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { credentialsOf } from '../client/credentials.js';
 import { denialOf } from '../client/denials.js';
+import { readyServer } from '../client/readyServer.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
@@ -51,6 +52,9 @@ export class BackupSource {
    * @throws BackupError, or an error of the file system
    */
   async state(path: string): Promise<Backup> {
+    const { client, servers } = this;
+    const preferred = servers[this.first];
+    if (preferred !== undefined) this.first = servers.indexOf(await readyServer(client, servers, preferred));
     const outcome = await this.fromAny((server) => this.download(server, path));
     if (!Array.isArray(outcome)) return outcome;
     const kind = outcome.some(({ isTransient }) => isTransient) ? 'noLeader' : 'failed';

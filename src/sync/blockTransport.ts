@@ -6,6 +6,7 @@ import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
 import { ClientError, type ServerInfo, type SurfStoreClient } from '../client/index.js';
 import { MemberTracker } from '../client/memberTracker.js';
+import { readyServer } from '../client/readyServer.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import {
@@ -41,6 +42,8 @@ const SILENCE_MS = 30_000;
 const PAUSE_MIN_MS = 50;
 const PAUSE_MAX_MS = 1_000;
 const CONNECTIONS = 16;
+/** How long a server that was ready is used without asking again. */
+const CHOICE_MS = 2_000;
 
 /** Cycles through the servers until one has an answer; a server that failed is not asked first again. */
 class Rounds {
@@ -55,6 +58,10 @@ class Rounds {
   /** The server that answered last. */
   get preferred(): ServerInfo | undefined {
     return this.servers[this.first % this.servers.length];
+  }
+
+  prefer(server: ServerInfo): void {
+    this.first = Math.max(0, this.servers.indexOf(server));
   }
 
   /** @param attempt returns undefined when another server, or a later attempt, may do better */
@@ -86,6 +93,7 @@ export class HttpBlocks implements BlockTransport {
   /** Limits the blocks that are sent individually; halved when a server or a proxy times an upload out. */
   private readonly uploads = new WorkLimit(CONNECTIONS);
   private readonly rounds: Rounds;
+  private choice = { made: Promise.resolve(), until: 0 };
   /** Batches small blocks. The result says whether each block was stored; a block that was not is sent individually. */
   private readonly small = new Batches<NamedBlock, boolean>(blockBatches, (blocks) =>
     this.putTogether(blocks),
@@ -103,9 +111,26 @@ export class HttpBlocks implements BlockTransport {
     this.rounds = new Rounds(this.members.servers, signal, () => this.members.suspect());
   }
 
+  /** Turns to another server if the one in use is not ready. Calls in quick succession share one check. */
+  preferReady(): Promise<void> {
+    const { client, members, rounds } = this;
+    const { preferred } = rounds;
+    if (preferred !== undefined && performance.now() >= this.choice.until) {
+      const made = readyServer(client, members.servers, preferred).then((server) => {
+        if (server !== preferred) rounds.prefer(server);
+        this.choice.until = performance.now() + CHOICE_MS;
+      });
+      this.choice = { made, until: Infinity };
+    }
+    return this.choice.made;
+  }
+
   /** Whether the servers support these routes; undefined when none of them answers. @throws ClientError `denied` */
   async isOffered(): Promise<boolean | undefined> {
-    const servers = [...this.members.servers];
+    const { preferred } = this.rounds;
+    const servers = this.members.servers.toSorted(
+      (a, b) => Number(b === preferred) - Number(a === preferred),
+    );
     const denials = new Denials(servers.length);
     for (const server of servers) {
       const answer = await this.ask(questionTo(server, '/blocks/stored', { hashes: [] }));

@@ -259,12 +259,14 @@ export class ClusterStore implements Store {
   }
 
   private async transport(): Promise<BlockTransport> {
+    if (this.blocks instanceof HttpBlocks && this.transfers === 0) await this.blocks.preferReady();
     if (this.blocks !== undefined) return this.blocks;
     const { signal, limiter } = this.options;
     const { servers } = this.members;
     const http = new HttpBlocks(servers, signal, limiter);
     const isOffered = await this.reportingWaits(async () => {
       for (;;) {
+        if (this.hasRequestIds !== false) await http.preferReady();
         const answer = await http.isOffered();
         if (answer !== undefined) return answer;
         this.members.suspect();
