@@ -110,7 +110,8 @@ export class BlockCalls {
       undefined,
       this.limits.longMs,
     );
-    if (response.status === 404) return undefined;
+    // The 404 of a proxy says nothing about the block.
+    if (response.status === 404 && reasonIn(response).startsWith('blockNotFound')) return undefined;
     if (response.status !== 200) throw refusal(server, response);
     return keyOf(response.body) === hash ? response.body : undefined;
   }

@@ -136,11 +136,15 @@ class Copies {
     let block: Buffer | undefined;
     let isFullyReplicated = true;
     // Also ask the assigned servers that do not list the block, to learn whether it is missing or merely unreadable.
-    for (const server of new Set([...homes, ...(this.holders.get(hash) ?? [])])) {
+    const likely = new Set([...homes, ...(this.holders.get(hash) ?? [])]);
+    for (const server of likely) {
       const copy = await this.ask(server, () => readOn(server));
       block ??= copy;
       if (copy === undefined && homes.includes(server)) isFullyReplicated = false;
     }
+    // Before a block counts as lost: a server does not list a copy that it cannot access.
+    for (const server of this.servers)
+      if (!likely.has(server)) block ??= await this.ask(server, () => readOn(server));
     return { block, isFullyReplicated };
   }
 

@@ -1,6 +1,5 @@
 import { access, constants } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { blockLocationOf } from '../config/bucketLocation.js';
 import { whyNotReady } from '../node/readiness.js';
@@ -11,7 +10,9 @@ import { Collections, referencedBlocks } from './api/collections.js';
 import type { Route } from './api/apis.js';
 import { Backfill } from './blocks/backfill.js';
 import { MemoryBlockStore, type BlockStore } from './blocks/blockStore.js';
-import { ClusterBlocks, type BlockPeer } from './blocks/clusterBlocks.js';
+import { ClusterBlocks, type BlockEvents, type BlockPeer } from './blocks/clusterBlocks.js';
+import { ChangedFiles } from './blocks/changedFiles.js';
+import { ClusterContact } from './blocks/clusterContact.js';
 import { CollectedStore } from './blocks/collectedStore.js';
 import { DirectoryBlockStore } from './blocks/directoryBlockStore.js';
 import { placementIn } from './blocks/placement.js';
@@ -27,9 +28,6 @@ import { storageErrorOf } from './storage/storage.js';
 /** Timeout of the linearizable read that precedes a backfill of missing blocks. */
 const BACKFILL_MS = 10_000;
 
-/** How long a caller waits for a new backfill pass. If the pass takes longer, the result of the last one counts. */
-const REFRESH_MS = 2_000;
-
 /** The name of the block folder inside the data directory. */
 const BLOCKS = 'blocks';
 
@@ -38,7 +36,7 @@ export interface BlockService {
   readonly blocks: ClusterBlocks;
   readonly routes: readonly Route[];
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
-  /** See `Backfill.hasAllBlocks`; true with an object store. `refresh` starts a new pass first. Never rejects. */
+  /** `Backfill.hasAllBlocks`, or with `refresh`, `Backfill.check`; true with an object store. Never rejects. */
   readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
   /** Probes the block store and updates `blockStoreProblem`. Never rejects. */
   checkStore(): Promise<void>;
@@ -58,7 +56,7 @@ export async function openBlockService(
   const tryStore = (): Promise<void> =>
     probe().catch((error: unknown) => {
       // A store that has failed may have lost or missed blocks.
-      backfill.isFilled = false;
+      backfill.invalidate();
       throw error;
     });
   const check: RetriedCheck = new RetriedCheck(tryStore, log, {
@@ -67,30 +65,22 @@ export async function openBlockService(
   });
   const { store, probe } = await openStore(setup, check.suspect);
   const own = new CollectedStore(store);
-  const blocks = new ClusterBlocks(server.id, own, [], {
+  const room = new RetriedCheck(() => own.requireRoom(), log, {
+    failed: 'the block store is full',
+    recovered: 'the block store has room again',
+  });
+  own.onFull = room.suspect;
+  const contact = new ClusterContact(replica, setup.options.dataDir !== undefined);
+  const events: BlockEvents = {
     stored: metrics.stored,
     read: metrics.read,
     repaired: (hash, to) => {
       metrics.repaired();
       log.info({ hash, to }, 'read repair: restored a missing copy of a block');
     },
-  });
-  const backfill: Backfill = new Backfill({
-    own,
-    blocks,
-    needed: async () => {
-      // The server may not have received the file metadata yet. If there are no files, a read would load the leader for
-      // nothing.
-      if (state.files.size === 0) {
-        // A server that has caught up and finds no files has missed no blocks.
-        if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
-        throw new Error('this server knows of no files');
-      }
-      await router.read(BACKFILL_MS).promise;
-      return referencedBlocks(state.files.view());
-    },
-    copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
-  });
+  };
+  const blocks = new ClusterBlocks(server.id, own, [], events, contact);
+  const backfill = buildBackfill(setup, replica, own, blocks);
   own.onStored = (hash) => backfill.arrived(hash);
   if (!own.isShared) backfill.start();
   const { members } = replica.status;
@@ -108,6 +98,11 @@ export async function openBlockService(
     () => node.requireRunning(),
     (timeoutMs) => router.read(timeoutMs),
   );
+  const collecting = {
+    node,
+    state,
+    router: { propose: router.propose.bind(router), read: contact.read.bind(contact) },
+  };
   metrics.watch(
     () => own.usage(),
     () => state.epoch.current,
@@ -117,27 +112,57 @@ export async function openBlockService(
   return {
     blocks,
     routes: [
-      new Collections(replica, own, backfill, metrics.collected),
+      new Collections(collecting, own, backfill, metrics.collected),
       new BlocksHttp(replica, blocks, own),
       changes,
     ],
     concerns: () => ({
       isFetchingBlocks: !own.isShared && !backfill.isFilled && state.files.size > 0,
       blocksMissing: backfill.missing ?? 0,
-      blockStoreProblem: check.problem ?? null,
+      blockStoreProblem: check.problem ?? room.problem ?? null,
     }),
-    hasAllBlocks: async (refresh) => {
-      if (own.isShared) return true;
-      if (refresh) await Promise.race([backfill.runPass(), sleep(REFRESH_MS, undefined, { ref: false })]);
-      return backfill.hasAllBlocks;
-    },
-    checkStore: () => check.run(),
+    hasAllBlocks: async (refresh) => own.isShared || (refresh ? backfill.check() : backfill.hasAllBlocks),
+    checkStore: async () => void (await Promise.all([check.run(), room.run()])),
     close: () => {
+      room.close();
       check.close();
       backfill.close();
       own.close();
     },
   };
+}
+
+function buildBackfill(
+  { log }: ServerSetup,
+  { node, router, state, status }: Replica,
+  own: CollectedStore,
+  blocks: ClusterBlocks,
+): Backfill {
+  const changes = new ChangedFiles(state.files);
+  const backfill: Backfill = new Backfill({
+    own,
+    blocks,
+    catchUp: async (isChecking) => {
+      // The server may not have received the file metadata yet. If there are no files, a read would load the leader for
+      // nothing.
+      if (state.files.size === 0 && !isChecking) {
+        // A server that has caught up and finds no files has missed no blocks.
+        if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
+        throw new Error('this server knows of no files');
+      }
+      await router.read(BACKFILL_MS).promise;
+      // A configuration is in use before it is committed, and files that were written before it must not be missed.
+      if (!isChecking && state.lastApplied < status.members.configuration.index)
+        throw new Error('the change of the members is not committed yet');
+    },
+    needed: () => referencedBlocks(state.files.view()),
+    changed: () => {
+      const files = changes.take();
+      return files && referencedBlocks(files);
+    },
+    copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
+  });
+  return backfill;
 }
 
 interface OpenStore {

@@ -80,7 +80,7 @@ export const moveMutations: readonly Mutation[] = [
     'mv14',
     'the wait for a majority delays the next search for blocks fifty times over',
     'src/server/blocks/backfill.ts',
-    'const hashes = await needed();\n    const begunAt = performance.now();',
-    'const begunAt = performance.now();\n    const hashes = await needed();',
+    'const begunAt = performance.now();',
+    'const begunAt = performance.now();\n    await this.parts.catchUp?.(false);',
   ),
 ];

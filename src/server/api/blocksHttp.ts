@@ -157,11 +157,7 @@ export class BlocksHttp implements Route {
       );
     const { headers, method } = call.request;
     const common = { ETag: `"${hash}"`, 'Accept-Ranges': 'bytes', 'Cache-Control': CACHED };
-    const known = headers['if-none-match'] ?? '';
-    if (known === '*' || known.includes(hash)) {
-      call.nothing(common, 304);
-      return;
-    }
+    if (call.answersPrecondition(common)) return;
     const size = block.byteLength;
     // RFC 9110, sections 14.2 and 13.1.5.
     const wantsPart = method === 'GET' && (headers['if-range'] ?? common.ETag) === common.ETag;

@@ -238,13 +238,28 @@ function* keysOfFiles(files: FileView): Keys {
 function* keysOf(hashList: HashList): Keys {
   if (typeof hashList === 'string') yield* keysInText(hashList);
   else if (typeof hashList !== 'object') yield undefined;
-  else if ('base64' in hashList) yield* keysInText(hashList.base64);
+  else if ('base64' in hashList) yield* keysInBytes(hashList.base64);
   else if ('struct' in hashList)
     for (const [name, member] of hashList.struct) {
       yield* keysInText(name);
       yield* keysOf(member);
     }
   else if (Array.isArray(hashList)) for (const item of hashList as readonly HashList[]) yield* keysOf(item);
+}
+
+const DIGEST_BYTES = 32;
+
+/** A binary value may hold hashes as text, or digests one after another. */
+function* keysInBytes(base64: string): Keys {
+  const bytes = Buffer.from(base64, 'base64');
+  const text = bytes.toString('latin1');
+  // A client may also have sent the hex digits as if they were base64.
+  if (base64.search(HEX) >= 0) yield* keysInText(base64);
+  if (bytes.length > DIGEST_BYTES && !/[^\s!-~]/.test(text)) yield* keysInText(text);
+  else if (bytes.length === 0 || bytes.length % DIGEST_BYTES !== 0) yield* keysInText(base64);
+  else
+    for (let at = 0; at < bytes.length; at += DIGEST_BYTES)
+      yield bytes.toString('hex', at, at + DIGEST_BYTES);
 }
 
 function* keysInText(text: string): Keys {

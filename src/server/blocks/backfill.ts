@@ -1,7 +1,7 @@
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { forEachOf } from '../../util/concurrency.js';
-import { BlockStoreFullError } from './blockStore.js';
-import type { ClusterBlocks } from './clusterBlocks.js';
+import { BlockStoreFullError, isTruncated } from './blockStore.js';
+import { PeersSilentError, type ClusterBlocks } from './clusterBlocks.js';
 import type { CollectedStore } from './collectedStore.js';
 
 /** The pause between passes until one succeeds, and the usual pause after that. */
@@ -15,22 +15,32 @@ const RECHECK_MS = 1_000;
 /** The pause after a change of the members, which lets the changes of one command share a pass. */
 const CHANGED_MS = 250;
 /**
- * The pause is this multiple of the time that the last scan of the local store took, so that a large store does not
- * keep its disk busy. Time spent waiting for peers is excluded: during their restart it would delay the next pass by
- * minutes.
+ * The pause between full scans is at least this multiple of the time that the last one took, so that a large store does
+ * not keep its server busy. Time spent waiting for peers is excluded: during their restart it would delay the next scan
+ * by minutes.
  */
-const PAUSE_FACTOR = 50;
+const SCAN_FACTOR = { lacking: 50, complete: 500 };
+/** How long a check waits for its pass. Its caller must answer before the client gives up the attempt. */
+const CHECK_MS = 2_000;
+/** Within this time after a slow scan, a check counts as a repetition of the one that began the scan. */
+const REPEATED_MS = 30_000;
 /** Concurrent fetches. Kept low, because clients have priority. */
 const AT_ONCE = 2;
 /** The number of placements computed before yielding to the event loop: a few milliseconds of work. */
 const PLACED_PER_TURN = 1_024;
+/** Kept low, because lookups share their threads with the write-ahead log. */
+const LOOKED_UP_AT_ONCE = 32;
 
 /** The parts of one server that its backfill uses. */
 interface BackfillParts {
-  readonly own: Pick<CollectedStore, 'list'>;
+  readonly own: Pick<CollectedStore, 'list' | 'has'>;
   readonly blocks: Pick<ClusterBlocks, 'isHome' | 'copyHere'>;
-  /** The keys of the blocks that files refer to, after a linearizable read; rejects if that is not possible. */
+  /** Brings the file map up to date before a pass; rejects if that is not possible. */
+  readonly catchUp?: (isChecking: boolean) => Promise<void>;
+  /** The keys of the blocks that files refer to. */
   readonly needed: () => Promise<ReadonlySet<string>>;
+  /** The same for the files that were written since the last call. If undefined, the pass is a full scan. */
+  readonly changed?: () => Promise<ReadonlySet<string>> | undefined;
   /** Called with the number of blocks that were copied to this server. */
   readonly copied: (blocks: number) => void;
 }
@@ -38,6 +48,8 @@ interface BackfillParts {
 /**
  * Fetches the blocks that are assigned to this server but missing, because its data directory is new or it was down
  * when they were stored. Without this, losing one disk after another would destroy the last copy of a block.
+ *
+ * Most passes look only at the files that have changed. A full scan compares the whole map with the whole store.
  */
 export class Backfill {
   /**
@@ -45,16 +57,20 @@ export class Backfill {
    * until the members change.
    */
   isFilled = false;
-  private lacking: Set<string> | undefined;
-  /** The blocks that no server had when all of them last answered. */
-  private nowhere: ReadonlySet<string> = new Set();
-  /** Whether the last pass left a block behind that a peer may have. */
-  private isBehind = false;
-  /** Counts the changes of the members, so that a pass that began before a change does not count. */
+  /** Missing blocks that a peer may have. Every pass tries them again. */
+  private wanted = new Set<string>();
+  /** Missing blocks that no server had when all of them last answered. Only full scans try them again. */
+  private nowhere = new Set<string>();
+  /** Counts the events after which earlier passes do not count, such as changes of the members. */
   private generation = 0;
-  private running: Promise<void> | undefined;
-  private queued: Promise<void> | undefined;
-  private searchMs = 0;
+  private running: Promise<boolean> | undefined;
+  private queued: Promise<boolean> | undefined;
+  private lastScan: { readonly endedAt: number; readonly tookMs: number } | undefined;
+  private isScanRequired = true;
+  /** The number of checks whose pass has not ended. */
+  private checks = 0;
+  /** Until then, checks share the scan that an earlier check has begun. */
+  private repeatedUntil = Number.NEGATIVE_INFINITY;
   /** When the last pass that fetched a block ended. */
   private fetchedAt = Number.NEGATIVE_INFINITY;
   private timer: NodeJS.Timeout | undefined;
@@ -64,48 +80,76 @@ export class Backfill {
 
   /** The number of blocks found missing by the last pass and not stored since; undefined before the first pass. */
   get missing(): number | undefined {
-    return this.lacking?.size;
+    return this.lastScan && this.wanted.size + this.nowhere.size;
   }
 
-  /** Whether this server has every block that is assigned to it under the present members, as of the last pass. */
+  /** Whether, as of the last pass, no peer has a block that this server lacks under the present members. */
   get hasAllBlocks(): boolean {
-    return this.isFilled && !this.isBehind;
+    return this.isFilled && this.wanted.size === 0;
   }
 
   /** Records that a block was stored here, for example by a read repair, without waiting for the next pass. */
   arrived(hash: string): void {
-    this.lacking?.delete(hash);
+    this.wanted.delete(hash);
+    this.nowhere.delete(hash);
   }
 
   start(): void {
     this.schedulePass(FIRST_MS);
   }
 
-  /** The members have changed, and with them the blocks that are assigned to this server. */
-  reset(): void {
+  /** The results of earlier passes no longer count, for example because the store has failed. */
+  invalidate(): void {
     this.generation += 1;
     this.isFilled = false;
+    this.isScanRequired = true;
+  }
+
+  /** The members have changed, and with them the blocks that are assigned to this server. */
+  reset(): void {
+    this.invalidate();
     this.schedulePass(CHANGED_MS);
   }
 
-  /** Makes a pass as soon as the one in progress has ended, and schedules the next. Never rejects. */
-  runPass(): Promise<void> {
+  /**
+   * {@link hasAllBlocks} according to a pass that began after this call; false if that pass fails or is still running.
+   * The caller then repeats the check. Only the first one requires a full scan, or a slow store would never pass.
+   */
+  async check(waitMs = CHECK_MS): Promise<boolean> {
+    const isRepeated = this.checks > 0 || performance.now() < this.repeatedUntil;
+    this.isScanRequired ||= !isRepeated;
+    this.checks += 1;
+    let isLate = false;
+    const pass = this.runPass().finally(() => {
+      this.checks -= 1;
+      if (isLate || isRepeated) this.repeatedUntil = performance.now() + REPEATED_MS;
+    });
+    const result = await Promise.race([pass, sleep(waitMs, false, { ref: false })]);
+    isLate = true;
+    return result;
+  }
+
+  /**
+   * Makes a pass as soon as the one in progress has ended, and schedules the next. Never rejects.
+   * @returns whether the pass was completed, and has left this server with all its blocks
+   */
+  runPass(): Promise<boolean> {
     if (this.running !== undefined)
       return (this.queued ??= this.running.then(() => {
         this.queued = undefined;
         return this.runPass();
       }));
     const { generation } = this;
-    this.running = this.look()
-      .then(
-        () => Math.max(this.pauseMs, PAUSE_FACTOR * this.searchMs),
-        // Without a majority, or with a full disk, the next pass may do better.
-        () => FIRST_MS,
-      )
-      .then((pauseMs) => {
-        this.running = undefined;
-        this.schedulePass(generation === this.generation ? pauseMs : CHANGED_MS);
-      });
+    const end = (pauseMs: number, hasAllBlocks: boolean): boolean => {
+      this.running = undefined;
+      this.schedulePass(generation === this.generation ? pauseMs : CHANGED_MS);
+      return hasAllBlocks;
+    };
+    this.running = this.look().then(
+      () => end(this.pauseMs, this.hasAllBlocks),
+      // Without a majority, or with a full disk, the next pass may do better.
+      () => end(FIRST_MS, false),
+    );
     return this.running;
   }
 
@@ -116,47 +160,90 @@ export class Backfill {
 
   /** Makes one pass, copying missing blocks from the servers that have them. */
   async look(): Promise<void> {
-    const { own, blocks, needed, copied } = this.parts;
     const { generation } = this;
-    const missing = new Set<string>();
-    let placed = 0;
-    const hashes = await needed();
+    await this.parts.catchUp?.(this.checks > 0);
+    await this.fetch(
+      await this.findMissing().catch((error: unknown) => {
+        // The changes that this pass has taken would otherwise never be looked at.
+        this.isScanRequired = true;
+        throw error;
+      }),
+    );
+    if (this.wanted.size === 0 && generation === this.generation) this.isFilled = true;
+  }
+
+  /** @returns the blocks to ask the peers for */
+  private async findMissing(): Promise<readonly string[]> {
+    const { own, changed } = this.parts;
+    const written = await changed?.();
+    // A client may have stored such a block since.
+    for (const hash of written ?? []) if (this.nowhere.delete(hash)) this.wanted.add(hash);
+    if (written === undefined || this.isScanDue) return this.scan();
+    const assigned = [...(await this.assignedAmong(written))];
+    for (let at = 0; at < assigned.length; at += LOOKED_UP_AT_ONCE) {
+      const part = assigned.slice(at, at + LOOKED_UP_AT_ONCE);
+      const stored = new Set(await own.has(part));
+      for (const hash of part) if (!stored.has(hash)) this.wanted.add(hash);
+    }
+    return [...this.wanted];
+  }
+
+  private async scan(): Promise<readonly string[]> {
+    const { own, needed } = this.parts;
+    this.isScanRequired = false;
     const begunAt = performance.now();
+    const absent = await this.assignedAmong(await needed());
+    for await (const { hash, bytes } of own.list()) if (!isTruncated(hash, bytes)) absent.delete(hash);
+    const [missing, endedAt] = [[...absent], performance.now()];
+    this.lastScan = { endedAt, tookMs: endedAt - begunAt };
+    this.wanted = new Set(missing.filter((hash) => !this.nowhere.has(hash)));
+    this.nowhere = new Set(missing.filter((hash) => this.nowhere.has(hash)));
+    return missing;
+  }
+
+  private async assignedAmong(hashes: ReadonlySet<string>): Promise<Set<string>> {
+    const assigned = new Set<string>();
+    let placed = 0;
     for (const hash of hashes) {
-      if (blocks.isHome(hash)) missing.add(hash);
+      if (this.parts.blocks.isHome(hash)) assigned.add(hash);
       if ((placed += 1) % PLACED_PER_TURN === 0) await nextTurn();
     }
-    for await (const { hash } of own.list()) missing.delete(hash);
-    this.searchMs = performance.now() - begunAt;
-    this.lacking = missing;
-    const isNew = (hash: string): boolean => !this.nowhere.has(hash);
-    this.isBehind = [...missing].some(isNew);
-    let fetched = 0;
-    const skipped = new Set<string>();
-    // Skip a block that cannot be fetched or written, so that it does not block the others. A full store ends the pass,
-    // because all would fail.
-    const skip = (hash: string, error: unknown): false => {
-      if (error instanceof BlockStoreFullError) throw error;
-      skipped.add(hash);
-      return false;
-    };
+    return assigned;
+  }
+
+  private async fetch(hashes: readonly string[]): Promise<void> {
+    const { blocks, copied } = this.parts;
+    let [fetched, tried] = [0, 0];
     try {
-      await forEachOf([...missing], AT_ONCE, async (hash) => {
-        if (this.isClosed || !(await blocks.copyHere(hash).catch((error: unknown) => skip(hash, error))))
-          return;
-        missing.delete(hash);
-        fetched += 1;
+      await forEachOf(hashes, AT_ONCE, async (hash) => {
+        // Requests to peers that are skipped fail without any I/O.
+        if ((tried += 1) % LOOKED_UP_AT_ONCE === 0) await nextTurn();
+        if (this.isClosed) return;
+        try {
+          if (await blocks.copyHere(hash)) {
+            this.arrived(hash);
+            fetched += 1;
+          } else if (this.wanted.delete(hash)) this.nowhere.add(hash);
+        } catch (error) {
+          if (!(error instanceof PeersSilentError) && this.nowhere.delete(hash)) this.wanted.add(hash);
+          // A block that fails must not hold up the others, but in a full store all would fail.
+          if (error instanceof BlockStoreFullError) throw error;
+        }
       });
-      const unresolved = new Set([...skipped].filter(isNew));
-      this.isBehind = unresolved.size > 0;
-      this.nowhere = new Set([...missing].filter((hash) => !unresolved.has(hash)));
-      if (!this.isBehind && generation === this.generation) this.isFilled = true;
     } finally {
       if (fetched > 0) {
         this.fetchedAt = performance.now();
         copied(fetched);
       }
     }
+  }
+
+  private get isScanDue(): boolean {
+    const { lastScan } = this;
+    if (this.isScanRequired || lastScan === undefined) return true;
+    const factor = this.missing === 0 ? SCAN_FACTOR.complete : SCAN_FACTOR.lacking;
+    const pauseMs = Math.max(this.hasAllBlocks ? PAUSE_MS / 2 : FIRST_MS, factor * lastScan.tookMs);
+    return performance.now() - lastScan.endedAt >= pauseMs;
   }
 
   private get pauseMs(): number {

@@ -53,6 +53,13 @@ export interface BlockStore {
   /** May have to count the blocks first, which takes minutes in a large store. */
   usage(): Promise<BlockUsage>;
 
+  /**
+   * Checks that a new block could be stored. Absent in a shared store, whose probe covers its quota.
+   * @param refusedBytes the size of a block that was refused, if any
+   * @throws {BlockStoreFullError}
+   */
+  requireRoom?(refusedBytes?: number): Promise<void>;
+
   /** Aborts the requests in flight, which would keep the process alive. */
   close?(): void;
 }
@@ -136,7 +143,7 @@ export class BlockStoreFullError extends Error {
 
   constructor(
     readonly blockBytes: number,
-    why: string,
+    readonly why: string,
   ) {
     super(`the block store is full: no room for a block of ${blockBytes} bytes; ${why}`);
   }
@@ -155,6 +162,13 @@ export class BlockTooLargeError extends Error {
   }
 }
 
+const EMPTY_BLOCK = keyOf(new Uint8Array());
+
+/** An interrupted copy of a directory leaves empty files, which must not count as stored blocks. */
+export function isTruncated(hash: string, bytes: number): boolean {
+  return bytes === 0 && hash !== EMPTY_BLOCK;
+}
+
 /** @throws {BlockTooLargeError} */
 export function checkSize(block: Uint8Array, { blockBytesMax }: BlockStoreLimits): void {
   if (block.byteLength > blockBytesMax) throw new BlockTooLargeError(block.byteLength, blockBytesMax);
@@ -165,7 +179,7 @@ export function checkSize(block: Uint8Array, { blockBytesMax }: BlockStoreLimits
  * @throws {BlockStoreFullError}
  */
 export function checkRoom(
-  block: Uint8Array,
+  block: Pick<Uint8Array, 'byteLength'>,
   { bytes, blocks }: { readonly bytes: number; readonly blocks: number },
   { bytesMax, blocksMax }: BlockStoreLimits,
 ): void {
@@ -251,6 +265,10 @@ export class MemoryBlockStore implements BlockStore {
 
   usage(): Promise<BlockUsage> {
     return Promise.resolve({ blocks: this.#blocks.size, bytes: this.#bytes, damaged: 0 });
+  }
+
+  async requireRoom(refusedBytes?: number): Promise<void> {
+    if (refusedBytes !== undefined) checkRoom({ byteLength: refusedBytes }, await this.usage(), this.#limits);
   }
 
   #store(hash: string, block: Uint8Array): void {

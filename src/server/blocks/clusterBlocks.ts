@@ -4,6 +4,7 @@ import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
 import { WorkLimit } from '../../util/concurrency.js';
 import { copiesIn, homesOf, placementOf, type Placement } from './placement.js';
+import { storeCopies } from './storeCopies.js';
 
 /** Limit on concurrent read repairs. Further repairs are left to a later read. */
 const REPAIRS_MAX = 8;
@@ -13,8 +14,13 @@ const OFFERS_MAX = 8;
 /** The block store of another server, which answers from its own blocks only. */
 export interface BlockPeer {
   readonly id: number;
-  /** @throws BlockStoreFullError, PeerUnavailableError */
-  put(block: Uint8Array, hash: string): Promise<{ readonly isNew: boolean }>;
+  /** Whether it has just failed to answer a ping. */
+  isSilent?(): boolean;
+  /**
+   * @param onSilent called whenever the peer fails to answer a ping during the upload, which continues
+   * @throws BlockStoreFullError, PeerUnavailableError
+   */
+  put(block: Uint8Array, hash: string, onSilent?: () => void): Promise<{ readonly isNew: boolean }>;
   /**
    * @returns the bytes, not verified; undefined when it does not have the block
    * @throws PeerUnavailableError
@@ -33,6 +39,28 @@ export class PeerUnavailableError extends Error {
 export class BlocksUnavailableError extends Error {
   override readonly name = 'BlocksUnavailableError';
 }
+
+/** No server that answers has the block, but not all have answered. */
+export class PeersSilentError extends BlocksUnavailableError {
+  /** @param silent why servers did not answer */
+  constructor(silent: readonly string[]) {
+    super(`no server that answers has the block; another one may have it: ${silent.join('; ')}`);
+  }
+}
+
+/** This server's contact with its cluster. */
+export interface Contact {
+  readonly hasLeader: boolean;
+  /**
+   * Resolves once the placement is known to be current. A server that was removed without learning of it must not tell
+   * a client that a block is stored, because no member would ever look for the block there.
+   * @param reachesMajority whether a majority of the holders has just answered
+   * @throws BlocksUnavailableError
+   */
+  confirmMembers(reachesMajority: boolean): Promise<void>;
+}
+
+const fixedMembers: Contact = { hasLeader: true, confirmMembers: () => Promise.resolve() };
 
 /** Receives the events of blocks, for metrics and the log; must not throw. */
 export interface BlockEvents {
@@ -77,6 +105,7 @@ export class ClusterBlocks {
     private readonly own: CollectedStore,
     peers: readonly BlockPeer[],
     private readonly events: BlockEvents = noBlockEvents,
+    private readonly contact: Contact = fixedMembers,
   ) {
     this.follow({ holders: [self, ...peers.map(({ id }) => id)], newcomers: [] }, peers);
   }
@@ -93,7 +122,7 @@ export class ClusterBlocks {
   }
 
   /**
-   * Stores a block on a majority of the servers, or on as many as are up; one is enough for success.
+   * Stores a block on a majority of the servers, or on as many as are up; one confirmed member is enough for success.
    *
    * @throws BlockTooLargeError, BlockStoreFullError, BlocksUnavailableError, TooMuchWorkError
    */
@@ -109,11 +138,17 @@ export class ClusterBlocks {
     return isKey(hash) ? this.limit.run(0, () => this.find(hash)) : undefined;
   }
 
-  /** The hashes whose block is stored on a server that answers, in the order given. */
+  /**
+   * The hashes whose block is stored on a member that answers, in the order given.
+   * @throws BlocksUnavailableError
+   */
   async has(hashes: readonly string[]): Promise<string[]> {
     const keys = hashes.filter(isKey);
     if (keys.length === 0) return [];
-    const stored = new Set([...(await this.heldBy(keys)).values()].flatMap((held) => held ?? []));
+    const held = await this.heldBy(keys);
+    const answering = [...held.keys()].filter((server) => held.get(server) !== undefined);
+    if (answering.every((server) => held.get(server)?.length === 0)) return [];
+    const stored = new Set((await this.membersAmong(answering)).flatMap((server) => held.get(server) ?? []));
     return keys.filter((hash) => stored.has(hash));
   }
 
@@ -145,12 +180,12 @@ export class ClusterBlocks {
   /**
    * Copies a block from another server to this one; false when no server has it.
    *
-   * @throws BlockStoreFullError; BlocksUnavailableError when a server that did not answer may have it
+   * @throws BlockStoreFullError, BlocksUnavailableError, PeersSilentError
    */
   async copyHere(hash: string): Promise<boolean> {
     const { block, silent } = await this.askPeers(hash);
     if (block !== undefined) await this.own.put(block, hash);
-    else if (silent.length > 0) throw mayBeElsewhereError(silent);
+    else if (silent.length > 0) throw new PeersSilentError(silent);
     return block !== undefined;
   }
 
@@ -173,24 +208,27 @@ export class ClusterBlocks {
   private async place(block: Uint8Array, hash: string): Promise<ClusterPutResult> {
     const { holders, newcomers } = this.placement;
     for (const server of newcomers) if (this.homesOf(hash).includes(server)) this.offer(server, block, hash);
-    const copiesWanted = copiesIn(holders.length);
-    const waiting = placementOf(hash, holders);
-    const errors: unknown[] = [];
-    let copies = 0;
-    let isNew = true;
-    while (copies < copiesWanted && waiting.length > 0) {
-      const chosen = waiting.splice(0, copiesWanted - copies);
-      const outcomes = await Promise.allSettled(chosen.map((server) => this.putOn(server, block, hash)));
-      for (const outcome of outcomes) {
-        if (outcome.status === 'fulfilled') {
-          copies += 1;
-          isNew &&= outcome.value.isNew;
-        } else errors.push(outcome.reason);
-      }
-    }
-    if (copies === 0) throw whyNotStored(errors);
+    const order = placementOf(hash, holders);
+    const silent = order.filter((server) => this.peers.get(server)?.isSilent?.() === true);
+    const { stored, errors, isNew } = await storeCopies({
+      servers: [...order.filter((server) => !silent.includes(server)), ...silent],
+      copies: copiesIn(holders.length),
+      put: (server, onSilent) => this.putOn(server, block, hash, onSilent),
+      isCutOff: () => !this.contact.hasLeader,
+    });
+    if (stored.length === 0) throw whyNotStored(errors);
+    const { length: copies } = await this.membersAmong(stored);
+    if (copies === 0)
+      throw new BlocksUnavailableError('the servers that took the block were removed; send it again');
     this.events.stored(block.byteLength, copies);
     return { hash, isNew, copies };
+  }
+
+  /** @throws BlocksUnavailableError */
+  private async membersAmong(servers: readonly number[]): Promise<number[]> {
+    if (!this.isShared)
+      await this.contact.confirmMembers(servers.length >= copiesIn(this.placement.holders.length));
+    return servers.filter((server) => this.placement.holders.includes(server));
   }
 
   private async find(hash: string): Promise<Uint8Array | undefined> {
@@ -210,7 +248,7 @@ export class ClusterBlocks {
         hash,
         [this.self, ...lacking].filter((each) => homes.includes(each)),
       );
-    } else if (silent.length > 0) throw mayBeElsewhereError(silent);
+    } else if (silent.length > 0) throw new PeersSilentError(silent);
     return block;
   }
 
@@ -228,6 +266,7 @@ export class ClusterBlocks {
       try {
         const block = await this.peerOf(server).get(hash);
         if (block !== undefined && keyOf(block) === hash) return { block, lacking, silent };
+        if (block !== undefined) silent.push(`the answer of server ${server} is not the block`);
         lacking.push(server);
       } catch (error) {
         silent.push(messageOf(error));
@@ -236,8 +275,13 @@ export class ClusterBlocks {
     return { block: undefined, lacking, silent };
   }
 
-  private async putOn(server: number, block: Uint8Array, hash: string): Promise<{ readonly isNew: boolean }> {
-    return server === this.self ? this.own.put(block, hash) : this.peerOf(server).put(block, hash);
+  private async putOn(
+    server: number,
+    block: Uint8Array,
+    hash: string,
+    onSilent?: () => void,
+  ): Promise<{ readonly isNew: boolean }> {
+    return server === this.self ? this.own.put(block, hash) : this.peerOf(server).put(block, hash, onSilent);
   }
 
   private peerOf(server: number): BlockPeer {
@@ -266,13 +310,6 @@ export class ClusterBlocks {
       }),
     ).then(() => this.repairs.delete(hash));
   }
-}
-
-/** @param silent why servers did not answer */
-function mayBeElsewhereError(silent: readonly string[]): BlocksUnavailableError {
-  return new BlocksUnavailableError(
-    `no server that answers has the block; another one may have it: ${silent.join('; ')}`,
-  );
 }
 
 /** A full store is the reason only if no other server might have taken the block. */

@@ -63,6 +63,10 @@ interface Collection {
 export class CollectedStore {
   /** Called when a block has been stored. */
   onStored: ((hash: string) => void) | undefined;
+  /** Called when a block was refused for lack of room. */
+  onFull: (() => void) | undefined;
+  /** The last such refusal, until there is room again. */
+  private refusal: BlockStoreFullError | undefined;
   private collection: Collection | undefined;
   /** Undefined when the last count failed. */
   private lastUsage: BlockUsage | undefined;
@@ -82,12 +86,35 @@ export class CollectedStore {
   put(block: Uint8Array, hash: string): Promise<PutResult> {
     this.collection?.used.add(hash);
     const stored = this.store.put(block, hash);
+    const { refusal } = this;
     // The caller handles a failure.
     stored.then(
-      () => this.onStored?.(hash),
-      () => undefined,
+      ({ isNew }) => {
+        if (isNew && this.refusal === refusal) this.refusal = undefined;
+        this.onStored?.(hash);
+      },
+      (error: unknown) => {
+        if (!(error instanceof BlockStoreFullError)) return;
+        this.refusal = error;
+        this.onFull?.();
+      },
     );
     return stored;
+  }
+
+  /** @throws Error with advice while the store is full. Its other problems are left to its probe. */
+  async requireRoom(): Promise<void> {
+    const { refusal } = this;
+    try {
+      await this.store.requireRoom?.(refusal?.blockBytes);
+      if (this.refusal === refusal) this.refusal = undefined;
+    } catch (error) {
+      if (error instanceof BlockStoreFullError)
+        throw new Error(
+          `it is full: ${error.why}; give it more room, or delete files and run surfstore blocks gc`,
+          { cause: error },
+        );
+    }
   }
 
   get(hash: string): Promise<Uint8Array | undefined> {

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { constants, statSync, unlinkSync, type Stats } from 'node:fs';
-import { mkdir, open, readdir, readFile, rename, stat, unlink, utimes } from 'node:fs/promises';
+import { mkdir, open, readdir, readFile, rename, stat, unlink, utimes, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { codeOf, messageOf } from '../../util/errors.js';
@@ -15,6 +15,7 @@ import {
   BlockStoreFullError,
   checkRoom,
   checkSize,
+  isTruncated,
   type BlockStore,
   type BlockStoreLimits,
   type BlockUsage,
@@ -33,6 +34,8 @@ const RENEWED_AFTER_MS = 60_000;
  */
 const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_SHARE = 10;
+/** The same for inodes, of which each block takes one. */
+const RESERVE_INODES = 1_024;
 
 /** The number of files to remove before yielding to the event loop. */
 const REMOVED_PER_TURN = 32;
@@ -42,7 +45,8 @@ const ABANDONED_MS = 60 * 60 * 1000;
 
 const DAMAGED = 'damaged';
 const UNFINISHED = '.new';
-const EMPTY_BLOCK = keyOf(new Uint8Array());
+/** The file that tests whether a full disk has room again. */
+const TRIAL = 'health-check';
 
 interface DirectoryBlockStoreOptions {
   readonly limits?: Partial<BlockStoreLimits>;
@@ -171,6 +175,30 @@ export class DirectoryBlockStore implements BlockStore {
     return { blocks, bytes, damaged };
   }
 
+  async requireRoom(refusedBytes?: number): Promise<void> {
+    const space = await this.space();
+    requireInodes(space, 0);
+    if (refusedBytes === undefined && space?.inodes?.free !== 0) return;
+    const byteLength = refusedBytes ?? 0;
+    checkRoom({ byteLength }, { bytes: this.bytes, blocks: this.blocks }, this.limits);
+    this.requireSpace(space && { ...space, free: space.free - byteLength }, byteLength);
+    // The figures of a file system do not show a quota.
+    const path = join(this.root, TRIAL);
+    try {
+      await writeFile(path, new Uint8Array(byteLength), { mode: PRIVATE_FILE });
+    } catch (error) {
+      if (isNoSpace(error))
+        throw new BlockStoreFullError(byteLength, 'its disk has no space, inodes or quota left');
+      throw error;
+    } finally {
+      await unlink(path).catch(() => undefined);
+    }
+  }
+
+  private space(): Promise<DiskSpace | null> {
+    return (this.options.space ?? diskSpaceOf)(this.root);
+  }
+
   private pathOf(hash: string): string {
     return join(this.root, hash.slice(0, 2), hash);
   }
@@ -241,13 +269,18 @@ export class DirectoryBlockStore implements BlockStore {
   }
 
   private async writeIfRoom(hash: string, block: Uint8Array): Promise<void> {
-    await this.requireSpace(block.byteLength);
-    await this.writeDurably(this.pathOf(hash), block);
+    const space = await this.space();
+    this.requireSpace(space, block.byteLength);
+    if (freeInodesOf(space) > 2 * RESERVE_INODES) return this.writeDurably(this.pathOf(hash), block);
+    // Near the limit, concurrent writes would together use up the reserve.
+    return this.changing('inodes', async () => {
+      requireInodes(await this.space(), block.byteLength);
+      await this.writeDurably(this.pathOf(hash), block);
+    });
   }
 
   /** @throws {BlockStoreFullError} */
-  private async requireSpace(blockBytes: number): Promise<void> {
-    const space = await (this.options.space ?? diskSpaceOf)(this.root);
+  private requireSpace(space: DiskSpace | null, blockBytes: number): void {
     if (space === null) return;
     const { size, free } = space;
     const reserve = Math.min(RESERVE_BYTES, size / RESERVE_SHARE);
@@ -292,8 +325,7 @@ export class DirectoryBlockStore implements BlockStore {
 
   private async presenceOf(hash: string): Promise<[string, boolean]> {
     const stats = await this.statOf(hash);
-    // An interrupted copy leaves empty files. If one were reported as stored, the client would not send the block.
-    if (stats === undefined || (stats.size === 0 && hash !== EMPTY_BLOCK)) return [hash, false];
+    if (stats === undefined || isTruncated(hash, stats.size)) return [hash, false];
     await this.renew(hash, stats);
     return [hash, true];
   }
@@ -372,6 +404,23 @@ export class DirectoryBlockStore implements BlockStore {
     this.blocks -= 1;
     this.bytes -= bytes;
   }
+}
+
+/** Some network file systems always report 0. Where that is true, a write fails by itself. */
+function freeInodesOf(space: DiskSpace | null): number {
+  const free = space?.inodes?.free ?? 0;
+  return free > 0 ? free : Infinity;
+}
+
+/** @throws {BlockStoreFullError} */
+function requireInodes(space: DiskSpace | null, blockBytes: number): void {
+  const free = freeInodesOf(space);
+  // A block may need a folder as well as a file.
+  if (free - 2 >= Math.min(RESERVE_INODES, (space?.inodes?.size ?? 0) / RESERVE_SHARE)) return;
+  throw new BlockStoreFullError(
+    blockBytes,
+    `its disk has ${free} inodes left (see df -i), which stay free for the log of the server`,
+  );
 }
 
 function isNoSpace(error: unknown): boolean {

@@ -17,6 +17,9 @@ const HEAD_MS = 2_000;
 /** Idle timeout during a block transfer. A peer that exceeds it is skipped too. */
 const SILENCE_MS = 30_000;
 const SKIPPED_MS = 3_000;
+/** During an upload, the peer is pinged at this interval. It counts as silent if it takes `PROBE_MS` to answer. */
+const PROBE_EVERY_MS = 250;
+const PROBE_MS = 1_500;
 /** Size limit for responses other than blocks. */
 const TEXT_BYTES_MAX = 128 * 1024;
 
@@ -24,6 +27,8 @@ const TEXT_BYTES_MAX = 128 * 1024;
 export class HttpBlockPeer implements BlockPeer {
   readonly id: number;
   private skippedUntil = 0;
+  private silentUntil = 0;
+  private nextProbeAt = 0;
   /** Writes and reads are queued separately, so that no read waits behind large uploads on a slow link. */
   private readonly writes = new WorkLimit(REQUESTS_MAX);
   private readonly reads = new WorkLimit(REQUESTS_MAX);
@@ -44,7 +49,21 @@ export class HttpBlockPeer implements BlockPeer {
     this.id = peer.id;
   }
 
-  async put(block: Uint8Array, hash: string): Promise<{ readonly isNew: boolean }> {
+  isSilent(): boolean {
+    const isSilent = performance.now() < this.silentUntil;
+    if (isSilent) this.probe();
+    return isSilent;
+  }
+
+  put(block: Uint8Array, hash: string, onSilent?: () => void): Promise<{ readonly isNew: boolean }> {
+    const timer = setInterval(() => {
+      if (this.isSilent()) onSilent?.();
+      else this.probe();
+    }, PROBE_EVERY_MS).unref();
+    return this.upload(block, hash).finally(() => clearInterval(timer));
+  }
+
+  private async upload(block: Uint8Array, hash: string): Promise<{ readonly isNew: boolean }> {
     const isNew = block.byteLength <= SMALL_BLOCK_BYTES ? await this.small.add({ hash, block }) : undefined;
     if (isNew !== undefined) return { isNew };
     const body = Buffer.from(block.buffer, block.byteOffset, block.byteLength);
@@ -56,7 +75,8 @@ export class HttpBlockPeer implements BlockPeer {
 
   async get(hash: string): Promise<Uint8Array | undefined> {
     const response = await this.request('GET', `/blocks/${hash}`);
-    if (response.status === 404) return undefined;
+    // The 404 of a proxy, or of another program at this address, says nothing about the block.
+    if (response.status === 404 && reasonIn(response).startsWith('blockNotFound')) return undefined;
     if (response.status !== 200) throw this.refusal(response);
     return response.body;
   }
@@ -67,8 +87,9 @@ export class HttpBlockPeer implements BlockPeer {
       const part = hashes.slice(from, from + HASHES_MAX);
       const body = Buffer.from(JSON.stringify({ hashes: part }));
       const response = await this.request('POST', '/blocks/stored', body);
-      if (response.status !== 200) throw this.refusal(response);
-      stored.push(...listIn(response, 'stored').filter((hash) => typeof hash === 'string'));
+      const list = response.status === 200 ? listIn(response, 'stored') : undefined;
+      if (list === undefined) throw this.refusal(response);
+      stored.push(...list.filter((hash) => typeof hash === 'string'));
     }
     return stored;
   }
@@ -76,7 +97,7 @@ export class HttpBlockPeer implements BlockPeer {
   private async putAll(blocks: readonly NamedBlock[]): Promise<(boolean | undefined)[]> {
     const response =
       blocks.length > 1 ? await this.request('PUT', '/blocks/batch', packBlocks(blocks)) : undefined;
-    const isNew = response?.status === 200 ? listIn(response, 'isNew') : [];
+    const isNew = response?.status === 200 ? (listIn(response, 'isNew') ?? []) : [];
     return blocks.map((_block, at) => (isNew[at] === undefined ? undefined : isNew[at] === true));
   }
 
@@ -92,8 +113,10 @@ export class HttpBlockPeer implements BlockPeer {
     };
     const busy = { forMs: transferMsOf(body?.length ?? 0), ping: this.ping };
     return (method === 'PUT' ? this.writes : this.reads).run(0, async () => {
-      if (performance.now() < this.skippedUntil)
+      if (performance.now() < this.skippedUntil) {
+        this.probe();
         throw new PeerUnavailableError(`server ${id} did not answer a moment ago`);
+      }
       try {
         return await this.peer.requestBlocks(request, { silenceMs: this.silenceMs, busy });
       } catch (error) {
@@ -107,6 +130,23 @@ export class HttpBlockPeer implements BlockPeer {
     return this.peer.answersBlocks(question, { silenceMs: this.silenceMs });
   });
 
+  /** Pings the peer in the background, so that a peer that stays silent delays only the first of many requests. */
+  private probe(): void {
+    if (performance.now() < this.nextProbeAt) return;
+    this.nextProbeAt = Infinity;
+    const end = (isSilent: boolean): void => {
+      const now = performance.now();
+      this.nextProbeAt = now + PROBE_EVERY_MS;
+      this.silentUntil = isSilent ? now + SKIPPED_MS : 0;
+      if (isSilent && now < this.skippedUntil) this.skippedUntil = now + SKIPPED_MS;
+    };
+    const question = questionTo(this.peer.address, this.localPath('/blocks/stored'), { hashes: [] });
+    this.peer.requestBlocks(question, { silenceMs: PROBE_MS }).then(
+      () => end(false),
+      (error: unknown) => end(error instanceof HttpError && error.code === 'ETIMEDOUT'),
+    );
+  }
+
   private localPath(path: string): string {
     return `${path}?local=1&from=${this.self}`;
   }
@@ -119,12 +159,14 @@ export class HttpBlockPeer implements BlockPeer {
   }
 
   private refusal(response: HttpResponse): PeerUnavailableError {
+    // Any other status may come from another program at a stale address.
+    if (response.status !== 503) this.peer.reconnect();
     return new PeerUnavailableError(`server ${this.id} refuses: ${reasonIn(response)}`);
   }
 }
 
 /** Reads a list from a peer's response. The list may be absent if the peer runs another version. */
-function listIn(response: HttpResponse, name: string): unknown[] {
+function listIn(response: HttpResponse, name: string): unknown[] | undefined {
   const list = membersOf(response)[name];
-  return Array.isArray(list) ? list : [];
+  return Array.isArray(list) ? list : undefined;
 }

@@ -80,6 +80,8 @@ export type FileView = Iterable<NamedRecord>;
  * a revision of its own is `[name, version, hashList, timestamp or null, revision]`.
  */
 export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
+  /** Called with the name of each file that is written, and without one when a snapshot replaces all files. */
+  onChange: ((name?: string) => void) | undefined;
   private files = new SizedMap<FileRecord>(bytesOfFile);
   /**
    * A cached list of all files, built on first use. An update replaces one element, after copying the list if a reader
@@ -122,6 +124,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     this.track(name, true);
     this.files.set(name, record);
     this.updateList(name, record);
+    this.onChange?.(name);
     return 'applied';
   }
 
@@ -250,6 +253,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
         this.listed = undefined;
         this.undated = dates.get(undefined);
         this.lost = lost;
+        this.onChange?.();
       },
     };
   }

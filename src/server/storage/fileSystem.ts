@@ -14,6 +14,8 @@ const UNSUPPORTED: ReadonlySet<string | undefined> = new Set(['EINVAL', 'ENOTSUP
 export interface DiskSpace {
   readonly size: number;
   readonly free: number;
+  /** How many files it can hold, and how many more; absent if it has no such limit. */
+  readonly inodes?: { readonly size: number; readonly free: number };
 }
 
 /** Null if the file system does not report its size, as ramfs and some network and FUSE file systems do not. */
@@ -22,7 +24,11 @@ export async function diskSpaceOf(path: string): Promise<DiskSpace | null> {
   if (stats === null || stats.blocks === 0) return null;
   // Block counts are in units of `frsize`, which only recent versions of Node.js report.
   const unit = stats.frsize !== undefined && stats.frsize > 0 ? stats.frsize : stats.bsize;
-  return { size: stats.blocks * unit, free: stats.bavail * unit };
+  return {
+    size: stats.blocks * unit,
+    free: stats.bavail * unit,
+    ...(stats.files > 0 && { inodes: { size: stats.files, free: stats.ffree } }),
+  };
 }
 
 /** Fsyncs a directory, if the file system supports it. Syncing files alone does not make their names durable. */

@@ -261,8 +261,9 @@ describe('the backfill of a server', () => {
     const backfill = new Backfill({
       own: new World(3).store(0),
       blocks: { isHome: () => true, copyHere: () => Promise.reject(new Error('no holder answers')) },
+      catchUp: () => Promise.resolve(void (nowMs += 9_000)),
+      changed: () => Promise.resolve(new Set()),
       needed: () => {
-        nowMs += 9_000;
         passes += 1;
         return Promise.resolve(new Set(blocks.map(keyOf)));
       },
