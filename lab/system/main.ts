@@ -7,6 +7,7 @@ import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
+import { BlocksRun } from './blocksRun.js';
 import { runHandshakeBursts } from './handshakeBurst.js';
 import { measureFailover } from './failover.js';
 import { Printer } from './figures.js';
@@ -322,6 +323,14 @@ command('noise', 'connection and follower faults around a healthy leader, which 
       finish(problems, { figures });
     },
   );
+
+command('blocks', 'uploads during partitions, slow disks, collections and changes of the members')
+  .option('--seconds <n>', 'how long files are uploaded', wholeNumber, 600)
+  .action(async ({ seed, ...options }: Flags & { seconds: number }) => {
+    const say = (line: string): void => void process.stdout.write(`  ${line}\n`);
+    const { figures, problems } = await BlocksRun.run({ ...options, say, prng: new Prng(seed) });
+    finish(problems.slice(0, 20), figures);
+  });
 
 command('backup', 'three servers are saved under load, and restored as five')
   .option('--clients <n>', 'clients that write meanwhile', wholeNumber, 64)

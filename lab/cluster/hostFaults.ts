@@ -1,0 +1,25 @@
+import { renameSync, writeFileSync } from 'node:fs';
+import { temporaryFile } from './cluster.js';
+
+interface Faults {
+  /** Delays of the block directory. */
+  readonly blockListingMs?: number;
+  readonly blockWriteMs?: number;
+  /** The IP address of each name, as in `/etc/hosts`. */
+  readonly hosts?: Readonly<Record<string, string>>;
+}
+
+/** Slow disks and name resolution for the servers, of any build, that are started with `env`. */
+export class HostFaults {
+  private readonly file = temporaryFile('faults.json', '{}');
+  readonly env = {
+    NODE_OPTIONS: `--import ${new URL('hostFaults.mjs', import.meta.url).href}`,
+    HOST_FAULTS: this.file,
+  };
+
+  /** Replaces the faults, also for running servers. */
+  set(faults: Faults): void {
+    writeFileSync(`${this.file}.new`, JSON.stringify(faults));
+    renameSync(`${this.file}.new`, this.file);
+  }
+}
