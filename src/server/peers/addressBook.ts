@@ -19,6 +19,7 @@ interface Name {
   addresses: readonly LookupAddress[];
   error: NodeJS.ErrnoException | null;
   knownAt: number;
+  isSuspect?: boolean;
   /** Callers waiting for the lookup in flight; null when there is none. */
   waiting: Answer[] | null;
 }
@@ -26,7 +27,7 @@ interface Name {
 /**
  * A DNS cache for peer addresses. A lookup occupies one of the few threads of the libuv pool, which file I/O and other
  * lookups also need. So at most one lookup per name is in flight, however many connections are attempted, and callers
- * never wait for a name that has been resolved before.
+ * never wait for a name that has been resolved before, except after `refresh`.
  */
 export class AddressBook {
   private readonly names = new Map<string, Name>();
@@ -48,17 +49,17 @@ export class AddressBook {
     });
   };
 
-  /** Resolves a name again, because its cached address has led to the wrong server. */
+  /** Makes the next connection wait for a new lookup, because the cached address has led to the wrong server. */
   readonly refresh = (hostname: string): void => {
     const name = this.names.get(hostname);
-    if (name !== undefined) this.ask(hostname, name);
+    if (name !== undefined) name.isSuspect = true;
   };
 
   private find(hostname: string, answer: Answer): void {
     const name = this.nameOf(hostname);
     const ageMs = this.now() - name.knownAt;
-    const isKnown = name.addresses.length > 0;
-    if (isKnown || (name.error !== null && ageMs < FAILED_MS)) {
+    const isKnown = name.addresses.length > 0 && name.isSuspect !== true;
+    if (isKnown || (name.addresses.length === 0 && name.error !== null && ageMs < FAILED_MS)) {
       process.nextTick(answer, isKnown ? null : name.error, name.addresses);
       if (isKnown && ageMs >= FRESH_MS) this.ask(hostname, name);
       return;
@@ -81,10 +82,11 @@ export class AddressBook {
     name.waiting = waiting;
     this.lookUp(hostname, { all: true }, (error, addresses) => {
       name.waiting = null;
+      name.isSuspect = false;
       name.error = error;
       name.knownAt = this.now();
       if (error === null) name.addresses = addresses;
-      for (const answer of waiting) answer(error, name.addresses);
+      for (const answer of waiting) answer(name.addresses.length > 0 ? null : error, name.addresses);
     });
     return waiting;
   }

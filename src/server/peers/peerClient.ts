@@ -19,7 +19,7 @@ const DASHBOARD_CONNECTIONS_MAX = 3;
 /** Far larger than any sample. */
 const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
 
-/** Limits the name lookups and TLS handshakes for an address that keeps leading to the wrong server. */
+/** Limits the TLS handshakes for an address that keeps leading to the wrong server. */
 const RECONNECT_MS = 500;
 
 /** Where a peer listens. */
@@ -130,7 +130,11 @@ export class PeerClient {
   async requestBlocks(request: HttpRequest, limit: SilenceLimit): Promise<HttpResponse> {
     // The response would be dropped, so there is nothing to wait for.
     if (this.cutLinks.peers.includes(this.id)) throw new LinkCutError(this.id);
-    const outcome = await requestWithIdleTimeout(this.blocks, this.asPeer(request), limit);
+    const send = (): Promise<HttpResponse | HttpError> =>
+      requestWithIdleTimeout(this.blocks, this.asPeer(request), limit);
+    const first = await send();
+    // Followers rarely call each other, so the name may have been corrected long ago.
+    const outcome = first.status === MISDIRECTED ? await send() : first;
     return new Promise((resolve, reject) =>
       this.deliver(() => (outcome instanceof HttpError ? reject(outcome) : resolve(outcome)), reject),
     );
@@ -143,9 +147,9 @@ export class PeerClient {
 
   /** Closes the idle connections and resolves the name again, after an answer from what may be the wrong server. */
   reconnect(): void {
+    this.refresh?.(this.address.host);
     if (performance.now() - this.reconnectedAt < RECONNECT_MS) return;
     this.reconnectedAt = performance.now();
-    this.refresh?.(this.address.host);
     for (const pool of this.allPools) pool.closeIdle();
   }
 
