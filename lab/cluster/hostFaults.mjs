@@ -2,6 +2,7 @@
 import dns from 'node:dns';
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
+import { Socket } from 'node:net';
 import process from 'node:process';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -19,3 +20,15 @@ fs.promises.rename = async (from, to) => {
 };
 dns.lookup = (name, ...rest) => lookup(faults().hosts?.[name] ?? name, ...rest);
 syncBuiltinESMExports();
+
+const ownId = process.argv[process.argv.indexOf('server') + 2];
+for (const name of ['_write', '_writev']) {
+  const write = Socket.prototype[name];
+  // As with TCP, what is sent during a partition arrives after it, unless the sender has given up.
+  Socket.prototype[name] = function send(...args) {
+    if (this.connecting) this.once('connect', () => send.apply(this, args));
+    else if (this.destroyed || !faults().unreachablePorts?.[ownId]?.includes(this.remotePort))
+      write.apply(this, args);
+    else void sleep(200, undefined, { ref: false }).then(() => send.apply(this, args));
+  };
+}

@@ -7,19 +7,23 @@ interface Faults {
   readonly blockWriteMs?: number;
   /** The IP address of each name, as in `/etc/hosts`. */
   readonly hosts?: Readonly<Record<string, string>>;
+  /** By server id, the ports to which it cannot send. Unlike the hook, this survives restarts and removals. */
+  readonly unreachablePorts?: readonly (readonly number[])[];
 }
 
-/** Slow disks and name resolution for the servers, of any build, that are started with `env`. */
+/** Slow disks, partitions and name resolution for the servers, of any build, that are started with `env`. */
 export class HostFaults {
+  private faults: Faults = {};
   private readonly file = temporaryFile('faults.json', '{}');
   readonly env = {
     NODE_OPTIONS: `--import ${new URL('hostFaults.mjs', import.meta.url).href}`,
     HOST_FAULTS: this.file,
   };
 
-  /** Replaces the faults, also for running servers. */
+  /** Changes the given faults, also for running servers. */
   set(faults: Faults): void {
-    writeFileSync(`${this.file}.new`, JSON.stringify(faults));
+    this.faults = { ...this.faults, ...faults };
+    writeFileSync(`${this.file}.new`, JSON.stringify(this.faults));
     renameSync(`${this.file}.new`, this.file);
   }
 }

@@ -6,6 +6,7 @@ import type { Prng } from '../sim/prng.js';
 import { Uploads } from './uploads.js';
 
 const SERVERS = 5;
+const FAST_DISKS = { blockListingMs: 0, blockWriteMs: 0 };
 const MEMBERS_MIN = 3;
 const UPLOAD_EVERY_MS = 200;
 /** Longer than a server skips a peer that was silent. */
@@ -60,7 +61,7 @@ export class BlocksRun {
     } finally {
       clearInterval(timer);
     }
-    faults.set({});
+    faults.set(FAST_DISKS);
     await Promise.all([...begun, sleep(SETTLE_MS)]);
     await this.cluster.kill(...this.removed);
     const problems = await uploads.unreadable(this.members);
@@ -78,7 +79,7 @@ export class BlocksRun {
   private async round(): Promise<void> {
     const { prng } = this.options;
     const isSlow = prng.chance(0.5);
-    this.faults.set(isSlow ? { blockListingMs: 3_000, blockWriteMs: prng.between(0, 300) } : {});
+    this.faults.set(isSlow ? { blockListingMs: 3_000, blockWriteMs: prng.between(0, 300) } : FAST_DISKS);
     this.note(isSlow ? 'slow disks' : 'fast disks');
     const victim = prng.pick(this.members);
     await Promise.all([
@@ -92,27 +93,27 @@ export class BlocksRun {
     else await this.add(prng.pick(removed));
     this.members = (await this.uploads.client.members()).members.map(({ id }) => id);
     for (const id of this.members) this.cutOff.delete(id);
-    await this.applyCuts();
+    this.applyCuts();
   }
 
   private async partition(id: number): Promise<void> {
     const durationMs = this.options.prng.between(2_000, 8_000);
-    await this.cut(id);
+    this.cut(id);
     await sleep(durationMs);
     this.cutOff.delete(id);
-    await this.applyCuts();
+    this.applyCuts();
   }
 
   private async restart(id: number): Promise<void> {
     this.note('kill and restart', id);
     await this.cluster.kill(id);
     await this.cluster.restart(id);
-    await this.applyCuts();
   }
 
   /** The server either never learns of its removal, or holds the only copy of some blocks. */
   private async remove(id: number): Promise<void> {
-    await (this.options.prng.chance(0.5) ? this.cut(id) : this.uploads.upload(id));
+    if (this.options.prng.chance(0.5)) this.cut(id);
+    else await this.uploads.upload(id);
     await this.command('member remove', String(id), '--wait', '40s');
   }
 
@@ -122,26 +123,23 @@ export class BlocksRun {
     cluster.wipe(id);
     this.cutOff.delete(id);
     await cluster.startServer(id, [...slowElections, '--join']);
-    await this.applyCuts();
+    this.applyCuts();
     await this.command('member add', String(id), '--wait', '40s');
   }
 
-  private cut(id: number): Promise<void> {
+  private cut(id: number): void {
     this.note('cut off', id);
     this.cutOff.add(id);
-    return this.applyCuts();
+    this.applyCuts();
   }
 
   /** The servers that are cut off still reach each other. */
-  private async applyCuts(): Promise<void> {
-    const { cluster, cutOff, members } = this;
-    for (const id of cluster.running) {
-      const dropped = cluster.ids.filter((other) => cutOff.has(other) !== cutOff.has(id));
-      await cluster.call(id, 'makeUnreachableFrom', [dropped]).catch((error: unknown) => {
-        // A server that has learned of its removal refuses the call.
-        if (members.includes(id)) throw error;
-      });
-    }
+  private applyCuts(): void {
+    const { cluster, cutOff } = this;
+    const unreachablePorts = cluster.ids.map((id) =>
+      cluster.ports.filter((_port, other) => cutOff.has(other) !== cutOff.has(id)),
+    );
+    this.faults.set({ unreachablePorts });
   }
 
   /** A command may fail: a refusal loses nothing. */
