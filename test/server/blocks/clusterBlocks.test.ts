@@ -159,7 +159,7 @@ describe('the blocks of a cluster', () => {
   it('are not taken from a server that gives other bytes', async () => {
     const world = new World(2);
     await world.store(1).put(Buffer.from('not kelp'), hash);
-    expect(await world.server(0).get(hash)).to.equal(undefined);
+    expect(await failureOf(world.server(0).get(hash))).to.be.instanceOf(BlocksUnavailableError);
   });
 
   it('come from other servers when the store of this one fails, and are not called lost', async () => {
