@@ -116,11 +116,10 @@ export class BlockCalls {
     return keyOf(response.body) === hash ? response.body : undefined;
   }
 
-  /** Stores a block on the servers that should have it; returns how many have it now. */
-  async store(server: ServerAddress, hash: string, block: Buffer): Promise<number> {
-    const response = await this.request(server, 'PUT', `/blocks/${hash}`, block, this.limits.longMs);
+  /** Stores a block in this server's own store. */
+  async store(server: ServerAddress, hash: string, block: Buffer): Promise<void> {
+    const response = await this.request(server, 'PUT', `/blocks/${hash}?local=1`, block, this.limits.longMs);
     if (response.status !== 201 && response.status !== 204) throw refusal(server, response);
-    return Number(response.headers['surfstore-copies'] ?? 1);
   }
 
   close(): void {

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { keyOf, keysIn } from '../protocol/blocks.js';
-import { homesOf } from '../server/blocks/placement.js';
+import { copiesIn, homesOf, placementOf } from '../server/blocks/placement.js';
 import { Failures } from '../server/blocks/failures.js';
 import type { FileInfo } from '../client/index.js';
 import type { ServerAddress } from '../config/clusterFile.js';
@@ -148,9 +148,21 @@ class Copies {
     return { block, isFullyReplicated };
   }
 
-  /** Whether any server has taken the block. */
+  /** Whether any server has taken the block. Each copy is sent directly, because servers may not reach each other. */
   async store(hash: string, block: Buffer): Promise<boolean> {
-    return (await this.askAny((server) => this.calls.store(server, hash, block))) !== undefined;
+    const { servers, calls } = this;
+    const storeOn = (server: ServerAddress): Promise<boolean> =>
+      calls.store(server, hash, block).then(() => true);
+    if (this.isShared) return (await this.askAny(storeOn)) === true;
+    const order = placementOf(
+      hash,
+      servers.map(({ id }) => id),
+    );
+    let copies = 0;
+    for (const server of servers.toSorted((a, b) => order.indexOf(a.id) - order.indexOf(b.id)))
+      if (copies < copiesIn(servers.length) && (await this.ask(server, () => storeOn(server))) === true)
+        copies += 1;
+    return copies > 0;
   }
 
   /**

@@ -133,6 +133,11 @@ describe('commands while the first server is cut off', function () {
 
   it('use the other servers, which can then read the files', async () => {
     const cluster = await Cluster.start(3, { flags: slowElections });
+    await until(
+      'server 0 leads',
+      async () => (await runOn(cluster, 'transfer', '0')).status === 0,
+      LONG_TIMEOUT_MS,
+    );
     await new Partition(cluster).cutOff([0]);
     await until(
       'only the other servers have a leader',
@@ -149,6 +154,8 @@ describe('commands while the first server is cut off', function () {
     expect((await runOn(cluster, 'blocks gc')).output).to.include('were removed');
     await succeeds(cluster, 'put', temporaryFile('stored', 'stored'));
     await succeeds(cluster, 'backup save', temporaryFolder());
+    await succeeds(cluster, 'blocks verify', '--repair');
+    await succeeds(cluster, 'transfer', '1');
     const metrics = await fetch(`http://127.0.0.1:${cluster.port(0)}/metrics`);
     expect(await metrics.text()).to.not.match(/surface="backup".* [1-9]\d*$/m);
   });

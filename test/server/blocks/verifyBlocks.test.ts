@@ -39,9 +39,9 @@ describe('the verification of blocks', () => {
           if (failure !== undefined) return Promise.reject(failure);
           return Promise.resolve(isShared || stores[id]?.has(hash) === true ? blocks.get(hash) : undefined);
         },
-        store: (_server, hash) => {
-          for (const id of homesOf(hash, ids)) if (id !== full) stores[id]?.add(hash);
-          return Promise.resolve(2);
+        store: ({ id }, hash) => {
+          if (id !== full) stores[id]?.add(hash);
+          return Promise.resolve();
         },
       },
       servers,
@@ -75,6 +75,13 @@ describe('the verification of blocks', () => {
     const { whole, failed, silent } = await verify();
     expect(silent).to.deep.equal(['server 0', 'server 1']);
     expect([whole, failed]).to.deep.equal([68, 32]);
+  });
+
+  it('does not call a block lost whose only copy, on a stand-in server, cannot be accessed', async () => {
+    for (const store of stores) store.delete(first);
+    failureOf = (id, hash) =>
+      hash === first && !homesOf(first, ids).includes(id) ? new BlockCallError('EACCES') : undefined;
+    expect(await verify()).to.deep.include({ failures: ['EACCES'] });
   });
 
   it('does not call a block repaired that its server has not taken', async () => {
