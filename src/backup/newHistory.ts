@@ -1,11 +1,23 @@
 // A restored or recovered cluster has lost writes whose revisions clients may still hold, in cursors, conditions and
 // fencing tokens. It therefore begins a new history, above every revision that the lost cluster can have reached.
-import { BackupError } from '../protocol/backupFormat.js';
+import { randomInt } from 'node:crypto';
+import type { Storage } from '../node/storage.js';
+import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
-import type { Entry } from '../raft/types.js';
+import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
+import type { Identity, Snapshot } from '../raft/types.js';
 import { generateId } from '../server/dataDirectory.js';
 import { encodeCommand } from '../server/stateMachine/commandText.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
+import { persist, stage } from '../server/storage/promised.js';
+
+/**
+ * A new history raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that
+ * the lost cluster reached, or the epoch of an earlier restore. If the new cluster accepted such an epoch, their updates
+ * could refer to blocks that it does not have.
+ */
+const EPOCH_JUMP_MIN = 100_000;
+const EPOCH_JUMP_MAX = 1_000_000;
 
 /** No cluster commits this many entries per millisecond, so its revisions never overtake the clock. */
 const REVISIONS_PER_MS = 1_000;
@@ -24,21 +36,57 @@ interface HistoryStart {
 }
 
 /**
- * Applies and returns the entry that begins a new history: it refuses all earlier cursors, and has the first of the new
+ * Applies the entry that begins a new history: it refuses all earlier cursors, and has the first of the new
  * revisions. It also enables revisions if the state has none, because the lost cluster may have enabled them later.
  *
  * @throws BackupError if the clock is evidently wrong
  */
-export function beginHistory(state: ServiceState, { term, firstRevision, savedAt }: HistoryStart): Entry {
+export function beginHistory(state: ServiceState, { term, firstRevision, savedAt }: HistoryStart): void {
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
   const command = encodeCommand(
     state.level.current < REVISIONS_LEVEL
       ? { type: 'raiseLevel', level: REVISIONS_LEVEL, atLeast }
       : { type: 'beginTimeline', id: generateId(), atLeast },
   );
-  const entry: Entry = { term, index: state.lastApplied + 1, kind: 'command', command };
-  state.apply(entry);
-  return entry;
+  state.apply({ term, index: state.lastApplied + 1, kind: 'command', command });
+  const epoch = state.epoch.load();
+  epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
+  epoch.install();
+}
+
+/** The snapshot from which all servers of the new cluster begin. */
+export function firstSnapshot(
+  state: ServiceState,
+  term: number,
+  configuration: ConfigurationRecord,
+): Snapshot {
+  const reader = state.snapshot(CHUNK_CHARS);
+  const last = { term, index: state.lastApplied };
+  return {
+    last,
+    chunks: [...{ [Symbol.iterator]: () => reader }],
+    configuration: configurationEntry(last, configuration),
+  };
+}
+
+/** Atomically replaces whatever the storage holds. */
+export async function writeFirstSnapshot(
+  storage: Storage,
+  snapshot: Snapshot,
+  identity: Identity,
+): Promise<void> {
+  const { last } = snapshot;
+  await stage(storage, snapshot);
+  await persist(storage, {
+    number: 1,
+    hardState: { term: last.term, votedFor: null },
+    identity,
+    snapshot: last,
+    truncateFrom: null,
+    compactTo: last,
+    appended: [],
+    last,
+  });
 }
 
 /** What the operator is told about a new history. */

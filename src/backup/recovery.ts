@@ -1,15 +1,15 @@
 import type { StoredState } from '../node/storage.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
-import { configurationEntry, recoveredConfiguration } from '../raft/membership/configuration.js';
-import type { StorageBatch } from '../raft/output.js';
-import type { NodeId } from '../raft/types.js';
+import { recoveredConfiguration } from '../raft/membership/configuration.js';
+import type { Identity, NodeId, Snapshot } from '../raft/types.js';
 import { generateId } from '../server/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
-import { beginHistory } from './newHistory.js';
+import { beginHistory, firstSnapshot } from './newHistory.js';
 
-/** The write that recovers a data directory. */
+/** What a recovered data directory holds. */
 interface Recovery {
-  readonly batch: StorageBatch;
+  readonly snapshot: Snapshot;
+  readonly identity: Identity;
   readonly firstRevision: number;
 }
 
@@ -27,38 +27,38 @@ export function recoveryOf(
   servers: readonly NodeId[],
   firstRevision?: number,
 ): Recovery {
-  const { hardState } = stored;
-  const state = stateOf(stored);
+  const state = stateOf(stored.snapshot);
+  const committed = state.revisions.isEnabled ? state.revisions.current : 0;
+  // The entries keep their old revisions while they are applied, because their conditions name those.
+  for (const entry of stored.entries) if (entry.index > state.lastApplied) state.apply(entry);
   // A directory that has never taken part in an election has term 0, which no entry may have.
-  const term = Math.max(1, hardState.term);
+  const term = Math.max(1, stored.hardState.term);
+  beginHistory(state, { term, firstRevision });
+  reviseAfter(state, committed);
   const [cluster, directory] = [generateId(), generateId()];
-  const record = recoveredConfiguration(cluster, servers, server, directory);
-  const configuration = configurationEntry({ term, index: state.lastApplied + 1 }, record);
-  state.apply(configuration);
-  const history = beginHistory(state, { term, firstRevision });
   return {
-    batch: {
-      number: 1,
-      hardState: { ...hardState, term },
-      identity: boundIdentity(directory, cluster),
-      snapshot: null,
-      truncateFrom: null,
-      compactTo: null,
-      appended: [configuration, history],
-      last: { term, index: history.index },
-    },
+    snapshot: firstSnapshot(state, term, recoveredConfiguration(cluster, servers, server, directory)),
+    identity: boundIdentity(directory, cluster),
     firstRevision: state.revisions.current,
   };
 }
 
-/** The state after the whole log, all of which the new cluster will commit. */
-function stateOf({ snapshot, entries }: StoredState): ServiceState {
+/**
+ * Gives the current revision to every record that was written after `committed`. The lost cluster may have committed
+ * other entries at those indexes, whose revisions clients still hold as fencing tokens.
+ */
+function reviseAfter({ files, keys, revisions }: ServiceState, committed: number): void {
+  for (const table of [files, keys])
+    for (const name of table.names())
+      if (revisions.of(table.recordOf(name) ?? {}) > committed) table.revise(name);
+}
+
+function stateOf(snapshot: StoredState['snapshot']): ServiceState {
   const state = new ServiceState();
   if (snapshot !== null) {
     const loader = state.load();
     for (const chunk of snapshot.chunks) loader.add(chunk);
     loader.install(snapshot.last.index);
   }
-  for (const entry of entries) if (entry.index > state.lastApplied) state.apply(entry);
   return state;
 }

@@ -1,9 +1,7 @@
-import { randomInt } from 'node:crypto';
 import type { ClusterConfig, ServerAddress } from '../config/clusterFile.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import {
-  configurationEntry,
   firstConfiguration,
   recoveredConfiguration,
   type ConfigurationRecord,
@@ -13,20 +11,12 @@ import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
 import { generateId, openDirectory } from '../server/dataDirectory.js';
-import { close, persist, stage } from '../server/storage/promised.js';
+import { close } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
-import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
+import { BackupError } from '../protocol/backupFormat.js';
 import { NewDirectory } from './newDirectory.js';
-import { beginHistory } from './newHistory.js';
+import { beginHistory, firstSnapshot, writeFirstSnapshot } from './newHistory.js';
 import { type BlockCount, blocksText, type SavedBlocks } from './savedBlocks.js';
-
-/**
- * A restore raises the garbage collection epoch by a random amount in this range. Clients may hold any epoch that the
- * old cluster reached after the backup, or the epoch of an earlier restore. If the new cluster accepted such an epoch,
- * their updates could refer to blocks that it does not have.
- */
-const EPOCH_JUMP_MIN = 100_000;
-const EPOCH_JUMP_MAX = 1_000_000;
 
 /** Where a backup is restored. */
 export interface RestoreTarget {
@@ -78,7 +68,7 @@ export async function restoreBackup(
           'use another backup, or add --allow-missing-blocks to restore everything else',
       );
     const ids = new Map([...directories.keys()].map((server) => [server.id, generateId()]));
-    const snapshot = snapshotOf(backup, configurationOf(id, cluster, ids));
+    const snapshot = firstSnapshot(state, header.term, configurationOf(id, cluster, ids));
     for (const [server, { work }] of directories)
       await writeLog({ cluster, server, path: work }, snapshot, boundIdentity(ids.get(server.id) ?? '', id));
     for (const directory of directories.values()) await directory.finish();
@@ -144,38 +134,14 @@ function configurationOf(
     : firstConfiguration(id, servers, (server) => directories.get(server) ?? null);
 }
 
-function snapshotOf({ header: { term }, state }: Backup, configuration: ConfigurationRecord): Snapshot {
-  const epoch = state.epoch.load();
-  epoch.add({ epoch: state.epoch.current + randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX) });
-  epoch.install();
-  const reader = state.snapshot(CHUNK_CHARS);
-  const last = { term, index: state.lastApplied };
-  return {
-    last,
-    chunks: [...{ [Symbol.iterator]: () => reader }],
-    configuration: configurationEntry(last, configuration),
-  };
-}
-
 async function writeLog(
   { cluster, server, path }: { cluster: ClusterConfig; server: ServerAddress; path: string },
   snapshot: Snapshot,
   identity: Identity,
 ): Promise<void> {
-  const { last } = snapshot;
   const { storage } = await openDirectory(cluster, server, path);
   try {
-    await stage(storage, snapshot);
-    await persist(storage, {
-      number: 1,
-      hardState: { term: last.term, votedFor: null },
-      identity,
-      snapshot: last,
-      truncateFrom: null,
-      compactTo: last,
-      appended: [],
-      last,
-    });
+    await writeFirstSnapshot(storage, snapshot, identity);
   } finally {
     await close(storage);
   }

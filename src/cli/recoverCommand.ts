@@ -1,11 +1,11 @@
 import { existsSync, lchownSync, lstatSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Command, Option } from 'commander';
-import { historyText } from '../backup/newHistory.js';
+import { historyText, writeFirstSnapshot } from '../backup/newHistory.js';
 import { recoveryOf } from '../backup/recovery.js';
 import { serverOf } from '../config/clusterFile.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
-import { close, load, persist } from '../server/storage/promised.js';
+import { close, load } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
 import { openDirectory } from '../server/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
@@ -61,7 +61,7 @@ async function run(
     }
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
     const recovery = recoveryOf(stored, server.id, members, firstRevision);
-    await persist(storage, recovery.batch);
+    await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
     print(historyText(recovery.firstRevision));
     print(whatToDo(server.id, members.length));
   } finally {

@@ -4,7 +4,7 @@ import type { StoredState } from '../../src/node/storage.js';
 import { readConfiguration } from '../../src/raft/membership/configuration.js';
 import type { Entry } from '../../src/raft/types.js';
 import type { Command } from '../../src/server/stateMachine/commandTable.js';
-import { encodeCommand, entryLabel } from '../../src/server/stateMachine/commandText.js';
+import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 
 const NOW = Date.UTC(2030, 0);
@@ -40,11 +40,13 @@ function recoveryOf(stored: StoredState, firstRevision?: number): ReturnType<typ
   return recoveryOfServer(stored, 1, [0, 1, 2], firstRevision);
 }
 
-/** The state of a server that applies the recovered log. */
+/** The state of a server that starts on the recovered directory. */
 function recovered(stored: StoredState, firstRevision?: number): ServiceState {
   const state = new ServiceState();
   const recovery = recoveryOf(stored, firstRevision);
-  for (const entry of [...stored.entries, ...recovery.batch.appended]) state.apply(entry);
+  const loader = state.load();
+  for (const chunk of recovery.snapshot.chunks) loader.add(chunk);
+  loader.install(recovery.snapshot.last.index);
   expect(recovery.firstRevision).to.equal(state.revisions.current);
   return state;
 }
@@ -56,18 +58,18 @@ describe('recovering a directory', () => {
 
   it('raises a log of a lower level to level 2, with revisions from the clock', () => {
     const stored = directoryWith([put]);
-    expect(recoveryOf(stored).batch.appended.map(entryLabel)).to.deep.equal(['members', 'level 2']);
+    expect(recovered(stored).level.current).to.equal(2);
     expect(recovered(stored).revisions.current).to.equal(1_000 * NOW);
   });
 
   it('makes the directory the only voter of a new cluster, and the other servers its learners', () => {
-    const { identity, appended } = recoveryOf(directoryWith([put])).batch;
-    expect(readConfiguration(appended[0] ?? expect.fail())).to.deep.equal({
+    const { identity, snapshot } = recoveryOf(directoryWith([put]));
+    expect(readConfiguration(snapshot.configuration ?? expect.fail())).to.deep.equal({
       index: 3,
-      cluster: identity?.cluster,
+      cluster: identity.cluster,
       members: [
         { id: 0, isVoter: false, directory: null },
-        { id: 1, isVoter: true, directory: identity?.directory },
+        { id: 1, isVoter: true, directory: identity.directory },
         { id: 2, isVoter: false, directory: null },
       ],
       retired: [],
@@ -84,14 +86,70 @@ describe('recovering a directory', () => {
       expect([revisions.current, revisions.includes('lost', 3)]).to.deep.equal([1_000 * NOW, false]);
     });
 
+  it('applies a chain of conditional writes, and then gives a new revision to all that the snapshot lacks', () => {
+    const commands: Command[] = [
+      { type: 'raiseLevel', level: 2 },
+      put,
+      { type: 'transact', steps: [{ key: 'lock', ifRevision: 0, value: 'A', ttl_ms: 5_000 }] },
+      {
+        type: 'transact',
+        steps: [
+          { key: 'lock', ifRevision: 4 },
+          { file: 'f', hashlist: ['a'] },
+        ],
+      },
+      {
+        type: 'transact',
+        steps: [
+          { file: 'f', ifRevision: 5, delete: true },
+          { file: 'g', hashlist: ['a'] },
+        ],
+      },
+    ];
+    const state = recovered(directoryWith(commands, 3), 100);
+    const { files, keys } = state;
+    const records = [keys.recordOf('k'), keys.recordOf('lock'), files.recordOf('f'), files.recordOf('g')];
+    expect(records.map((record) => record?.revision)).to.deep.equal([3, 100, 100, 100]);
+    expect([files.versionOf('f'), keys.get('lock'), keys.expiring.get('lock')?.ttlMs]).to.deep.equal([
+      2,
+      'A',
+      5_000,
+    ]);
+
+    // The lost majority has given the lock to another client at index 4.
+    const command = encodeCommand({
+      type: 'transact',
+      steps: [
+        { key: 'lock', ifRevision: 4 },
+        { key: 'k', value: 2 },
+      ],
+    });
+    expect(state.apply({ term: 3, index: state.lastApplied + 1, kind: 'command', command })).to.equal(
+      'conflict:0',
+    );
+  });
+
+  it('replaces the shared revision of older records too, unless the snapshot has it', () => {
+    const revisionWith = (compacted: number): number => {
+      const { revisions, keys } = recovered(
+        directoryWith([put, { type: 'raiseLevel', level: 2 }], compacted),
+        100,
+      );
+      return revisions.of(keys.recordOf('k') ?? expect.fail());
+    };
+    expect([revisionWith(2), revisionWith(3)]).to.deep.equal([100, 3]);
+  });
+
+  it('begins a new epoch, because the blocks of an upload may have been on the lost disks', () => {
+    expect(recovered(directoryWith([put])).epoch.current).to.be.at.least(100_000);
+  });
+
   it('refuses a clock that is behind the stored revision, and never lowers the revision', () => {
     const atLeast = 1_000 * NOW + 5;
     const stored = directoryWith([{ type: 'raiseLevel', level: 2, atLeast }], 2);
-    expect(() => recoveryOf(stored)).to.throw(
-      `too early for the stored revision ${atLeast + 1}; set the clock`,
-    );
+    expect(() => recoveryOf(stored)).to.throw(`too early for the stored revision ${atLeast}; set the clock`);
     expect(recovered(stored, atLeast + 100).revisions.current).to.equal(atLeast + 100);
-    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 2);
+    expect(recovered(stored, 7).revisions.current).to.equal(atLeast + 1);
   });
 
   it('refuses a clock after 2200', () => {
@@ -100,11 +158,11 @@ describe('recovering a directory', () => {
   });
 
   it('gives the entry of a directory without a term the first term', () => {
-    const { batch } = recoveryOf({
+    const { snapshot } = recoveryOf({
       ...directoryWith([]),
       hardState: { term: 0, votedFor: null },
       entries: [],
     });
-    expect([batch.hardState?.term, batch.last]).to.deep.equal([1, { term: 1, index: 2 }]);
+    expect(snapshot.last).to.deep.equal({ term: 1, index: 1 });
   });
 });

@@ -7,6 +7,7 @@ const blocks = 'src/backup/savedBlocks.ts';
 const source = 'src/backup/backupSource.ts';
 const save = 'src/backup/save.ts';
 const prune = 'src/backup/prune.ts';
+const newHistory = 'src/backup/newHistory.ts';
 const restore = 'src/backup/restore.ts';
 const directory = 'src/backup/newDirectory.ts';
 const history = 'src/backup/newHistory.ts';
@@ -18,7 +19,7 @@ type Row = readonly [title: string, file: string, find: string, replace: string]
 const rows: readonly Row[] = [
   [
     'a restore leaves out the sessions',
-    restore,
+    newHistory,
     '  epoch.install();',
     '  epoch.install();\n  state.sessions.load().install();',
   ],
@@ -58,7 +59,7 @@ const rows: readonly Row[] = [
   ['an abandoned backup keeps its frozen view', route, 'call.onHangUp(release);', ''],
   [
     'a restore raises the epoch by one, which the old cluster may have reached',
-    restore,
+    newHistory,
     'randomInt(EPOCH_JUMP_MIN, EPOCH_JUMP_MAX)',
     '1',
   ],

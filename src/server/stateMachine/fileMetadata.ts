@@ -117,15 +117,27 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
 
   update({ name, version, hashList }: FileUpdate): ChangeResult {
     if (version !== this.versionOf(name) + 1) return 'refused';
+    const deletion = isTombstone(hashList) ? (this.undated ??= { byMs: undefined }) : undefined;
+    this.write(name, version, hashList, deletion);
+    return 'applied';
+  }
+
+  /** Gives a file the current revision, and changes nothing else. */
+  revise(name: string): void {
+    const record = this.files.get(name);
+    if (record !== undefined) this.write(name, record.version, record.hashList, record.deletion);
+  }
+
+  private write(name: string, version: number, hashList: HashList, deletion: DeletionDate | undefined): void {
     const revision = this.tracker?.revision;
-    const record = isTombstone(hashList)
-      ? new DeletedFile(version, hashList, (this.undated ??= { byMs: undefined }), revision)
-      : liveFile(version, hashList, revision);
+    const record =
+      deletion === undefined
+        ? liveFile(version, hashList, revision)
+        : new DeletedFile(version, hashList, deletion, revision);
     this.track(name, true);
     this.files.set(name, record);
     this.updateList(name, record);
     this.onChange?.(name);
-    return 'applied';
   }
 
   private track(name: string, exists: boolean): void {

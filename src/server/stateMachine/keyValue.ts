@@ -161,6 +161,12 @@ export class KeyValue implements StatePart<KeyRecord> {
       this.keys.set(key, { ...stored, expiry: this.expiryFromNow(stored.expiry.ttlMs) });
   }
 
+  /** Gives a key the current revision, and changes nothing else. */
+  revise(key: string): void {
+    const stored = this.keys.get(key);
+    if (stored !== undefined) this.write(key, stored, stored.expiry);
+  }
+
   /** Whether the key has a time to live, and was neither renewed nor overwritten after this revision. */
   wasRenewedAt(key: string, revision: number): boolean {
     return this.keys.get(key)?.expiry?.renewedAt === revision;
