@@ -718,6 +718,14 @@ paths:
       operationId: getBackup
       summary: The state after a linearizable read, as a backup file without the blocks
       parameters:
+        - name: level_max
+          in: query
+          description: The highest feature level whose backups the caller reads. A backup that needs more gets 400.
+          schema:
+            type: integer
+            minimum: 0
+            maximum: 1000
+            default: 2
         - name: timeout_ms
           in: query
           description: How long the server looks for a majority.
@@ -1042,6 +1050,10 @@ components:
           enum: [files, keys]
         prefix:
           type: string
+        name:
+          type: string
+          nullable: true
+          description: Selects this one name, instead of a prefix.
         cursor:
           type: string
           nullable: true

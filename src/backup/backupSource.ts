@@ -5,6 +5,7 @@ import { denialOf } from '../client/denials.js';
 import { readyServer } from '../client/readyServer.js';
 import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, keyOf } from '../protocol/blocks.js';
+import { LEVEL } from '../protocol/command.js';
 import { PRIVATE_FILE } from '../server/storage/fileSystem.js';
 import { HttpClient, HttpError, type HttpRequest } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
@@ -96,7 +97,10 @@ export class BackupSource {
   }
 
   private async download(server: ServerAddress, path: string): Promise<Backup | Failure> {
-    const answer = await this.receive(questionTo(server, `/admin/backup?timeout_ms=${READ_MS}`), path);
+    const answer = await this.receive(
+      questionTo(server, `/admin/backup?timeout_ms=${READ_MS}&level_max=${LEVEL}`),
+      path,
+    );
     if (answer instanceof HttpError) return failureOf(answer);
     if (answer.status === 404) return new Failure(TOO_OLD, false);
     if (answer.status !== 200) return failureOf(answer);

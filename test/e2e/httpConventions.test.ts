@@ -47,7 +47,8 @@ for (const method of ['GET', 'HEAD'])
         PEER,
         { Authorization: 'Bearer wrong' },
         { 'If-None-Match': '*' },
-        { Long: 'x'.repeat(20_000) },
+        // A request that cannot be parsed has no known method, so its refusal has a body.
+        ...(method === 'GET' ? [{ Long: 'x'.repeat(20_000) }] : []),
       ];
       for (const path of [
         '/keys/small',
@@ -88,6 +89,16 @@ for (const method of ['GET', 'HEAD'])
       }
       expect((await ask('/keys/none', { 'If-Match': '"1"' })).statusCode).to.equal(404);
       expect((await ask('/keys', { 'If-Match': '"1"' })).statusCode).to.equal(412);
+    });
+
+    it('hold no backup of a higher feature level than the caller reads', async () => {
+      for (const [query, status] of [
+        ['', 200],
+        ['?level_max=3', 200],
+        ['?level_max=1', 400],
+        ['?level_max=x', 400],
+      ] as const)
+        expect((await ask(`/admin/backup${query}`, PEER)).statusCode, query).to.equal(status);
     });
 
     it('offer Basic and Bearer in separate headers when a token is missing or wrong', async () => {

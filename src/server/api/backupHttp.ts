@@ -8,11 +8,14 @@ import { partsOfText } from '../../wire/slices/sliced.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 import { answerError, queryOf } from './blocksHttp.js';
-import { checkTimeout, TIMEOUT_MS } from './commands.js';
+import { checkRange, checkTimeout, InputError, TIMEOUT_MS } from './commands.js';
 import type { Route } from './apis.js';
 
 /** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
 const IN_FLIGHT_MAX = 2;
+
+/** Release 0.4 names no level in its request, and reads backups up to this feature level. */
+const DEFAULT_LEVEL_MAX = 2;
 
 const HEADERS = { 'Content-Type': 'application/jsonl' };
 
@@ -54,9 +57,15 @@ export class BackupHttp implements Route {
 
   private async answer(call: HttpCall): Promise<void> {
     const { node, router, state } = this.replica;
-    const timeout = queryOf(call).get('timeout_ms');
+    const query = queryOf(call);
+    const timeout = query.get('timeout_ms');
+    const levelMax = checkRange('level_max', Number(query.get('level_max') ?? DEFAULT_LEVEL_MAX), 0, 1_000);
     await waitFor(router.read(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout))), call);
     node.requireRunning();
+    if (state.level.current > levelMax)
+      throw new InputError(
+        `this backup needs feature level ${state.level.current}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
+      );
     if (this.inFlight >= IN_FLIGHT_MAX)
       throw new ServiceError(
         'overloaded',
