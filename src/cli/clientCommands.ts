@@ -60,7 +60,11 @@ export function fileCommands(program: Command): void {
       withClient(config, flags.timeout, async ({ cluster, client }) => {
         if (!/^-?\d{1,15}$/.test(version))
           throw new CommandError(`VERSION must be a whole number, got ${version}`, EXIT.usage);
-        const applied = await client.updateFile(name, Number(version), await givenHashes(texts, flags));
+        const applied = await client.updateFile(
+          name,
+          Number(version),
+          await givenHashes(texts, flags, config),
+        );
         print(String(applied));
         if (applied) return;
         const stored = await storedVersion(cluster, name);

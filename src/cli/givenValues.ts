@@ -1,11 +1,9 @@
 import { fstatSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
-import { buffer } from 'node:stream/consumers';
-import { notJson } from '../server/api/commands.js';
+import { notJson, outsideStrings } from '../server/api/commands.js';
 import type { JsonValue } from '../client/index.js';
-import { decodeText, shown } from '../config/savedText.js';
-import { messageOf } from '../util/errors.js';
+import { shown } from '../config/savedText.js';
 import { CommandError, EXIT, warn } from './command.js';
+import { nameOf, readInput } from './inputFile.js';
 
 /** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
@@ -15,10 +13,14 @@ export interface ValueFlags {
 }
 
 /** The value that `put` stores: the list of the arguments or of the lines of the file, or one JSON value. @throws CommandError */
-export async function givenValue(texts: readonly string[], flags: ValueFlags): Promise<JsonValue> {
+export async function givenValue(
+  texts: readonly string[],
+  flags: ValueFlags,
+  config?: string,
+): Promise<JsonValue> {
   const { file, json = false } = flags;
   if (file !== undefined) {
-    const saved = await textOf(file, texts);
+    const saved = await textOf(file, texts, config);
     return json ? parsed(saved, nameOf(file)) : linesOf(saved);
   }
   if (!json) {
@@ -46,9 +48,10 @@ export function givenItem(text: string, { json = false }: ValueFlags): JsonValue
 export async function givenHashes(
   texts: readonly string[],
   { file }: ValueFlags,
+  config?: string,
 ): Promise<readonly string[]> {
   if (file === undefined) return warnedOf(texts);
-  const lines = linesOf(await textOf(file, texts)).map((line) => line.trim());
+  const lines = linesOf(await textOf(file, texts, config)).map((line) => line.trim());
   // Two hashes on a line, the output of sha256sum or the columns of a table would be stored as one hash that matches no block.
   const wrong = lines.findIndex((line) => !/^[!#-&(-+\--:<-~]*$/.test(line));
   if (wrong >= 0)
@@ -60,21 +63,20 @@ export async function givenHashes(
   return lines.filter((line) => line !== '');
 }
 
-async function textOf(file: string, texts: readonly string[]): Promise<string> {
-  if (texts.length > 0)
-    throw new CommandError('give the values as arguments or by --file, not both', EXIT.usage);
-  const bytes = await (file === '-' ? buffer(process.stdin) : readFile(file)).catch((error: unknown) => {
-    throw new CommandError(`cannot read ${nameOf(file)}: ${messageOf(error)}`, EXIT.usage);
-  });
-  const text = decodeText(bytes);
-  // A command that failed before the pipe, or a file that was not saved, must not empty a key.
-  if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
-  if (!text.includes('\0')) return text;
-  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
+/** The JSON value in a file, or the list of its values if it has JSON Lines. @throws CommandError */
+export async function givenJsonOrLines(file: string, config: string): Promise<JsonValue> {
+  const text = await readInput(file, config);
+  const [first = '', ...others] = linesOf(text.trim());
+  if (others.length === 0 || !isJsonContainer(first)) return parsed(text, nameOf(file));
+  return linesOf(text).flatMap((line, at) =>
+    line.trim() === '' ? [] : [parsed(line, `${nameOf(file)}, line ${at + 1},`)],
+  );
 }
 
-function nameOf(file: string): string {
-  return file === '-' ? 'stdin' : file;
+async function textOf(file: string, texts: readonly string[], config?: string): Promise<string> {
+  if (texts.length > 0)
+    throw new CommandError('give the values as arguments or by --file, not both', EXIT.usage);
+  return readInput(file, config);
 }
 
 /** Splits text at any kind of line ending, and drops the blank lines that editors leave at the end. */
@@ -85,13 +87,27 @@ function linesOf(text: string): string[] {
 
 function parsed(text: string, name: string): JsonValue {
   try {
-    return JSON.parse(text, (_name, value: unknown) => {
+    const json = JSON.parse(text, (_name, value: unknown) => {
       if (typeof value !== 'number' || Number.isFinite(value)) return value;
       throw new RangeError('a number is too large to be stored');
     }) as JsonValue;
+    warnOfRounding(text);
+    return json;
   } catch (error) {
     throw new CommandError(notJson(name, text, error).replaceAll(/\s*[\r\n]\s*/g, ' '), EXIT.usage);
   }
+}
+
+/** Numbers are stored as doubles, which cannot hold every integer above 2^53, such as a 64-bit id. */
+function warnOfRounding(json: string): void {
+  const integers = outsideStrings(json).match(/(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g) ?? [];
+  const rounded = integers.find(
+    (digits) => Number(digits).toLocaleString('en', { useGrouping: false }) !== digits,
+  );
+  if (rounded !== undefined)
+    warn(
+      `the number ${rounded} is rounded to ${Number(rounded)}; write it as a string to keep all its digits`,
+    );
 }
 
 /**
@@ -110,11 +126,15 @@ function warnedOf(texts: readonly string[]): readonly string[] {
 
 /** A JSON object or list that is given without `--json` is stored as a string, which is rarely meant. */
 function hintAtJson(text: string): void {
+  if (isJsonContainer(text))
+    warn('the value is stored as a string in a list; add --json to store it as JSON');
+}
+
+function isJsonContainer(text: string): boolean {
   try {
-    if (typeof JSON.parse(text) === 'object')
-      warn('the value is stored as a string in a list; add --json to store it as JSON');
+    return typeof JSON.parse(text) === 'object';
   } catch {
-    // Ordinary text needs no hint.
+    return false;
   }
 }
 

@@ -50,7 +50,7 @@ export function kvCommands(program: Command): void {
     .addOption(condition())
     .option('--ttl <duration>', 'remove the key after this time, from 1s to 24h', parseTimeToLive)
     .action(async (config: string, key: string, texts: string[], flags: Flags) => {
-      const value = await givenValue(texts, flags);
+      const value = await givenValue(texts, flags, config);
       const { timeout, ifRevision, ttl } = flags;
       if (ifRevision === undefined && ttl === undefined)
         await withClientOf(KeyValueClient, config, timeout, ({ client }) => client.put(key, value));

@@ -1,10 +1,16 @@
 import { once } from 'node:events';
 import type { Command } from 'commander';
-import { MetadataClient, type JsonValue, type Step, type WatchBatch } from '../client/index.js';
+import {
+  MetadataClient,
+  type JsonValue,
+  type Step,
+  type TransactionOptions,
+  type WatchBatch,
+} from '../client/index.js';
 import { isTombstone } from '../server/stateMachine/fileMetadata.js';
 import { treatOutputAs } from '../server/process/stdio.js';
 import { clientCommand, CommandError, EXIT, print, withClientOf } from './command.js';
-import { givenValue } from './givenValues.js';
+import { givenJsonOrLines } from './givenValues.js';
 
 interface WatchFlags {
   readonly timeout: number;
@@ -27,11 +33,18 @@ export function revisionCommands(program: Command): void {
       }),
     );
   clientCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
-    .requiredOption('--file <file>', 'JSON with a list of steps, or with {"steps": [...]}; - is stdin')
+    .requiredOption(
+      '--file <file>',
+      'JSON: a list of steps, a step on each line, or {"steps": [...]}; - is stdin',
+    )
     .action(async (config: string, flags: { timeout: number; file: string }) => {
-      const { steps, epoch } = transactionIn(await givenValue([], { file: flags.file, json: true }));
-      await withMetadataClient(config, flags.timeout, async (client) => {
-        const outcome = await client.transact(steps, { epoch });
+      const {
+        steps,
+        timeout_ms: timeout = flags.timeout,
+        ...options
+      } = transactionIn(await givenJsonOrLines(flags.file, config));
+      await withMetadataClient(config, timeout, async (client) => {
+        const outcome = await client.transact(steps, options);
         print(JSON.stringify(outcome));
         if (!outcome.applied)
           throw new CommandError(`the condition of step ${outcome.failed} has failed; nothing was changed`);
@@ -60,15 +73,22 @@ async function printBatch({ records, revision, cursor, isReset, isComplete }: Wa
   }
 }
 
-/** The server validates the steps and the epoch. @throws CommandError */
-function transactionIn(json: JsonValue): { readonly steps: readonly Step[]; readonly epoch?: number } {
-  const given = (Array.isArray(json) ? { steps: json } : (json ?? {})) as Readonly<Record<string, unknown>>;
-  const isTransaction =
-    Array.isArray(given['steps']) && Object.keys(given).every((name) => name === 'steps' || name === 'epoch');
-  if (isTransaction) return given as { steps: Step[] };
+/** The body of `POST /transactions`. */
+interface Transaction extends Pick<TransactionOptions, 'epoch' | 'request'> {
+  readonly steps: readonly Step[];
+  readonly timeout_ms?: number;
+}
+
+/** The server validates the steps, the epoch and the request id. @throws CommandError */
+function transactionIn(json: JsonValue): Transaction {
+  const given = Object(Array.isArray(json) ? { steps: json } : json) as Readonly<Record<string, unknown>>;
+  if ('key' in given || 'file' in given) return transactionIn([json]);
+  const { steps, timeout_ms: timeoutMs = 0, ...options } = given;
+  const areKnown = Object.keys(options).every((name) => name === 'epoch' || name === 'request');
+  if (Array.isArray(steps) && typeof timeoutMs === 'number' && areKnown) return given as { steps: Step[] };
   throw new CommandError(
-    'a transaction is a list of steps such as [{"key": "a", "ifRevision": 0, "value": 1}], or an object with the ' +
-      'members steps and, optionally, epoch',
+    'a transaction is a list of steps such as [{"key": "a", "ifRevision": 0, "value": 1}], a step on each line, or an ' +
+      'object with the members steps and, optionally, epoch, request and the number timeout_ms',
     EXIT.usage,
   );
 }

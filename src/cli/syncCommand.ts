@@ -14,6 +14,7 @@ import { MemberTracker } from '../client/memberTracker.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
 import { systemCodeOf } from '../sync/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../sync/folder.js';
+import { treatOutputAs } from '../server/process/stdio.js';
 import { ignoreRules } from '../sync/ignoreRules.js';
 import { MapCache } from '../sync/mapCache.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
@@ -169,6 +170,7 @@ async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promi
   const { flags } = job;
   const firstCode = await syncAndReport(folder, job, stopper);
   if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
+  treatOutputAs('stream');
   const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const servers = await serversFor(job, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),

@@ -210,6 +210,7 @@ function statusSource(
     deniedCalls: probes.denied,
     whyNoBootstrap: () => guard.reason,
     tickMs: options.tickMs,
+    bodyBytesMax: options.bodyBytesMax,
     version: programVersion,
     counts: () => ({
       files: state.files.size,

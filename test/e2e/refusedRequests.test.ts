@@ -53,7 +53,7 @@ describe('requests that a server must not execute', function () {
         expect(status, line).to.equal(isEvaluated ? 412 : 400);
         expect(text).to.include(isEvaluated ? 'nothing was done' : 'Conditional writes are not supported');
       }
-      expect((await ask('GET /keys/lock', [header])).text).to.include('["first"]');
+      expect((await ask('GET /keys/lock', [])).text).to.include('["first"]');
       expect(await cluster.version(0, 'f')).to.equal(0);
     });
 

@@ -86,6 +86,46 @@ describe('commands in a shell', () => {
     expect(clear).to.include({ status: 0, stderr: '' });
   });
 
+  const transact = (text: string) => {
+    writeFileSync(join(folder, 't.json'), text);
+    return run('surfstore transact --file t.json');
+  };
+
+  it('read a transaction as one step, as JSON Lines, and as the body of the HTTP call', async () => {
+    const step = (key: string): string =>
+      JSON.stringify({ key, ifRevision: 0, value: ['9007199254740993', 2 ** 53] });
+    const body = `{"steps": [${step('d')}],\n"request": "once", "timeout_ms": 20000}`;
+    for (const text of [step('a'), `${step('b')}\r\n\r\n${step('c')}\r\n`, body, body])
+      expect(await transact(text), text).to.include({ status: 0, stderr: '' });
+    expect((await run('surfstore kv list')).stdout).to.equal('a\nb\nc\nd\n');
+  });
+
+  it('name comments, trailing commas and rounded numbers in JSON', async () => {
+    for (const [text, status, message] of [
+      [`// Ada's\n[{"key": "a", "value": 1}]`, 2, 'JSON allows no comments'],
+      ['[{"key": "http://a", "value": 1},\n]', 2, 'JSON allows no trailing commas'],
+      ['{"key": "a", "value": 1}\n{"key"', 2, 't.json, line 2, is not JSON'],
+      ['[{"key": "a", "value": 9007199254740993}]', 0, 'is rounded to 9007199254740992'],
+    ] as const)
+      expect(await transact(text))
+        .to.include({ status })
+        .and.have.property('stderr')
+        .that.includes(message);
+  });
+
+  it('stop reading an input that no request can carry, and accept one that the servers allow', async () => {
+    const large = JSON.stringify([{ key: 'a', value: 'x'.repeat(9e6) }]);
+    expect((await transact(large)).stderr).to.include('t.json is larger than the 8388608 bytes');
+    for (const command of ['transact', 'kv put k', 'update f 1'])
+      expect((await run(`yes | surfstore ${command} --file -`)).stderr).to.include(
+        'stdin is larger than the 8388608',
+      );
+    expect(await transact(`[${' '.repeat(20e6)}{"key": "a", "value": 1}]`)).to.include({ status: 0 });
+    await cluster.kill(0);
+    await cluster.startServer(0, ['--body-bytes-max', '10000000']);
+    expect(await transact(large)).to.include({ status: 0 });
+  });
+
   it('keep a server running under nohup, and open no debugger on SIGUSR1', async () => {
     await cluster.kill(0);
     const { status, stderr } = await run(`

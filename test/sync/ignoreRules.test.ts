@@ -31,7 +31,7 @@ describe('the ignore file of a folder', () => {
     };
     const { operations, left } = await a.sync({ emit, ...(await rulesOf(content)) });
     expect(left).to.deep.equal([]);
-    return { uploaded: operations.map(({ name }) => name), notes };
+    return { uploaded: operations.map(({ name }) => name).sort(), notes };
   }
 
   const text = 'secret.key\r\nclé*\r\n';

@@ -214,6 +214,7 @@ export interface StatusSource {
   readonly whyNoBootstrap?: () => string | undefined;
   readonly slowDisks?: SlowDisks;
   readonly tickMs: number;
+  readonly bodyBytesMax: number;
   readonly version: string;
   counts(): StateCounts;
   levels(): LevelStatus;
@@ -263,6 +264,7 @@ export function statusStruct(source: StatusSource): XmlRpcValue {
     members: members.list.map((member) => struct({ ...member })),
     estranged: mismatchesOf(core, source.misconfiguredPeers).map(struct),
     ...source.counts(),
+    bodyBytesMax: source.bodyBytesMax,
     ...levels,
     resultSums: resultSums.map(({ index, crc }) => struct({ index, crc })),
     uptimeSeconds: source.uptimeSeconds(),

@@ -148,6 +148,7 @@ export function replicaOf(
       }),
       levels: atLevelZero,
       uptimeSeconds: () => 7,
+      bodyBytesMax: 65_536,
     },
   };
 }

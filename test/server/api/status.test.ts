@@ -50,6 +50,7 @@ const memberNames = [
   'sessions',
   'stateBytes',
   'stateBytesMax',
+  'bodyBytesMax',
   'programLevel',
   'clusterLevel',
   'levelHeldBackBy',
@@ -214,6 +215,7 @@ describe('api: the status of a server', () => {
       counts: () => ({ files: 0, keys: 0, sessions: 0, stateBytes: 0, stateBytesMax: 1 }),
       levels: atLevelZero,
       uptimeSeconds: () => 0,
+      bodyBytesMax: 65_536,
     });
     expect((status as Struct).get('address')).to.equal('');
   });

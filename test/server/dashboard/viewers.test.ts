@@ -10,8 +10,8 @@ class Client extends EventEmitter {
   refusal = '';
   isGone = false;
   isEnded = false;
+  readonly beginReply = () => undefined;
   readonly reply = {
-    writeHead: () => undefined,
     write: (event: string | Buffer): boolean => {
       this.written.push(event.toString());
       return this.reads;
