@@ -122,7 +122,7 @@ export async function openBlockService(
       blockStoreProblem: check.problem ?? room.problem ?? null,
     }),
     hasAllBlocks: async (refresh) => own.isShared || (refresh ? backfill.check() : backfill.hasAllBlocks),
-    checkStore: async () => void (await Promise.all([check.run(), room.run()])),
+    checkStore: () => Promise.all([check.run(), room.run()]).then(() => undefined),
     close: () => {
       room.close();
       check.close();
