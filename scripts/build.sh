@@ -125,12 +125,20 @@ quietly() {
 }
 
 npm_ci() {
-  cd "$build_root" && exec env SURFSTORE_INSTALLS=1 npm ci --include=dev --no-audit --no-fund
+  cd "$build_root" && exec env SURFSTORE_INSTALLS=1 npm ci --include=dev --no-audit --no-fund "$@"
+}
+
+# Fails with a registry that keeps its tarballs at other paths.
+install_tarballs() {
+  node "$build_root/scripts/resolvedLock.mjs" "$fresh" &&
+    quietly npm_ci --prefix "$fresh" --replace-registry-host=always --omit-lockfile-registry-resolved --fetch-retries=0 &&
+    rm -rf "$build_root/node_modules" &&
+    mv "$fresh/node_modules" "$build_root/node_modules"
 }
 
 install_packages() {
   command -v npm >/dev/null || die 'npm is not on the PATH: install it (it comes with Node.js), then start again'
-  quietly npm_ci ||
+  install_tarballs 2>/dev/null || quietly npm_ci ||
     die 'npm ci failed, see above: the packages come from the npm registry, so check the network, then start again'
 }
 

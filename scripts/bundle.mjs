@@ -7,9 +7,12 @@
 
 import { createHash } from 'node:crypto';
 import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { build, transform } from 'esbuild';
-import ts from 'typescript';
+
+// An import would first scan all of the compiler for its exports, which doubles the time to load it.
+const ts = createRequire(import.meta.url)('typescript');
 
 const [folder, ...more] = process.argv.slice(2);
 if (folder === undefined || more.length > 0) {

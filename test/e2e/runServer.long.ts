@@ -211,7 +211,7 @@ describe('run-server.sh', function () {
 
     it('are installed once when five servers start at the same moment, and then again never', async () => {
       tree.linkPackages('packages');
-      const path = withNpm('echo noise; echo noise >&2; mv packages node_modules');
+      const path = withNpm('echo noise; echo noise >&2; mv packages .dist-new/node_modules');
       const runs = tree.startFive(path);
       await allRun(runs);
       expect(stderrOf(runs)).to.equal('surfstore: first start: installing packages and building ...\n');
@@ -241,7 +241,16 @@ describe('run-server.sh', function () {
       const other = tree.start(['cluster.txt', '0'], { path });
       expect(await other.ended).to.equal(1);
       expect(other.stderr).to.match(/^surfstore: packages changed: installing them and building/);
-      expect(npmCalls()).to.have.length(1);
+      expect(npmCalls()).to.have.length(2);
+    });
+
+    it('are installed from their metadata when the registry keeps its tarballs at other paths', async () => {
+      tree.linkPackages('packages');
+      const path = withNpm('case $* in *--prefix*) echo E404; exit 1 ;; esac; mv packages node_modules');
+      const run = tree.start(['cluster.txt', '0'], { path });
+      await run.introduction();
+      expect(run.stderr).to.not.include('E404');
+      expect(tree.leftovers()).to.deep.equal([]);
     });
 
     it('that cannot be installed end the start with what npm said', async () => {
