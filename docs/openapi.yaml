@@ -98,6 +98,14 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/ListOfStrings'
+        '304':
+          description: '`If-None-Match` names the current `ETag`.'
+        '412':
+          description: '`If-Match` does not name the current `ETag`.'
+          content:
+            text/plain:
+              schema:
+                type: string
         '400':
           $ref: '#/components/responses/BadRequest'
         '404':
@@ -385,6 +393,12 @@ paths:
                 format: binary
         '304':
           description: '`If-None-Match` names the block.'
+        '412':
+          description: '`If-Match` does not name the current `ETag`.'
+          content:
+            text/plain:
+              schema:
+                type: string
         '400':
           $ref: '#/components/responses/BadRequest'
         '404':
