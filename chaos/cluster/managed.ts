@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServerId } from '../../lab/runRecord.js';
 import { ClusterError, type Cluster, type Processes } from './cluster.js';
 import { choosePorts, type ClusterPorts } from './clusterPorts.js';
-import { ProcessGroup } from './processGroup.js';
+import { ProcessGroup } from '../../lab/processes/processGroup.js';
 import { ProxiedCluster } from './proxiedCluster.js';
 
 const READY_MS = 20_000;

@@ -10,7 +10,7 @@ import { connect, createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Command } from 'commander';
-import type { ProcessGroup } from '../../chaos/cluster/processGroup.js';
+import type { ProcessGroup } from '../processes/processGroup.js';
 import { MetadataClient, SurfStoreClient, type FileStep } from '../../src/client/index.js';
 import { STEPS_MAX } from '../../src/protocol/records.js';
 import { hashOf } from '../../src/sync/fileSystem.js';

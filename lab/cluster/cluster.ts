@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
-import { clusterFileText, LocalCluster, type PeerRoute } from '../../chaos/cluster/localCluster.js';
+import { clusterFileText, LocalCluster, type PeerRoute } from '../processes/localCluster.js';
 import {
   XmlRpcClient,
   XmlRpcFault,

@@ -1,6 +1,6 @@
 import type { VirtualTime, SimHost } from './simHost.js';
 import type { RequestMessage, ResponseMessage, Entry, Message } from '../../src/raft/types.js';
-import { bytesOnTheWire } from '../../src/wire/xmlrpc/text.js';
+import { bytesOnTheWire } from '../../src/wire/xml/text.js';
 import { LinkSpeed, type SendOutcome } from '../../src/node/transport.js';
 
 interface Upload {

@@ -8,7 +8,7 @@ import {
   stopEverything,
   type PeerRoute,
 } from '../cluster/cluster.js';
-import { TcpProxy, portOf } from '../../chaos/cluster/tcpProxy.js';
+import { TcpProxy, portOf } from '../processes/tcpProxy.js';
 import { RoleLog, roleLogFlags } from '../cluster/roleLog.js';
 import { SteadyWrites } from '../cluster/steadyWrites.js';
 import { pause, timed, until } from '../cluster/waiting.js';

@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { BackupError } from '../protocol/backupFormat.js';
-import { generateId } from '../server/dataDirectory.js';
+import { generateId } from '../server/storage/dataDirectory.js';
 import { PRIVATE_DIRECTORY } from '../server/storage/fileSystem.js';
 import {
   directoryOf,

@@ -6,7 +6,7 @@ import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity, Snapshot } from '../raft/types.js';
-import { generateId } from '../server/dataDirectory.js';
+import { generateId } from '../server/storage/dataDirectory.js';
 import { encodeCommand } from '../server/stateMachine/commandText.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';
 import { persist, stage } from '../server/storage/promised.js';

@@ -2,7 +2,7 @@ import type { StoredState } from '../node/storage.js';
 import { boundIdentity } from '../raft/membership/bootstrap.js';
 import { recoveredConfiguration } from '../raft/membership/configuration.js';
 import type { Identity, NodeId, Snapshot } from '../raft/types.js';
-import { generateId } from '../server/dataDirectory.js';
+import { generateId } from '../server/storage/dataDirectory.js';
 import { ServiceState } from '../server/stateMachine/serviceState.js';
 import { beginHistory, firstSnapshot } from './newHistory.js';
 

@@ -10,7 +10,7 @@ import type { Identity, NodeId, Snapshot } from '../raft/types.js';
 import type { BlockStore } from '../server/blocks/blockStore.js';
 import { homesOf } from '../server/blocks/placement.js';
 import { DirectoryBlockStore } from '../server/blocks/directoryBlockStore.js';
-import { generateId, openDirectory } from '../server/dataDirectory.js';
+import { generateId, openDirectory } from '../server/storage/dataDirectory.js';
 import { close } from '../server/storage/promised.js';
 import type { Backup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';

@@ -1,6 +1,6 @@
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { referencedBlocks } from '../server/api/collections.js';
+import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { isKey, keyOf } from '../protocol/blocks.js';
 import type { ServiceState } from '../server/stateMachine/serviceState.js';

@@ -8,7 +8,7 @@ import {
   type SurfStoreClient,
 } from '../client/index.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
-import { hashListToXml } from '../server/api/fileXml.js';
+import { hashListToXml } from '../server/api/xmlrpc/fileXml.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
 import type { Session } from './command.js';
 

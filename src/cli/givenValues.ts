@@ -1,5 +1,5 @@
 import { fstatSync } from 'node:fs';
-import { notJson, outsideStrings } from '../server/api/commands.js';
+import { notJson, outsideStrings } from '../server/service/commands.js';
 import type { JsonValue } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import { CommandError, EXIT, warn } from './command.js';

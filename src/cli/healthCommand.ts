@@ -8,7 +8,7 @@ import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import type { ClusterReport } from '../server/peers/clusterReport.js';
 import { ANSWER_MS, readSample, reasonOf } from '../server/peers/dashboardCalls.js';
 import { HealthCheck, type SampleAnswer } from '../server/health/healthCheck.js';
-import type { HealthStatus } from '../server/health/sample.js';
+import type { HealthStatus } from '../protocol/sample.js';
 import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';

@@ -7,7 +7,7 @@ import { serverOf } from '../config/clusterFile.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { close, load } from '../server/storage/promised.js';
 import type { StoredState } from '../node/storage.js';
-import { openDirectory } from '../server/dataDirectory.js';
+import { openDirectory } from '../server/storage/dataDirectory.js';
 import { explained, firstRevisionOption } from './backupCommand.js';
 import { readCluster } from './clusterArgument.js';
 import { CommandError, EXIT, print } from './command.js';

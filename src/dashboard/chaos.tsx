@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { ChaosCheck, ChaosSample, ChaosScenario } from '../server/health/sample.js';
+import type { ChaosCheck, ChaosSample, ChaosScenario } from '../protocol/sample.js';
 import { request } from './request.js';
 import { sample } from './store.js';
 

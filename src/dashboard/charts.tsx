@@ -1,7 +1,7 @@
 import type { ComponentChildren, JSX } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
-import type { Point } from '../server/health/sample.js';
+import type { Point } from '../protocol/sample.js';
 import { clockTime, duration, rate, whole } from './format.js';
 import { leader, points, sample, servers } from './store.js';
 

@@ -1,6 +1,6 @@
 import { useState } from 'preact/hooks';
 import type { JSX } from 'preact';
-import type { FaultAction, ServerView } from '../server/health/sample.js';
+import type { FaultAction, ServerView } from '../protocol/sample.js';
 import { serversToHeal } from '../server/health/healthStatus.js';
 import { summarize } from '../server/health/clusterSummary.js';
 import { Chaos } from './chaos.js';

@@ -1,4 +1,4 @@
-import { POINTS_MAX, type ClusterSample, type Hello, type Point } from '../server/health/sample.js';
+import { POINTS_MAX, type ClusterSample, type Hello, type Point } from '../protocol/sample.js';
 
 /** How the page is connected to its server. */
 export type StreamState =

@@ -1,4 +1,4 @@
-import type { ClusterLogs, ShownEntry, ShownLog } from '../server/health/sample.js';
+import type { ClusterLogs, ShownEntry, ShownLog } from '../protocol/sample.js';
 import { majorityOf } from '../raft/config.js';
 import type { Entry } from '../raft/types.js';
 import type { Start, StartServer } from '../protocol/pageLinks.js';

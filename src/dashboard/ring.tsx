@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { ClusterLogs, ServerView } from '../server/health/sample.js';
+import type { ClusterLogs, ServerView } from '../protocol/sample.js';
 import { duration } from './format.js';
 import { startFrom } from './fromCluster.js';
 import { linkToStart } from '../protocol/pageLinks.js';

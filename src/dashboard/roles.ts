@@ -1,4 +1,4 @@
-import type { ServerView } from '../server/health/sample.js';
+import type { ServerView } from '../protocol/sample.js';
 
 /**
  * How a server is drawn and labelled: its Raft role, or the reason why it has none. `unheard` is a leader that no

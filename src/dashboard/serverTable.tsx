@@ -1,5 +1,5 @@
 import type { ComponentChildren, JSX } from 'preact';
-import { type HealthStatus, PEER_RPC_BUDGET, type ServerView } from '../server/health/sample.js';
+import { type HealthStatus, PEER_RPC_BUDGET, type ServerView } from '../protocol/sample.js';
 import { bytes, duration, rate, whole } from './format.js';
 import { Prose } from './prose.js';
 import { RoleShape } from './roleShape.js';

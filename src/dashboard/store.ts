@@ -1,5 +1,5 @@
 import { batch, computed, signal } from '@preact/signals';
-import type { ClusterSample, HealthStatus, Point, ServerView } from '../server/health/sample.js';
+import type { ClusterSample, HealthStatus, Point, ServerView } from '../protocol/sample.js';
 import type { StreamState } from './feed.js';
 import { roleOf } from './roles.js';
 import { followStream } from './stream.js';

@@ -4,14 +4,14 @@ import { PeerNetwork } from './peers/peerNetwork.js';
 import type { ConnectionLimits } from './listener/connectionLimit.js';
 import { HttpListener } from './listener/listener.js';
 import { startPeriodicChecks } from './health/checks.js';
-import { startLeaderTasks } from './upgrade/leaderTasks.js';
-import { drain } from './gracefulShutdown.js';
+import { startLeaderTasks } from './replica/leaderTasks.js';
+import { drain } from './replica/gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
-import { buildServices, type Services } from './services.js';
+import { buildServices, type Services } from './assembly.js';
 import { descriptorLimit, sharesOf } from './process/descriptors.js';
-import { buildReplica, type Replica } from './replica.js';
+import { buildReplica, type Replica } from './replica/replica.js';
 import type { ServerSetup } from './setup.js';
-import { openStorage, type StateAndStorage } from './storedState.js';
+import { openStorage, type StateAndStorage } from './replica/storedState.js';
 import { followTlsFiles, tlsOfferOf, trustOf } from './listener/tls.js';
 
 /** A server that is listening. */

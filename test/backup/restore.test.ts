@@ -8,7 +8,7 @@ import type { ServerAddress } from '../../src/config/clusterFile.js';
 import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { names, readConfiguration, votersOf } from '../../src/raft/membership/configuration.js';
 import { homesOf } from '../../src/server/blocks/placement.js';
-import { openDirectory } from '../../src/server/dataDirectory.js';
+import { openDirectory } from '../../src/server/storage/dataDirectory.js';
 import {
   encodeAppend,
   encodeCommand,

@@ -2,7 +2,7 @@ import { noCallEvents, HttpCall } from '../../src/wire/http/httpCall.js';
 import { once } from 'node:events';
 import { createServer as createHttpServer, type ServerResponse } from 'node:http';
 import { createServer, type AddressInfo } from 'node:net';
-import { FaultTranslator } from '../../src/server/api/method.js';
+import { FaultTranslator } from '../../src/server/api/xmlrpc/method.js';
 import {
   ClientError,
   SurfStoreClient,

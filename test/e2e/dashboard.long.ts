@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { createHash } from 'node:crypto';
 import type { Page } from 'playwright-core';
-import type { ClusterSample, Hello } from '../../src/server/health/sample.js';
+import type { ClusterSample, Hello } from '../../src/protocol/sample.js';
 import { axeProblems } from '../lab/playground/raftPage.js';
 import { closeBrowser, openPage, openProfile, requireBrowser, translate } from '../../lab/cluster/browser.js';
 import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything } from '../../lab/cluster/cluster.js';

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
-import { clusterFileText } from '../../chaos/cluster/localCluster.js';
+import { clusterFileText } from '../../lab/processes/localCluster.js';
 import {
   LONG_TIMEOUT_MS,
   slowElections,

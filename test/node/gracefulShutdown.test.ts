@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { pino } from 'pino';
 import type { LeadershipTransferResult } from '../../src/raft/output.js';
-import { drain } from '../../src/server/gracefulShutdown.js';
+import { drain } from '../../src/server/replica/gracefulShutdown.js';
 import { errorKind } from '../support/calls.js';
 import { ManualCluster } from '../support/manualCluster.js';
 import { failure, RouterBench, turn } from './routerBench.js';

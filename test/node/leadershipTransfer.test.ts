@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { NodeId } from '../../src/raft/types.js';
-import { transfer } from '../../src/server/api/transfer.js';
+import { transfer } from '../../src/server/replica/transfer.js';
 import { errorKind, type Call } from '../support/calls.js';
 import { ManualCluster } from '../support/manualCluster.js';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { mock } from 'node:test';
 import { pino } from 'pino';
 import { startServer } from '../../src/server/start.js';
-import { openDirectory } from '../../src/server/dataDirectory.js';
+import { openDirectory } from '../../src/server/storage/dataDirectory.js';
 import { parseClusterFile } from '../../src/config/clusterFile.js';
 import { defaultOptions } from '../../src/config/options.js';
 import { DirectoryLock } from '../../src/server/storage/directoryLock.js';

@@ -1,10 +1,10 @@
 import type { Mutation } from '../mutation.js';
 
 const ours = 'our own';
-const access = 'src/server/listener/access.ts';
+const access = 'src/server/api/access.ts';
 const gate = 'src/server/listener/authorization.ts';
 const admission = 'src/server/listener/connectionLimit.ts';
-const surface = 'src/server/api/xmlrpcApi.ts';
+const surface = 'src/server/api/xmlrpc/xmlrpcApi.ts';
 const watched = 'src/config/watchedFiles.ts';
 
 function mutation(id: string, title: string, file: string, find: string, replace: string): Mutation {
@@ -67,14 +67,14 @@ export const accessMutations: readonly Mutation[] = [
   mutation(
     'ac10',
     'a client may ask for blocks in the name of a server',
-    'src/server/api/blocksHttp.ts',
+    'src/server/api/http/blocksHttp.ts',
     "queryOf(call).has('from')",
     "call.request.url?.includes('from=') === true",
   ),
   mutation(
     'ac11',
     'a reader may write by a JSON message',
-    'src/server/api/jsonMessages.ts',
+    'src/server/api/jsonLines/jsonMessages.ts',
     'messageLevels[message.type]',
     "'read'",
   ),

@@ -1,7 +1,7 @@
 import type { Mutation } from '../mutation.js';
 
 const ours = 'our own';
-const route = 'src/server/api/backupHttp.ts';
+const route = 'src/server/api/http/backupHttp.ts';
 const reader = 'src/backup/backupFile.ts';
 const blocks = 'src/backup/savedBlocks.ts';
 const source = 'src/backup/backupSource.ts';

@@ -8,7 +8,7 @@ const shared = 'src/server/blocks/collectedStore.ts';
 const cluster = 'src/server/blocks/clusterBlocks.ts';
 const state = 'src/server/stateMachine/commandTable.ts';
 const epoch = 'src/server/stateMachine/collectionEpoch.ts';
-const referenced = 'src/server/api/collections.ts';
+const referenced = 'src/server/blocks/referencedBlocks.ts';
 
 /** Stores of blocks, their placement, and their garbage collection. */
 export const blockMutations: readonly Mutation[] = [

@@ -74,7 +74,7 @@ export const healthMutations: readonly Mutation[] = [
   ours(
     'v14',
     'only the new leader knows of a leadership transfer',
-    'src/server/health/electionLog.ts',
+    'src/server/replica/electionLog.ts',
     'term === this.handedOverTerm || ',
     '',
   ),

@@ -13,7 +13,7 @@ const httpCall = 'src/wire/http/httpCall.ts';
 const clientCall = 'src/wire/http/httpCall.ts';
 const openReplies = 'src/wire/http/limits.ts';
 const origins = 'src/server/listener/cors.ts';
-const fileXml = 'src/server/api/fileXml.ts';
+const fileXml = 'src/server/api/xmlrpc/fileXml.ts';
 const stringCall = 'src/wire/xmlrpc/encoding.ts';
 const messageXml = 'src/server/peers/messageXml.ts';
 

@@ -3,7 +3,7 @@ import type { Mutation } from '../mutation.js';
 const handOver = 'src/raft/leadershipTransfer.ts';
 const core = 'src/raft/core.ts';
 const election = 'src/raft/election.ts';
-const leave = 'src/server/gracefulShutdown.ts';
+const leave = 'src/server/replica/gracefulShutdown.ts';
 const ours = 'ours';
 
 /** Title, source, and the one edit. */

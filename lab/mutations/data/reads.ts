@@ -5,7 +5,7 @@ const readIndex = 'src/raft/readIndex.ts';
 const roles = 'src/raft/roles.ts';
 const pending = 'src/node/pendingRequests.ts';
 const node = 'src/node/raftNode.ts';
-const methods = 'src/server/api/surfstoreMethods.ts';
+const methods = 'src/server/api/xmlrpc/surfstoreMethods.ts';
 
 export const readsAndClients: readonly Mutation[] = [
   {

@@ -155,7 +155,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/peers/peerMethods.ts',
+        file: 'src/server/api/xmlrpc/peerMethods.ts',
         find: 'heard(from, () => waitFor(node.read(from), call).then(() => node.lastApplied)),',
         replace: 'heard(from, () => Promise.resolve(call === undefined ? 0 : node.status.core.commitIndex)),',
       },
@@ -361,7 +361,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/api/keyValueService.ts',
+        file: 'src/server/service/keyValueService.ts',
         find: 'if (!isForgotten || routed.repeated)',
         replace: 'if (!isForgotten)',
       },
@@ -373,7 +373,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/api/keyValueService.ts',
+        file: 'src/server/service/keyValueService.ts',
         find: "call.end(isCertainlyNotDone(error) ? 'unused' : 'used');",
         replace: "call.end('unused');",
       },
@@ -469,7 +469,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/api/keyValueService.ts',
+        file: 'src/server/service/keyValueService.ts',
         find: '`0${ownDigits}${',
         replace: '`0${ownDigits && ""}${',
       },
@@ -493,7 +493,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/api/keyValueService.ts',
+        file: 'src/server/service/keyValueService.ts',
         find: 'if ((await this.get(key, limits)) === undefined)',
         replace: "if (key === '')",
       },
@@ -595,7 +595,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/api/keyValueService.ts',
+        file: 'src/server/service/keyValueService.ts',
         find: "throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;",
         replace:
           "throw error instanceof ServiceError && error.code === 0 ? asNotDone(error, 'no session was opened') : error;",

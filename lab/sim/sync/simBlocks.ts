@@ -1,5 +1,5 @@
-import { BlocksHttp } from '../../../src/server/api/blocksHttp.js';
-import { Collections, referencedBlocks } from '../../../src/server/api/collections.js';
+import { BlocksHttp } from '../../../src/server/api/http/blocksHttp.js';
+import { Collections } from '../../../src/server/api/http/collectionHttp.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import {
   type AsideBlocks,
@@ -17,6 +17,7 @@ import {
   type BlockPeer,
 } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
+import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 import type { Prng } from '../prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';

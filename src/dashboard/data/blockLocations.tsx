@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { FileRecord } from '../../protocol/records.js';
-import type { FileBlocks } from '../../server/dashboard/dataTypes.js';
+import type { FileBlocks } from '../../server/service/browseTypes.js';
 import { messageOf } from '../../util/errors.js';
 import { counted, listed } from '../../util/format.js';
 import { servers } from '../store.js';

@@ -1,6 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import type { Permissions } from '../../server/dashboard/dataTypes.js';
+import type { Permissions } from '../../server/service/browseTypes.js';
 import { health, ownSample, stream } from '../store.js';
 import { call } from './calls.js';
 import { draftAt, emptyDraft } from './drafts.js';

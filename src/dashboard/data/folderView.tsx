@@ -1,6 +1,6 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
-import type { FolderEntry, FolderPage } from '../../server/dashboard/dataTypes.js';
+import type { FolderEntry, FolderPage } from '../../server/service/browseTypes.js';
 import { whole } from '../format.js';
 import { ownSample } from '../store.js';
 import { useLive } from './hooks.js';

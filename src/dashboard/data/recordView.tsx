@@ -1,7 +1,7 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { NamedRecord } from '../../protocol/records.js';
-import type { StoredRecord } from '../../server/dashboard/dataTypes.js';
+import type { StoredRecord } from '../../server/service/browseTypes.js';
 import { duration, whole } from '../format.js';
 import { BlockLocations } from './blockLocations.js';
 import { readRecord, transact } from './calls.js';

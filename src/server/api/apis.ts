@@ -2,7 +2,7 @@ import type { AccessLevel } from '../../config/tokensFile.js';
 import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import type { Access } from '../listener/access.js';
+import type { Access } from './access.js';
 import type { Recipient } from '../peers/recipient.js';
 
 /** Everything that one port serves. */

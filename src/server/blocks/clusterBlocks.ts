@@ -1,10 +1,14 @@
+import type { ErrorKind } from '../../protocol/errors.js';
 import { messageOf } from '../../util/errors.js';
 import { BlockStoreFullError } from './blockStore.js';
 import { isKey, keyOf } from '../../protocol/blocks.js';
 import type { CollectedStore } from './collectedStore.js';
-import { WorkLimit } from '../../util/concurrency.js';
+import { WorkLimit, TooMuchWorkError } from '../../util/concurrency.js';
 import { copiesIn, homesOf, placementOf, type Placement } from './placement.js';
 import { storeCopies } from './storeCopies.js';
+
+/** The maximum number of hashes in one request. */
+export const HASHES_MAX = 1_000;
 
 /** Limit on concurrent read repairs. Further repairs are left to a later read. */
 const REPAIRS_MAX = 8;
@@ -318,4 +322,13 @@ function whyNotStored(errors: readonly unknown[]): unknown {
   return other instanceof PeerUnavailableError
     ? new BlocksUnavailableError(`no server could store the block: ${errors.map(messageOf).join('; ')}`)
     : (other ?? errors[0]);
+}
+
+/** Maps a block store error to its kind in the error table. */
+export function blockErrorOf(
+  error: unknown,
+): Extract<ErrorKind, 'blockStoreFull' | 'blockUnavailable' | 'overloaded'> | undefined {
+  if (error instanceof BlockStoreFullError) return 'blockStoreFull';
+  if (error instanceof BlocksUnavailableError) return 'blockUnavailable';
+  return error instanceof TooMuchWorkError ? 'overloaded' : undefined;
 }

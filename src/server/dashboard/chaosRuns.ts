@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { addressOf } from '../../wire/net/connections.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
-import type { ChaosCheck, ChaosSample, ChaosScenario } from '../health/sample.js';
+import type { ChaosCheck, ChaosSample, ChaosScenario } from '../../protocol/sample.js';
 
 /** Fewer clients than usual: the monkey shares this machine with a server. */
 const CLIENTS = 4;

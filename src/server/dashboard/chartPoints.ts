@@ -5,7 +5,7 @@ import {
   type Measurement,
   type Point,
   type ServerRates,
-} from '../health/sample.js';
+} from '../../protocol/sample.js';
 
 /** A server's newest measurement also counts for this long after it was taken. */
 const CURRENT_MS = 1.5 * POINT_MS;

@@ -1,8 +1,9 @@
 import { addressOf } from '../../wire/net/connections.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
+import { CommitHistory } from '../health/commitHistory.js';
 import { ChartPoints } from './chartPoints.js';
-import { CommitHistory, KnownServer } from './knownServer.js';
-import { mergedElections } from '../health/electionLog.js';
+import { KnownServer } from './knownServer.js';
+import { mergedElections } from '../replica/electionLog.js';
 import type { LogTails } from './logTails.js';
 import { NoAnswerError } from '../peers/dashboardCalls.js';
 import {
@@ -12,7 +13,7 @@ import {
   type Hello,
   type Point,
   type ServerSample,
-} from '../health/sample.js';
+} from '../../protocol/sample.js';
 import { isLed, healthOfCluster } from '../health/healthStatus.js';
 
 /** Each step samples this server and polls at most one peer: two requests per second, whatever the cluster size. */

@@ -1,14 +1,13 @@
 import { dashboardFolder } from '../../config/builtFiles.js';
-import type { StatusSource } from '../api/adminStatus.js';
-import type { ChaosHooks } from '../api/chaosHooks.js';
+import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Route } from '../api/apis.js';
-import { queryOf } from '../api/blocksHttp.js';
-import { sendJson } from '../api/jsonCall.js';
+import { sendJson, queryOf } from '../api/http/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { RaftNode } from '../../node/raftNode.js';
+import type { StatusSource } from '../replica/statusSource.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
-import type { ElectionLog } from '../health/electionLog.js';
+import type { ElectionLog } from '../replica/electionLog.js';
 import { DataRoutes, type DataOptions } from './dataRoutes.js';
 import { FaultActions } from './faultActions.js';
 import { LogTails, shownLog } from './logTails.js';
@@ -23,7 +22,7 @@ import {
   type FailedCall,
   type FaultAction,
   type ServerSample,
-} from '../health/sample.js';
+} from '../../protocol/sample.js';
 import { Viewers } from './viewers.js';
 
 const ROOT = '/ui/';

@@ -3,21 +3,26 @@ import type { HashList, JsonValue } from '../../protocol/command.js';
 import type { NameSpace } from '../../protocol/records.js';
 import { counted } from '../../util/format.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import { inSlices } from '../../wire/http/inSlices.js';
+import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';
-import { answerError, queryOf } from '../api/blocksHttp.js';
-import { InputError } from '../api/inputError.js';
-import { sendLongJson } from '../api/jsonCall.js';
+import { InputError } from '../../protocol/inputError.js';
+import { sendLongJson, queryOf, answerError } from '../api/http/jsonCall.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
-import type { Access } from '../listener/access.js';
+import type { Access } from '../api/access.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { SortedKeys } from '../stateMachine/sortedKeys.js';
-import type { FileBlocks, FolderEntry, FolderPage, Permissions, StoredRecord } from './dataTypes.js';
-import { listFolder } from './folders.js';
+import type {
+  FileBlocks,
+  FolderEntry,
+  FolderPage,
+  Permissions,
+  StoredRecord,
+} from '../service/browseTypes.js';
+import { listFolder } from '../service/folders.js';
 
 const SUMMARY_CHARS = 120;
 /** A listing yields to other work after it has summarized a value of this size. */

@@ -1,7 +1,7 @@
-import type { ChaosHooks } from '../api/chaosHooks.js';
+import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { DashboardCalls } from '../peers/dashboardCalls.js';
-import type { FaultAction, ServerSample } from '../health/sample.js';
+import type { FaultAction, ServerSample } from '../../protocol/sample.js';
 
 interface FaultActionsOptions {
   readonly self: number;

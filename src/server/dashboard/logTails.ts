@@ -1,7 +1,7 @@
 import type { RaftNode } from '../../node/raftNode.js';
 import type { Entry } from '../../raft/types.js';
 import { entryLabel } from '../stateMachine/commandText.js';
-import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from '../health/sample.js';
+import type { ClusterLogs, ServerLog, ShownEntry, ShownLog } from '../../protocol/sample.js';
 
 /** Longer labels are truncated: the view shows the structure of the log, not its contents. */
 const LABEL_CHARS_MAX = 24;

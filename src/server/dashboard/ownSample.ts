@@ -1,14 +1,14 @@
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
-import type { StatusSource } from '../api/adminStatus.js';
 import { mismatchesOf } from '../../node/peerProblems.js';
-import type { ElectionLog } from '../health/electionLog.js';
+import type { ElectionLog } from '../replica/electionLog.js';
 import type {
   AlertConditions,
   ConfigurationSample,
   DiskSample,
   Readings,
   ServerSample,
-} from '../health/sample.js';
+} from '../../protocol/sample.js';
+import type { StatusSource } from '../replica/statusSource.js';
 
 /** The counters of a server. */
 export interface ReadingsSource {

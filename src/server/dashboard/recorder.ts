@@ -1,5 +1,5 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
-import { POINT_MS, POINTS_MAX, type Measurement } from '../health/sample.js';
+import { POINT_MS, POINTS_MAX, type Measurement } from '../../protocol/sample.js';
 import { latencyBetween, ratesBetween, type TimedReadings } from './knownServer.js';
 import { maximumLagMs, type ReadingsSource } from './ownSample.js';
 

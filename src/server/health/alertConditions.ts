@@ -1,8 +1,8 @@
 import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
-import { isLoopbackOnly } from '../listener/listener.js';
-import type { BlockService } from '../blockService.js';
-import type { AlertConditions } from './sample.js';
-import type { Replica } from '../replica.js';
+import { isLoopbackOnly } from '../process/listenAddresses.js';
+import type { BlockService } from '../replica/replicaBlocks.js';
+import type { AlertConditions } from '../../protocol/sample.js';
+import type { Replica } from '../replica/replica.js';
 import type { RestartCheck } from './restartCheck.js';
 import type { ServerSetup } from '../setup.js';
 

@@ -1,9 +1,8 @@
 import { votersOf } from '../../raft/membership/configuration.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
-import type { HttpListener } from '../listener/listener.js';
-import type { Replica } from '../replica.js';
+import type { Replica } from '../replica/replica.js';
 import type { ServerSetup } from '../setup.js';
-import type { StateAndStorage } from '../storedState.js';
+import type { StateAndStorage } from '../replica/storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
 import { comparePeerDisks } from './peerDisks.js';
 
@@ -16,7 +15,7 @@ export function startPeriodicChecks(
   { disk, diskLimit }: StateAndStorage,
   { node, status }: Replica,
   peers: PeerNetwork,
-  listener: HttpListener,
+  listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
 ): () => void {
   const { electionMaxMs } = options;
   if (disk !== undefined)

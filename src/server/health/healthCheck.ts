@@ -1,7 +1,7 @@
 import { summarize, type Sample } from './clusterSummary.js';
-import { mergedElections } from './electionLog.js';
-import { CommitHistory } from '../dashboard/knownServer.js';
-import type { HealthStatus, ServerSample, ServerView } from './sample.js';
+import { mergedElections } from '../replica/electionLog.js';
+import type { HealthStatus, ServerSample, ServerView } from '../../protocol/sample.js';
+import { CommitHistory } from './commitHistory.js';
 import { healthOfCluster, healthOfServer, type Evidence } from './healthStatus.js';
 
 /** A server's sample, or why there is none. */

@@ -2,7 +2,7 @@ import { isIP, type LookupFunction } from 'node:net';
 import type { Logger } from 'pino';
 import { isPlaceholder } from '../../config/placeholder.js';
 import { quorumOf, votersOf } from '../../raft/membership/configuration.js';
-import type { DiskLimit } from '../api/diskLimit.js';
+import type { DiskLimit } from '../storage/diskLimit.js';
 import type { LeaderAddress } from '../../protocol/errors.js';
 import { LOW_DISK_BYTES } from './clusterSummary.js';
 import { lookupOptions } from '../../wire/net/lookup.js';

@@ -11,8 +11,8 @@ import {
   type ClusterSummary,
   type Sample,
 } from './clusterSummary.js';
-import { RECENT_MINUTES } from './electionLog.js';
-import type { ClusterElection, ServerView } from './sample.js';
+import { RECENT_MINUTES } from '../replica/electionLog.js';
+import type { ClusterElection, ServerView } from '../../protocol/sample.js';
 
 /** A follower is reported as lagging from either of these thresholds on. */
 const LAG_ENTRIES = 1_000;

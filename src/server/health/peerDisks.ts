@@ -1,5 +1,5 @@
-import type { DiskLimit } from '../api/diskLimit.js';
-import type { ServerSample } from './sample.js';
+import type { DiskLimit } from '../storage/diskLimit.js';
+import type { ServerSample } from '../../protocol/sample.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 
 interface PeerDisksParts {

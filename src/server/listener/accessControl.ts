@@ -1,5 +1,5 @@
 import type { Tokens } from '../../config/tokensFile.js';
-import { Access } from './access.js';
+import { Access } from '../api/access.js';
 import { isOpenToWrites } from '../health/alertConditions.js';
 import type { ServerMetrics } from '../metrics/serverMetrics.js';
 import type { ServerSetup } from '../setup.js';

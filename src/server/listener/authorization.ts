@@ -2,7 +2,7 @@ import type { AccessLevel } from '../../config/tokensFile.js';
 import { errorTable, type ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import type { Access } from './access.js';
+import type { Access } from '../api/access.js';
 import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/apis.js';
 

@@ -2,7 +2,7 @@ import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { ServerRequest } from '../../wire/http/message.js';
 import { errorTable } from '../../protocol/errors.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import { addHeaders } from './addedHeaders.js';
+import { addHeaders } from '../api/addedHeaders.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
 /** The paths that supervisors, load balancers and operators use for monitoring, including the dashboard. */

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ServerRequest } from '../../wire/http/message.js';
-import type { Access } from './access.js';
+import type { Access } from '../api/access.js';
 
 /** How many connections may be open at the same time. */
 export interface ConnectionLimits {

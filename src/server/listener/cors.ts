@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import type { Refusal, ServerReply, ServerRequest } from '../../wire/http/message.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import { addHeaders } from './addedHeaders.js';
+import { addHeaders } from '../api/addedHeaders.js';
 
 /**
  * The CORS policy: decides which web pages may use this server. Any site can send requests from its visitors' browsers,

@@ -1,8 +1,9 @@
 import { isUtf8 } from 'node:buffer';
 import type { Socket } from 'node:net';
 import { ClientCall, noCallEvents, writeInSlices, type CallEvents } from '../../wire/http/httpCall.js';
-import { openReplies, receivingBytes, sliceQueue, type Share } from '../../wire/http/limits.js';
+import { openReplies, receivingBytes, type Share } from '../../wire/http/limits.js';
 import { tooMuchUnread } from '../../wire/http/message.js';
+import { sliceQueue } from '../../wire/slices/sliceQueue.js';
 import type { LineApi } from '../api/apis.js';
 
 /** The timeouts of a JSON lines connection, in milliseconds. */

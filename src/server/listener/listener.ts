@@ -1,9 +1,10 @@
-import { createServer, isIP, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { ignore } from '../../wire/net/connections.js';
 import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
 import { FastPath } from '../../wire/http/fastPath.js';
 import { handleXmlRpc } from '../../wire/xmlrpc/index.js';
+import { listenAddresses } from '../process/listenAddresses.js';
 import {
   ConnectionLimit,
   NO_CONNECTION_LIMITS,
@@ -13,12 +14,12 @@ import {
 import { misdirected, unsupportedPrecondition } from './requestChecks.js';
 import { ProtocolSwitch, type SwitchTimeouts } from './protocolSwitch.js';
 import { answersCorsPreflight, CorsPolicy } from './cors.js';
-import { addMembersHeader } from './addedHeaders.js';
+import { addMembersHeader } from '../api/addedHeaders.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
-import { pageLevels, servePage } from '../api/pages.js';
+import { pageLevels, servePage } from '../api/http/pages.js';
 import type { Apis } from '../api/apis.js';
 import { wrongRecipient } from '../peers/recipient.js';
 import { TlsSwitch, type TlsOffer, type TlsTimeouts } from './tlsSwitch.js';
@@ -108,8 +109,7 @@ export class HttpListener {
    * @throws ListenError when the port is in use or the address is not this machine's
    */
   async listen(host: string, port: number, bind?: string): Promise<void> {
-    const addresses = bind === undefined ? addressesFor(host) : addressesOf(bind);
-    for (const { address, optional } of addresses) {
+    for (const { address, optional } of listenAddresses(host, bind)) {
       try {
         this.servers.push(await this.listenOn(address, port));
       } catch (error) {
@@ -209,37 +209,6 @@ const reasons: Readonly<Record<string, string>> = {
   EACCES: 'no permission; ports below 1024 need special rights',
   ENOTFOUND: 'the name is not known; see --bind',
 };
-
-/**
- * A loopback name is served on both loopback addresses, because clients resolve it to either. Any other host is served
- * on all interfaces, because behind NAT its address is not one of this machine's.
- */
-function addressesFor(host: string): { address: string; optional: boolean }[] {
-  if (host === 'localhost' || host === '127.0.0.1' || host === '::1') {
-    return [
-      { address: '127.0.0.1', optional: host === '::1' },
-      { address: '::1', optional: host !== '::1' },
-    ];
-  }
-  if (isIP(host) === 4 && host.startsWith('127.')) return [{ address: host, optional: false }];
-  return [
-    { address: '0.0.0.0', optional: false },
-    { address: '::', optional: true },
-  ];
-}
-
-/** `[::1]` is `::1`; `localhost` means both loopback addresses, and `::` every interface, as for most programs. */
-function addressesOf(bind: string): { address: string; optional: boolean }[] {
-  const address = /^\[(.*)\]$/.exec(bind)?.[1] ?? bind;
-  if (address === '::' || address === 'localhost') return addressesFor(address);
-  return [{ address, optional: false }];
-}
-
-/** Whether a server with this host and this `--bind` can be reached from its own machine only. */
-export function isLoopbackOnly(host: string, bind?: string): boolean {
-  const addresses = bind === undefined ? addressesFor(host) : addressesOf(bind);
-  return addresses.every(({ address }) => address === '::1' || /^127(?:\.\d+){3}$/.test(address));
-}
 
 /** `http://HOST:PORT/PATH`, as it is sent to a proxy, means `/PATH` (RFC 9112, section 3.2.2). */
 function withoutAuthority(target: string): string {

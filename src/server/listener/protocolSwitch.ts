@@ -3,7 +3,7 @@ import { ignore } from '../../wire/net/connections.js';
 import type { CallEvents } from '../../wire/http/httpCall.js';
 import type { FastPath } from '../../wire/http/fastPath.js';
 import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
-import type { Access } from './access.js';
+import type { Access } from '../api/access.js';
 import { LineConnection, type LineTimeouts } from './lineConnection.js';
 import type { LineApi } from '../api/apis.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';

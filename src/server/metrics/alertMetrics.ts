@@ -1,5 +1,5 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
-import type { AlertConditions } from '../health/sample.js';
+import type { AlertConditions } from '../../protocol/sample.js';
 
 const gauges: readonly (readonly [
   name: string,

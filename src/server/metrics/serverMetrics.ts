@@ -1,10 +1,9 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Gauge, Registry, collectDefaultMetrics } from 'prom-client';
-import type { StatusSource } from '../api/adminStatus.js';
-import type { MetricsSource } from '../api/pages.js';
 import type { BlockUsage } from '../blocks/blockStore.js';
 import type { BlockEvents } from '../blocks/clusterBlocks.js';
-import type { AlertConditions, Readings } from '../health/sample.js';
+import type { AlertConditions, Readings } from '../../protocol/sample.js';
+import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
@@ -17,7 +16,7 @@ const TURN_MS_MAX = 1;
 const LAG_RESOLUTION_MS = 10;
 
 /** The Prometheus metrics of one server. Servers in the same process have separate registries. */
-export class ServerMetrics implements MetricsSource {
+export class ServerMetrics {
   readonly node: NodeMetrics;
   readonly calls: CallMetrics;
   readonly blocks: BlockMetrics;

@@ -1,9 +1,9 @@
 import { Gauge, type Registry } from 'prom-client';
-import type { StateCounts, StatusSource } from '../api/adminStatus.js';
-import type { CallReading, Readings } from '../health/sample.js';
+import type { CallReading, Readings } from '../../protocol/sample.js';
 import { memberStates } from '../peers/members.js';
 import type { NodeStatus } from '../../node/nodeOptions.js';
 import { whyNotReady } from '../../node/readiness.js';
+import type { StatusSource, StateCounts } from '../replica/statusSource.js';
 
 /** A server's status at one time. */
 interface Look {

@@ -1,9 +1,8 @@
-import { HASHES_MAX } from '../api/blocksHttp.js';
 import { blockBatches, packBlocks, SMALL_BLOCK_BYTES, type NamedBlock } from '../../protocol/blockBatches.js';
 import { Batches, WorkLimit } from '../../util/concurrency.js';
 import { BlockStoreFullError } from '../blocks/blockStore.js';
 import { BLOCK_BYTES_MAX, PING } from '../../protocol/blocks.js';
-import { PeerUnavailableError, type BlockPeer } from '../blocks/clusterBlocks.js';
+import { PeerUnavailableError, type BlockPeer, HASHES_MAX } from '../blocks/clusterBlocks.js';
 import { HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { membersOf, questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';

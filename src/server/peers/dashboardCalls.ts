@@ -4,7 +4,7 @@ import {
   XmlRpcTransportError,
   type ParsedValue,
 } from '../../wire/xmlrpc/index.js';
-import type { ServerSample, ShownLog } from '../health/sample.js';
+import type { ServerSample, ShownLog } from '../../protocol/sample.js';
 import { unknownAddressText, type PeerClients } from './peerClient.js';
 
 /** Timeout of a call to a peer. */

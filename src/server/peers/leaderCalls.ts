@@ -1,4 +1,5 @@
-import { inSlices } from '../../wire/http/inSlices.js';
+import { InputError } from '../../protocol/inputError.js';
+import { inSlices } from '../../wire/slices/inSlices.js';
 import { errorKindOf, errorTable, ServiceError } from '../../protocol/errors.js';
 import type { LeaderCalls } from '../../node/leaderRouter.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
@@ -15,7 +16,6 @@ import {
   type XmlRpcValue,
 } from '../../wire/xmlrpc/index.js';
 import type { BlockReport } from '../blocks/removalCheck.js';
-import { InputError } from '../api/commands.js';
 import { reasonOf } from './dashboardCalls.js';
 import { LinkCutError, unknownAddressText, type PeerClients } from './peerClient.js';
 import type { PeerState } from './peerWatch.js';

@@ -10,7 +10,7 @@ import {
 } from '../../raft/membership/configuration.js';
 import type { NodeId } from '../../raft/types.js';
 import { addressOf } from '../../wire/net/connections.js';
-import type { UnusedAddress } from '../health/sample.js';
+import type { UnusedAddress } from '../../protocol/sample.js';
 
 /** How many earlier addresses of a member are kept. The one in use is never dropped. */
 const FORMER_MAX = 4;

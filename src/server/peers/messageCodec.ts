@@ -18,7 +18,7 @@ import type {
   Sender,
   MemberStatus,
 } from '../../raft/types.js';
-import type { RecentElection, ResultChecksum } from '../health/sample.js';
+import type { RecentElection, ResultChecksum } from '../../protocol/sample.js';
 import { receivedKind } from '../upgrade/entryKinds.js';
 import { parseJson } from '../../wire/slices/parseJson.js';
 import type { Sliced } from '../../wire/slices/sliced.js';

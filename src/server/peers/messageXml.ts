@@ -1,4 +1,4 @@
-import { inSlices, whenReady } from '../../wire/http/inSlices.js';
+import { inSlices, whenReady } from '../../wire/slices/inSlices.js';
 import type { AppendEntries, Entry, Message } from '../../raft/types.js';
 import { SLICE_CHARS } from '../../wire/slices/sliced.js';
 import { jsonPieces } from '../../wire/slices/writeJson.js';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorTable } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
-import type { FailedCall } from '../health/sample.js';
+import type { FailedCall } from '../../protocol/sample.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';

@@ -5,7 +5,7 @@ import type { CommandResult } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import { InputError } from '../api/inputError.js';
+import { InputError } from '../../protocol/inputError.js';
 import { changePage, needOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import { encodeCommand } from '../stateMachine/commandText.js';

@@ -1,7 +1,8 @@
 import { STATUS_CODES, type OutgoingHttpHeaders } from 'node:http';
 import { ignore } from '../net/connections.js';
+import { sliceQueue } from '../slices/sliceQueue.js';
 import { bytesOf, codingOf, readRequestBody, gzipped } from './body.js';
-import { openReplies, receivingBytes, sliceQueue, type ByteBudget } from './limits.js';
+import { openReplies, receivingBytes, type ByteBudget } from './limits.js';
 import {
   lengthMissing,
   NO_EMBEDDING,

@@ -1,6 +1,7 @@
+import { sliceQueue } from '../slices/sliceQueue.js';
 import { bytesOf } from './body.js';
 import { HttpCall, type Caller } from './httpCall.js';
-import { sliceQueue, UnfinishedReply } from './limits.js';
+import { UnfinishedReply } from './limits.js';
 
 /** The first piece of a reply does not count towards the limit while the rest is built, unless it exceeds this. */
 export const UNCOUNTED_BYTES = 16 * 1024;

@@ -8,7 +8,7 @@ export {
   type XmlRpcClientOptions,
 } from './client.js';
 export { decodeBody } from './encoding.js';
-export { carriedByXml, escapeText, indexOfForbidden } from './text.js';
+export { carriedByXml, escapeText, indexOfForbidden } from '../xml/text.js';
 export {
   CALL_LIMITS,
   parseMethodCall,

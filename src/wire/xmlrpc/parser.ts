@@ -1,7 +1,7 @@
 import { completed, SLICE_CHARS, type Sliced } from '../slices/sliced.js';
 import { XmlRpcFault, XmlRpcDateTime, XmlRpcDouble, type ParsedValue } from './types.js';
 import { XmlScanner } from './scanner.js';
-import { isBlank, trimSpace } from './text.js';
+import { isBlank, trimSpace } from '../xml/text.js';
 
 /** Limits on the cost of reading a document. A document beyond a limit is refused with -32600. */
 export interface ParserLimits {

@@ -14,7 +14,7 @@ import {
   QUESTION_MARK,
   SLASH,
   SPACE,
-} from './text.js';
+} from '../xml/text.js';
 
 const COMMENT_START = '<!--';
 const CDATA_START = '<![CDATA[';

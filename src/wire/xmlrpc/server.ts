@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { inSlices } from '../http/inSlices.js';
+import { inSlices } from '../slices/inSlices.js';
 import type { ByteBudget } from '../http/limits.js';
 import { replyInSlices } from '../http/longReply.js';
 import type { ClientCall, HttpCall } from '../http/httpCall.js';

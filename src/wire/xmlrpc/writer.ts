@@ -1,5 +1,5 @@
 import { partsOfText, SLICE_CHARS, type Sliced } from '../slices/sliced.js';
-import { carriedByXml, escapeText } from './text.js';
+import { carriedByXml, escapeText } from '../xml/text.js';
 import { PrebuiltXml, XmlRpcDouble, type XmlRpcStruct, type XmlRpcValue } from './types.js';
 
 /*

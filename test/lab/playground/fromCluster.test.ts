@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import type { ClusterLogs, ServerLog, ShownLog } from '../../../src/server/health/sample.js';
+import type { ClusterLogs, ServerLog, ShownLog } from '../../../src/protocol/sample.js';
 import { entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { History } from '../../../lab/playground/history.js';
 import { startFrom } from '../../../src/dashboard/fromCluster.js';

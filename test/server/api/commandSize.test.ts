@@ -1,13 +1,13 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { TooLargeError } from '../../../src/server/api/commands.js';
-import { Proposals } from '../../../src/server/api/proposals.js';
+import { TooLargeError } from '../../../src/protocol/inputError.js';
+import { Proposals } from '../../../src/server/service/proposals.js';
 import type { HashList } from '../../../src/protocol/command.js';
 import type { Command } from '../../../src/server/stateMachine/commandTable.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { encodeMessage } from '../../../src/server/peers/messageCodec.js';
-import { bytesOnTheWire } from '../../../src/wire/xmlrpc/text.js';
+import { bytesOnTheWire } from '../../../src/wire/xml/text.js';
 import {
   carriedByXml,
   escapeText,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { DiskLimit } from '../../../src/server/api/diskLimit.js';
+import { DiskLimit } from '../../../src/server/storage/diskLimit.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { StateLimit } from '../../../src/node/stateLimit.js';
 import {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { BlockStoreFullError, BlockTooLargeError } from '../../../src/server/blocks/blockStore.js';
-import { FaultTranslator, invalidParams } from '../../../src/server/api/method.js';
+import { FaultTranslator, invalidParams } from '../../../src/server/api/xmlrpc/method.js';
 import {
   errorKindOf,
   errorTable,

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { monitorEventLoopDelay, PerformanceObserver, type PerformanceEntry } from 'node:perf_hooks';
 import { expect } from 'chai';
-import { FileMapXml } from '../../../src/server/api/fileXml.js';
+import { FileMapXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { serializeMethodCall } from '../../../src/wire/xmlrpc/index.js';
 import { closeServers, post, startServer, until } from '../../../lab/cluster/xmlrpcServer.js';

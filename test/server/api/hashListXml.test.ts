@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { hashListFromXml, hashListToXml } from '../../../src/server/api/fileXml.js';
+import { hashListFromXml, hashListToXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import type { HashList } from '../../../src/protocol/command.js';
 import {
   CALL_LIMITS,

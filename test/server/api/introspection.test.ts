@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { method, FaultTranslator } from '../../../src/server/api/method.js';
-import { text } from '../../../src/server/api/validate.js';
-import { XmlRpcApi } from '../../../src/server/api/xmlrpcApi.js';
+import { method, FaultTranslator } from '../../../src/server/api/xmlrpc/method.js';
+import { text } from '../../../src/server/api/xmlrpc/validate.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { parseMethodResponse, serializeMethodResponse } from '../../../src/wire/xmlrpc/index.js';
 import { nobody, Service } from './service.js';
 

@@ -1,15 +1,15 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
 import { ClientCall, noCallEvents } from '../../../src/wire/http/httpCall.js';
-import { JsonMessages } from '../../../src/server/api/jsonMessages.js';
-import { KeyValueService } from '../../../src/server/api/keyValueService.js';
+import { JsonMessages } from '../../../src/server/api/jsonLines/jsonMessages.js';
+import { KeyValueService } from '../../../src/server/service/keyValueService.js';
 import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaderRouter, type LeaderCalls } from '../../../src/node/leaderRouter.js';
 import { systemClock } from '../../../src/node/clock.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
 import { Members } from '../../../src/server/peers/members.js';
-import { Proposals } from '../../../src/server/api/proposals.js';
+import { Proposals } from '../../../src/server/service/proposals.js';
 import { Service, servers } from './service.js';
 
 const noCalls: LeaderCalls<CommandResult> = {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { InputError, TooLargeError } from '../../../src/server/api/commands.js';
-import { KeyValueService, type WriteLimits } from '../../../src/server/api/keyValueService.js';
+import { InputError, TooLargeError } from '../../../src/protocol/inputError.js';
+import { KeyValueService, type WriteLimits } from '../../../src/server/service/keyValueService.js';
 import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
 import { WriteInDoubtError, type LeaderRouter, type RoutedResult } from '../../../src/node/leaderRouter.js';
@@ -8,7 +8,7 @@ import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import type { CommandResult, RequestId } from '../../../src/protocol/command.js';
 import { decodeCommand, encodeOpenSession } from '../../../src/server/stateMachine/commandText.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
-import { Proposals } from '../../../src/server/api/proposals.js';
+import { Proposals } from '../../../src/server/service/proposals.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 
 type Answer = RoutedResult<CommandResult> | Promise<RoutedResult<CommandResult>> | Error;

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { ServiceError } from '../../../src/protocol/errors.js';
+import { InputError } from '../../../src/protocol/inputError.js';
 import type { RequestMessage } from '../../../src/raft/types.js';
-import { InputError } from '../../../src/server/api/commands.js';
 import {
   parseMethodResponse,
   serializeMethodResponse,

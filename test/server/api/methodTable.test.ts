@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { XmlRpcDateTime, XmlRpcDouble, type ParsedValue } from '../../../src/wire/xmlrpc/index.js';
-import { typeOf } from '../../../src/server/api/method.js';
+import { typeOf } from '../../../src/server/api/xmlrpc/method.js';
 import { Service } from './service.js';
 
 describe('api: the method table', () => {

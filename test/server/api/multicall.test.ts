@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { FaultTranslator, method } from '../../../src/server/api/method.js';
-import { XmlRpcApi } from '../../../src/server/api/xmlrpcApi.js';
+import { FaultTranslator, method } from '../../../src/server/api/xmlrpc/method.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
 import {
   parseMethodResponse,

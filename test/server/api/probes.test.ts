@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import type { Page } from '../../../src/server/api/apis.js';
-import { probePages } from '../../../src/server/api/pages.js';
-import type { StatusSource } from '../../../src/server/api/adminStatus.js';
+import { probePages } from '../../../src/server/api/http/pages.js';
 import { Members } from '../../../src/server/peers/members.js';
 import type { Entry } from '../../../src/raft/types.js';
+import type { StatusSource } from '../../../src/server/replica/statusSource.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { atLevelZero, eventually, servers as ours, Service } from './service.js';
 

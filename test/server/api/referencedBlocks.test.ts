@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { rangeOf } from '../../../src/server/api/blocksHttp.js';
-import { referencedBlocks } from '../../../src/server/api/collections.js';
+import { rangeOf } from '../../../src/server/api/http/blocksHttp.js';
 import type { HashList } from '../../../src/protocol/command.js';
+import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 
 const KEY = '280f8bb8c43d532f389ef0e2a5321220b0782b065205dcdfcb8d8f02ed5115b9';
 const BYTES = Buffer.from(KEY, 'hex');

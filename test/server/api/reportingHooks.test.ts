@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { reportingHooks } from '../../../src/server/api/chaosHooks.js';
+import { reportingHooks } from '../../../src/server/replica/chaosHooks.js';
 import { Service } from './service.js';
 
 describe('api: the report of hooks', () => {

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { InputError, requestIdFrom, requestIdFromHeader } from '../../../src/server/api/commands.js';
+import { InputError } from '../../../src/protocol/inputError.js';
+import { requestIdFrom, requestIdFromHeader } from '../../../src/server/service/commands.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 
 describe('api: request ids', () => {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { hashListFromXml } from '../../../src/server/api/fileXml.js';
+import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
 import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { RevisionService } from '../../../src/server/api/revisionService.js';
+import { RevisionService } from '../../../src/server/service/revisionService.js';
 import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { revisedState } from '../stateMachine/revisedStates.js';
 import { nobody, turn } from './service.js';

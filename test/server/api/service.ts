@@ -1,19 +1,19 @@
 import fc from 'fast-check';
 import { ClientSessions } from '../../../src/protocol/clientSessions.js';
-import { KeyValueService } from '../../../src/server/api/keyValueService.js';
-import { FaultTranslator } from '../../../src/server/api/method.js';
-import { memberMethods } from '../../../src/server/api/memberMethods.js';
-import { Proposals } from '../../../src/server/api/proposals.js';
-import { revisionMethods } from '../../../src/server/api/revisionMethods.js';
-import { buildRevisionService, type RevisionService } from '../../../src/server/api/revisionService.js';
-import { surfstoreMethods } from '../../../src/server/api/surfstoreMethods.js';
-import { XmlRpcApi } from '../../../src/server/api/xmlrpcApi.js';
+import { KeyValueService } from '../../../src/server/service/keyValueService.js';
+import { FaultTranslator } from '../../../src/server/api/xmlrpc/method.js';
+import { memberMethods } from '../../../src/server/api/xmlrpc/memberMethods.js';
+import { Proposals } from '../../../src/server/service/proposals.js';
+import { revisionMethods } from '../../../src/server/api/xmlrpc/revisionMethods.js';
+import { buildRevisionService, type RevisionService } from '../../../src/server/service/revisionService.js';
+import { surfstoreMethods } from '../../../src/server/api/xmlrpc/surfstoreMethods.js';
+import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { systemClock, systemDefer } from '../../../src/node/clock.js';
 import type { LeaderAddress } from '../../../src/protocol/errors.js';
 import { defaultOptions, type ServerOptions } from '../../../src/config/options.js';
-import { ElectionLog } from '../../../src/server/health/electionLog.js';
-import type { Replica } from '../../../src/server/replica.js';
+import { ElectionLog } from '../../../src/server/replica/electionLog.js';
+import type { Replica } from '../../../src/server/replica/replica.js';
 import { LeaderRouter } from '../../../src/node/leaderRouter.js';
 import { TraceRing } from '../../../src/node/traceRing.js';
 import { RaftNode } from '../../../src/node/raftNode.js';
@@ -28,7 +28,7 @@ import { MemoryStorage } from '../../../src/server/storage/storage.js';
 import { Levels } from '../../../src/server/upgrade/levels.js';
 import { answerPeer } from '../../../src/server/peers/raftReceiver.js';
 import { Members } from '../../../src/server/peers/members.js';
-import { peerMethods } from '../../../src/server/peers/peerMethods.js';
+import { peerMethods } from '../../../src/server/api/xmlrpc/peerMethods.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
 import {
   XmlRpcDateTime,

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SharedJson } from '../../../src/server/api/sharedJson.js';
+import { SharedJson } from '../../../src/server/api/http/sharedJson.js';
 import { bytesOf } from '../../../src/wire/http/body.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import type { JsonValue } from '../../../src/protocol/command.js';

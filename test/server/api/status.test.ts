@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { statusStruct } from '../../../src/server/api/adminStatus.js';
+import { statusStruct } from '../../../src/server/api/xmlrpc/statusXml.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { serializeValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { atLevelZero, eventually, Service, servers } from './service.js';

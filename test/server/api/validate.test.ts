@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { InputError } from '../../../src/server/api/commands.js';
-import { Proposals } from '../../../src/server/api/proposals.js';
-import { NAME_BYTES_MAX } from '../../../src/server/api/fileInput.js';
-import { fileName, requestId, text, version } from '../../../src/server/api/validate.js';
+import { InputError } from '../../../src/protocol/inputError.js';
+import { Proposals } from '../../../src/server/service/proposals.js';
+import { NAME_BYTES_MAX } from '../../../src/protocol/fileInput.js';
+import { fileName, requestId, text, version } from '../../../src/server/api/xmlrpc/validate.js';
 import { SINGLE } from '../../../src/protocol/command.js';
 import { decodeCommand, encodePut, encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';

@@ -1,10 +1,10 @@
 import { expect } from 'chai';
 import { keyOf } from '../../../src/protocol/blocks.js';
-import { referencedBlocks } from '../../../src/server/api/collections.js';
 import { Backfill } from '../../../src/server/blocks/backfill.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
 import { ChangedFiles } from '../../../src/server/blocks/changedFiles.js';
 import { BlocksUnavailableError, PeersSilentError } from '../../../src/server/blocks/clusterBlocks.js';
+import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
 import { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 
 const WAIT_MS = 60_000;

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { mock } from 'node:test';
 import { Collector, STEP_MS } from '../../../src/server/dashboard/collector.js';
 import { NoAnswerError } from '../../../src/server/peers/dashboardCalls.js';
-import type { ClusterSample, Hello, Measurement, ServerSample } from '../../../src/server/health/sample.js';
+import type { ClusterSample, Hello, Measurement, ServerSample } from '../../../src/protocol/sample.js';
 import { serverSample } from './samples.js';
 
 const START_MS = 1_800_000_000_000;

@@ -9,9 +9,9 @@ import { ClusterBlocks, type BlockPeer } from '../../../src/server/blocks/cluste
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { Dashboard } from '../../../src/server/dashboard/dashboard.js';
-import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/dashboard/dataTypes.js';
-import { ElectionLog } from '../../../src/server/health/electionLog.js';
-import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/server/health/sample.js';
+import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/service/browseTypes.js';
+import { ElectionLog } from '../../../src/server/replica/electionLog.js';
+import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/protocol/sample.js';
 import { closeListeners, listenerOf, listen } from '../listener/listeners.js';
 import { atLevelZero, Service } from '../api/service.js';
 import { serverSample } from './samples.js';

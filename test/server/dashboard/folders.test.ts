@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { HIDDEN_MAX, listFolder, PAGE_ENTRIES } from '../../../src/server/dashboard/folders.js';
+import { HIDDEN_MAX, listFolder, PAGE_ENTRIES } from '../../../src/server/service/folders.js';
 import { SortedKeys } from '../../../src/server/stateMachine/sortedKeys.js';
 
 function sortedOf(names: readonly string[]): SortedKeys {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { LogTails, shownLog } from '../../../src/server/dashboard/logTails.js';
-import type { ShownLog } from '../../../src/server/health/sample.js';
+import type { ShownLog } from '../../../src/protocol/sample.js';
 import { encodePut, encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { Service } from '../api/service.js';
 

@@ -1,10 +1,6 @@
 import { expect } from 'chai';
-import {
-  CommitHistory,
-  latencyBetween,
-  quantile,
-  ratesBetween,
-} from '../../../src/server/dashboard/knownServer.js';
+import { latencyBetween, quantile, ratesBetween } from '../../../src/server/dashboard/knownServer.js';
+import { CommitHistory } from '../../../src/server/health/commitHistory.js';
 import { serverSample } from './samples.js';
 
 function reading(atMs: number, buckets: readonly number[], uptimeSeconds = 60) {

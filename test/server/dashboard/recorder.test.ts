@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { mock } from 'node:test';
 import { setImmediate as settled } from 'node:timers/promises';
 import { Recorder } from '../../../src/server/dashboard/recorder.js';
-import { POINT_MS, POINTS_MAX } from '../../../src/server/health/sample.js';
+import { POINT_MS, POINTS_MAX } from '../../../src/protocol/sample.js';
 import { serverSample } from './samples.js';
 
 describe('dashboard: the history of a server', () => {

@@ -1,4 +1,4 @@
-import type { ServerSample, ServerView } from '../../../src/server/health/sample.js';
+import type { ServerSample, ServerView } from '../../../src/protocol/sample.js';
 
 type Told = NonNullable<ServerView['sample']>;
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { HealthCheck, type SampleAnswer } from '../../../src/server/health/healthCheck.js';
-import type { ServerSample } from '../../../src/server/health/sample.js';
+import type { ServerSample } from '../../../src/protocol/sample.js';
 import { serverSample } from '../dashboard/samples.js';
 
 interface Round {

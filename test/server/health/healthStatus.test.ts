@@ -5,7 +5,7 @@ import type {
   AlertConditions,
   ServerView,
   HealthStatus,
-} from '../../../src/server/health/sample.js';
+} from '../../../src/protocol/sample.js';
 import { crashed, fiveServers, gone, viewOf } from '../dashboard/samples.js';
 
 function verdict(servers: readonly ServerView[], leaderlessMs: number | null = null): HealthStatus {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import type { ClusterMember } from '../../../src/protocol/members.js';
 import { healthOfCluster } from '../../../src/server/health/healthStatus.js';
-import type { HealthStatus, ServerView } from '../../../src/server/health/sample.js';
+import type { HealthStatus, ServerView } from '../../../src/protocol/sample.js';
 import { viewOf } from '../dashboard/samples.js';
 
 type Told = Partial<NonNullable<ServerView['sample']>>;

@@ -4,7 +4,7 @@ import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
 import { defaultOptions } from '../../../src/config/options.js';
 import { boundIdentity } from '../../../src/raft/membership/bootstrap.js';
 import type { Configuration } from '../../../src/raft/membership/configuration.js';
-import { MembershipLog } from '../../../src/server/health/membershipLog.js';
+import { MembershipLog } from '../../../src/server/replica/membershipLog.js';
 import { RestartCheck } from '../../../src/server/health/restartCheck.js';
 import { adding, configurationAfter, membersOf } from '../../support/members.js';
 

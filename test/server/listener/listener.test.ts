@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Agent, request, type IncomingMessage } from 'node:http';
 import { networkInterfaces } from 'node:os';
 import { expect } from 'chai';
-import { textPage } from '../../../src/server/api/pages.js';
+import { textPage } from '../../../src/server/api/http/pages.js';
 import { ListenError } from '../../../src/server/listener/listener.js';
 import type { HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply } from '../../../src/wire/http/message.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { textPage } from '../../../src/server/api/pages.js';
+import { textPage } from '../../../src/server/api/http/pages.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { exchangeRaw } from '../../../lab/cluster/xmlrpcServer.js';
 import { closeListeners, listenerOf, linesOf, listen } from './listeners.js';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { pino } from 'pino';
 import { HttpListener } from '../../../src/server/listener/listener.js';
-import { buildServices, type Services } from '../../../src/server/services.js';
+import { buildServices, type Services } from '../../../src/server/assembly.js';
 import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { PeerNetwork } from '../../../src/server/peers/peerNetwork.js';

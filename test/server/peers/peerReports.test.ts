@@ -3,7 +3,7 @@ import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/serve
 import { PeerReports } from '../../../src/server/peers/peerReports.js';
 import type { Transport } from '../../../src/node/transport.js';
 import type { Heartbeat, ResponseMessage } from '../../../src/raft/types.js';
-import { ChecksumComparison } from '../../../src/server/health/checksumComparison.js';
+import { ChecksumComparison } from '../../../src/server/replica/checksumComparison.js';
 
 const common = { term: 1, sequence: 1, readRound: 0 };
 const heartbeat: Heartbeat = {

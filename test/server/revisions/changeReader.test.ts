@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../../src/protocol/errors.js';
-import { InputError } from '../../../src/server/api/commands.js';
+import { InputError } from '../../../src/protocol/inputError.js';
 import { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { ChangeWaiters } from '../../../src/server/revisions/changeWaiters.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';

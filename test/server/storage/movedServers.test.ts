@@ -3,7 +3,7 @@ import { parseClusterFile } from '../../../src/config/clusterFile.js';
 import { placeholderFor } from '../../../src/config/placeholder.js';
 import { boundIdentity } from '../../../src/raft/membership/bootstrap.js';
 import { configurationEntry, type Change } from '../../../src/raft/membership/configuration.js';
-import { openDirectory } from '../../../src/server/dataDirectory.js';
+import { openDirectory } from '../../../src/server/storage/dataDirectory.js';
 import { readOwner } from '../../../src/server/storage/directory.js';
 import { StorageError } from '../../../src/server/storage/storage.js';
 import { entriesOf } from '../../support/coreHarness.js';

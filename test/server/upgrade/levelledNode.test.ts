@@ -5,7 +5,7 @@ import { LEVEL } from '../../../src/protocol/command.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RequestedChange } from '../../../src/raft/membership/configuration.js';
 import type { Sender } from '../../../src/raft/types.js';
-import { generateId } from '../../../src/server/dataDirectory.js';
+import { generateId } from '../../../src/server/storage/dataDirectory.js';
 import { encodeCommand, encodePut, entryLabel } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { MemoryStorage } from '../../../src/server/storage/storage.js';

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SliceQueue } from '../../../src/wire/http/limits.js';
+import { SliceQueue } from '../../../src/wire/slices/sliceQueue.js';
 
 describe('http: long work in slices', () => {
   let nowMs: number;

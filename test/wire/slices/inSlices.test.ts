@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { inSlices } from '../../../src/wire/http/inSlices.js';
+import { inSlices } from '../../../src/wire/slices/inSlices.js';
 import type { Sliced } from '../../../src/wire/slices/sliced.js';
 
 /** Work that pauses for as long as the condition holds. */

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { parseTokens } from '../../../../src/config/tokensFile.js';
 import { PEER_HEADER } from '../../../../src/server/peers/peerClient.js';
-import { Access, tokenIn } from '../../../../src/server/listener/access.js';
+import { Access, tokenIn } from '../../../../src/server/api/access.js';
 import { HttpListener } from '../../../../src/server/listener/listener.js';
 import type { Route } from '../../../../src/server/api/apis.js';
 import { callXml } from '../../../../lab/cluster/http.js';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect } from 'chai';
 import { parse } from 'yaml';
 import { accessLevels, isAtLeast, type AccessLevel } from '../../../../src/config/tokensFile.js';
-import { messageLevels } from '../../../../src/server/api/jsonMessages.js';
+import { messageLevels } from '../../../../src/server/api/jsonLines/jsonMessages.js';
 import { callXml } from '../../../../lab/cluster/http.js';
 import { connectRaw, type exchangeRaw } from '../../../../lab/cluster/xmlrpcServer.js';
 import { MeteredServer, stopServers } from '../../metrics/meteredServer.js';

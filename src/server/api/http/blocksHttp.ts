@@ -1,0 +1,230 @@
+import { unpackBlocks } from '../../../protocol/blockBatches.js';
+import { InputError } from '../../../protocol/inputError.js';
+import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../../protocol/blocks.js';
+import { type ClusterBlocks, HASHES_MAX } from '../../blocks/clusterBlocks.js';
+import type { CollectedStore } from '../../blocks/collectedStore.js';
+import type { HttpCall } from '../../../wire/http/httpCall.js';
+import { tooMuchUnread } from '../../../wire/http/message.js';
+import { ServiceError } from '../../../protocol/errors.js';
+import type { RaftNode } from '../../../node/raftNode.js';
+import { readJson, sendJson, queryOf, answerError, jsonObjectIn } from './jsonCall.js';
+import type { Route } from '../apis.js';
+
+const PREFIX = '/blocks/';
+const STORED = '/blocks/stored';
+const BATCH = '/blocks/batch';
+const BYTES = 'application/octet-stream';
+/** Large enough for the longest list of hashes. */
+const QUESTION_BYTES_MAX = 128 * 1024;
+/** A block never changes. */
+const CACHED = 'private, max-age=31536000, immutable';
+
+/** The part of a replica that the block routes use. */
+interface BlockReplica {
+  readonly node: Pick<RaftNode<unknown>, 'requireRunning' | 'cutLinks'>;
+  readonly state: { readonly epoch: { readonly current: number } };
+}
+
+/**
+ * Raw blocks at `/blocks/HASH`, and the query for which blocks are stored (docs/blocks.md). Available on every server.
+ */
+export class BlocksHttp implements Route {
+  readonly needs = {
+    'GET /blocks/*': 'read',
+    'POST /blocks/stored': 'read',
+    'PUT /blocks/*': 'write',
+    'PUT /blocks/batch': 'write',
+  } as const;
+
+  /** @param own the local store, for requests from peers, which ask only for this server's own blocks */
+  constructor(
+    private readonly replica: BlockReplica,
+    private readonly blocks: ClusterBlocks,
+    private readonly own: CollectedStore,
+  ) {}
+
+  matches(path: string): boolean {
+    return path.startsWith(PREFIX);
+  }
+
+  claimsPeer(call: HttpCall): boolean {
+    return queryOf(call).has('from');
+  }
+
+  handle(call: HttpCall): void {
+    const query = queryOf(call);
+    // Clients send no server id, and the link to NaN is never cut.
+    const from = Number(query.get('from') ?? NaN);
+    this.replica.node.cutLinks.deliver(from, () => this.route(call, query));
+  }
+
+  private route(call: HttpCall, query: URLSearchParams): void {
+    const { path } = call;
+    const { method } = call.request;
+    const isLocal = query.get('local') === '1';
+    const isOne = path !== STORED && path !== BATCH;
+    const fail = (error: unknown): void => answerError(call, error);
+    if (path === STORED && method === 'POST') {
+      call.begin('blocks', 'stored');
+      readJson(call, QUESTION_BYTES_MAX, (text) => void this.stored(call, text, isLocal).catch(fail));
+    } else if (path === BATCH && method === 'PUT') {
+      call.begin('blocks', 'batch');
+      this.receive(call, () => (body) => this.storeAll(call, body, isLocal));
+    } else if (call.isRead && isOne) {
+      call.begin('blocks', 'GET');
+      this.get(call, isLocal).catch(fail);
+    } else if (method === 'PUT' && isOne) {
+      call.begin('blocks', 'PUT');
+      this.receive(call, () => {
+        const hash = hashIn(call);
+        return (body) => this.store(call, hash, body, isLocal);
+      });
+    } else {
+      call.begin('blocks', 'unknown');
+      const allowed = path === STORED ? 'POST' : 'PUT';
+      call.text(405, 'Blocks are read with GET and stored with PUT; /blocks/stored is queried with POST.', {
+        Allow: isOne ? 'GET, HEAD, PUT' : allowed,
+      });
+    }
+  }
+
+  /** @param begin validates the request before its body arrives, and returns the function that stores the body */
+  private receive(call: HttpCall, begin: () => (body: Buffer) => Promise<void>): void {
+    const done = async (
+      body: Buffer | 'not inflatable',
+      store: (body: Buffer) => Promise<void>,
+    ): Promise<void> => {
+      if (body === 'not inflatable')
+        throw new InputError('the block is not compressed as its Content-Encoding says');
+      this.replica.node.requireRunning();
+      await store(body);
+    };
+    try {
+      this.replica.node.requireRunning();
+      const store = begin();
+      call.readBody({ bytesMax: BLOCK_BYTES_MAX }, (body) => {
+        done(body, store).catch((error: unknown) => answerError(call, error));
+      });
+    } catch (error) {
+      answerError(call, error);
+    }
+  }
+
+  private async store(call: HttpCall, hash: string, block: Buffer, isLocal: boolean): Promise<void> {
+    const { isNew, copies } = await this.place(hash, block, isLocal);
+    this.replica.node.requireRunning();
+    const headers = { ETag: `"${hash}"`, 'Surfstore-Copies': copies };
+    if (isNew) call.text(201, 'stored', headers);
+    else call.nothing(headers);
+  }
+
+  /** If one block fails, others may still be stored, which is harmless. */
+  private async storeAll(call: HttpCall, body: Buffer, isLocal: boolean): Promise<void> {
+    const blocks = unpackBlocks(body);
+    if (blocks === undefined) throw new InputError('the last block is not complete');
+    const placed = await Promise.all(blocks.map(({ hash, block }) => this.place(hash, block, isLocal)));
+    this.replica.node.requireRunning();
+    sendJson(call, 200, { isNew: placed.map(({ isNew }) => isNew) });
+  }
+
+  /** @throws InputError when the bytes do not match the hash */
+  private async place(
+    hash: string,
+    block: Uint8Array,
+    isLocal: boolean,
+  ): Promise<{ readonly isNew: boolean; readonly copies: number }> {
+    const actual = keyOf(block);
+    if (actual !== hash)
+      throw new InputError(`the SHA-256 of the ${block.byteLength} bytes that arrived is ${actual}`);
+    const { own, blocks } = this;
+    return isLocal ? { ...(await own.put(block, hash)), copies: 1 } : blocks.put(block, hash);
+  }
+
+  private async get(call: HttpCall, isLocal: boolean): Promise<void> {
+    const { own, blocks } = this;
+    this.replica.node.requireRunning();
+    const hash = hashIn(call);
+    const block = await (isLocal ? own : blocks).get(hash);
+    this.replica.node.requireRunning();
+    if (block === undefined)
+      throw new ServiceError(
+        'blockNotFound',
+        `${isLocal ? 'this server stores no' : 'no server stores a'} block with this hash`,
+      );
+    const { headers, method } = call.request;
+    const common = { ETag: `"${hash}"`, 'Accept-Ranges': 'bytes', 'Cache-Control': CACHED };
+    if (call.answersPrecondition(common)) return;
+    const size = block.byteLength;
+    // RFC 9110, sections 14.2 and 13.1.5.
+    const wantsPart = method === 'GET' && (headers['if-range'] ?? common.ETag) === common.ETag;
+    const range = wantsPart ? rangeOf(headers.range, size) : undefined;
+    if (range === 'not satisfiable') {
+      call.text(416, `the block has ${size} bytes`, { 'Content-Range': `bytes */${size}` });
+      return;
+    }
+    const part = range === undefined ? block : block.subarray(range.from, range.to + 1);
+    const isSent =
+      range === undefined
+        ? call.sendPieces(200, BYTES, [part], false, common)
+        : call.sendPieces(206, BYTES, [part], false, {
+            ...common,
+            'Content-Range': `bytes ${range.from}-${range.to}/${size}`,
+          });
+    if (!isSent) call.text(503, `overloaded: ${tooMuchUnread}`);
+  }
+
+  private async stored(call: HttpCall, text: string, isLocal: boolean): Promise<void> {
+    const { own, blocks } = this;
+    this.replica.node.requireRunning();
+    const hashes = hashesIn(text);
+    // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
+    const asked = this.replica.state.epoch.current;
+    const stored = await (isLocal ? own : blocks).has(hashes);
+    this.replica.node.requireRunning();
+    sendJson(call, 200, { epoch: asked, stored });
+  }
+}
+
+/** @throws InputError */
+function hashIn({ path }: HttpCall): string {
+  const hash = path.slice(PREFIX.length);
+  if (!isKey(hash))
+    throw new InputError('a block is at /blocks/HASH: its SHA-256, 64 digits in lower case hex');
+  return hash;
+}
+
+/** @throws InputError */
+function hashesIn(text: string): string[] {
+  const { hashes } = jsonObjectIn(text);
+  if (!Array.isArray(hashes) || hashes.length > HASHES_MAX)
+    throw new InputError(`hashes must be a list of up to ${HASHES_MAX} hashes`);
+  return hashes.map((hash: unknown) => {
+    if (typeof hash !== 'string' || !isKey(hash))
+      throw new InputError('every hash must be a SHA-256 of 64 digits in lower case hex');
+    return hash;
+  });
+}
+
+/** A byte range; both ends are inclusive. */
+interface ByteRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+/**
+ * Parses a `Range` header with a single range (RFC 9110, section 14.2). Returns undefined if the header is absent,
+ * malformed or has several ranges; the whole body is sent then.
+ * @param size the size of the whole body, in bytes
+ */
+export function rangeOf(header: string | undefined, size: number): ByteRange | 'not satisfiable' | undefined {
+  const [, first = '', last = ''] = /^bytes=(\d{0,15})-(\d{0,15})$/.exec(header?.trim() ?? '') ?? [];
+  if (first === '' && last === '') return undefined;
+  if (first === '') {
+    const length = Math.min(Number(last), size);
+    return length === 0 ? 'not satisfiable' : { from: size - length, to: size - 1 };
+  }
+  const from = Number(first);
+  const to = last === '' ? size - 1 : Math.min(Number(last), size - 1);
+  if (last !== '' && Number(last) < from) return undefined;
+  return from >= size ? 'not satisfiable' : { from, to };
+}

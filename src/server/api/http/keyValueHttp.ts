@@ -1,0 +1,234 @@
+import type { OutgoingHttpHeaders } from 'node:http';
+import { InputError } from '../../../protocol/inputError.js';
+import type { HttpCall } from '../../../wire/http/httpCall.js';
+import { inSlices } from '../../../wire/slices/inSlices.js';
+import type { Sliced } from '../../../wire/slices/sliced.js';
+import type { KeyStep } from '../../../protocol/records.js';
+import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendJson, sendJsonPieces } from './jsonCall.js';
+import { checkKey, checkKeyQuery, checkTimeout, TIMEOUT_MS } from '../../service/commands.js';
+import type { KeyValueService, WaitOptions, WriteLimits } from '../../service/keyValueService.js';
+import type { RevisionService } from '../../service/revisionService.js';
+import { isListOfStrings, SharedJson } from './sharedJson.js';
+import type { Route } from '../apis.js';
+
+const LIST = '/keys';
+const PREFIX = '/keys/';
+const NO_SUCH_KEY = 'There is no such key.';
+const SESSIONS = '/sessions';
+/** The HTTP methods that get their own label in the metrics. */
+const METHODS: ReadonlySet<string | undefined> = new Set(['GET', 'HEAD', 'POST', 'DELETE']);
+
+interface Change {
+  readonly type: 'PUT' | 'APPEND';
+  readonly strings: readonly string[];
+}
+
+/**
+ * The key/value API of course assignment 000 at `/keys/KEY`, whose values are lists of strings. `/keys` lists the keys,
+ * and `/sessions` opens a session for clients that number their writes. Available on every server, not only the leader.
+ */
+export class KeyValueHttp implements Route {
+  readonly needs = {
+    'GET /keys': 'read',
+    'GET /keys/*': 'read',
+    'POST /keys/*': 'write',
+    'DELETE /keys/*': 'write',
+    'POST /sessions': 'write',
+  } as const;
+  private readonly shared = new SharedJson();
+
+  constructor(
+    private readonly service: KeyValueService,
+    private readonly revisions: Pick<RevisionService, 'revisionOfKey' | 'run'>,
+    private readonly bodyBytesMax: number,
+  ) {}
+
+  matches(path: string): boolean {
+    return path.startsWith(PREFIX) || path === LIST || path === SESSIONS;
+  }
+
+  evaluatesConditions(path: string): boolean {
+    return path.startsWith(PREFIX);
+  }
+
+  handle(call: HttpCall): void {
+    const fail = (error: unknown): void => answerFailure(call, error);
+    const { method, url = '' } = call.request;
+    const [path, query] = splitOnce(url, '?');
+    call.begin('keys', METHODS.has(method) ? String(method) : 'unknown');
+    if (path === SESSIONS) {
+      if (method === 'POST') this.openSession(call, query).catch(fail);
+      else call.text(405, 'A session is opened with POST.', { Allow: 'POST' });
+    } else if (path === LIST) {
+      if (call.isRead) this.list(call, query).catch(fail);
+      else call.text(405, 'Keys are listed with GET; one is changed at /keys/KEY.', { Allow: 'GET, HEAD' });
+    } else if (call.isRead) this.get(call).catch(fail);
+    else if (method === 'DELETE') this.delete(call).catch(fail);
+    else if (method === 'POST')
+      readJson(call, this.bodyBytesMax, (text) => void this.change(call, text).catch(fail));
+    else
+      call.text(405, 'Keys are read with GET, changed with POST and removed with DELETE.', {
+        Allow: 'GET, HEAD, POST, DELETE',
+      });
+  }
+
+  private async get(call: HttpCall): Promise<void> {
+    const { key, query } = targetOf(call);
+    const limits = limitsOf(call, query);
+    if (!isLocal(query)) await this.service.confirm(limits);
+    const value = this.service.getLocal(key);
+    if (value === undefined) call.text(404, NO_SUCH_KEY);
+    else {
+      const revision = this.revisions.revisionOfKey(key);
+      const headers = revision === undefined ? undefined : entityTag(revision);
+      const rendered = this.shared.of(value);
+      const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
+      if (isListOfStrings) sendJsonPieces(call, 200, [...json, '\n'], headers);
+      else
+        call.text(
+          400,
+          'The value under this key is not a list of strings; read it with POST /records or a JSON message.',
+        );
+    }
+  }
+
+  private async list(call: HttpCall, text: string): Promise<void> {
+    // URLSearchParams would substitute U+FFFD for what it cannot decode, and no key would match.
+    decoded(text, 'the query');
+    const query = new URLSearchParams(text);
+    const limits = limitsOf(call, query);
+    const asked = checkKeyQuery(listParametersOf(query));
+    const page = isLocal(query) ? this.service.listLocal(asked) : await this.service.list(asked, limits);
+    sendJsonPieces(call, 200, [JSON.stringify(page), '\n']);
+  }
+
+  private async openSession(call: HttpCall, query: string): Promise<void> {
+    const clientId = await this.service.openSession(limitsOf(call, new URLSearchParams(query)));
+    sendJson(call, 201, { clientId });
+  }
+
+  private async change(call: HttpCall, text: string): Promise<void> {
+    const { key, query } = targetOf(call);
+    const limits = writeLimitsOf(call, query);
+    const change = inSlices(changeOf(text));
+    const { type, strings } = change instanceof Promise ? await change : change;
+    const ifRevision = conditionOf(call);
+    if (ifRevision !== undefined) {
+      if (type === 'APPEND')
+        throw new InputError('an APPEND cannot be conditional; read the list, and PUT it with If-Match');
+      await this.writeIf(call, { key, ifRevision, value: strings }, limits);
+      return;
+    }
+    if (type === 'PUT') await this.service.put(key, strings, limits);
+    else await this.service.append(key, strings, limits);
+    call.nothing();
+  }
+
+  private async delete(call: HttpCall): Promise<void> {
+    const { key, query } = targetOf(call);
+    const limits = writeLimitsOf(call, query);
+    const ifRevision = conditionOf(call);
+    if (ifRevision !== undefined) await this.writeIf(call, { key, ifRevision, delete: true }, limits);
+    else if (await this.service.delete(key, limits)) call.nothing();
+    else call.text(404, NO_SUCH_KEY);
+  }
+
+  /** A conditional write is a transaction of one step. */
+  private async writeIf(call: HttpCall, step: KeyStep, limits: WriteLimits): Promise<void> {
+    const outcome = await this.revisions.run([step], undefined, limits);
+    const isCreation = step.ifRevision === 0;
+    if (!outcome.applied)
+      call.text(412, `The key ${isCreation ? 'exists' : 'does not have this revision'}; nothing was done.`);
+    else if (step.delete === undefined) call.nothing(entityTag(outcome.revision));
+    else if (isCreation) call.text(404, NO_SUCH_KEY);
+    else call.nothing();
+  }
+}
+
+/** @throws InputError */
+function targetOf({ request: { url = '' } }: HttpCall): { key: string; query: URLSearchParams } {
+  const [path, query] = splitOnce(url, '?');
+  return { key: checkKey(decoded(path.slice(PREFIX.length), 'the key')), query: new URLSearchParams(query) };
+}
+
+function decoded(text: string, what: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw new InputError(`${what} is not URL-encoded UTF-8`);
+  }
+}
+
+/**
+ * The listing parameters, in the same form as in a JSON message.
+ * @throws InputError
+ */
+function listParametersOf(query: URLSearchParams): Record<string, unknown> {
+  const given = [...query].filter(([name]) => name !== 'timeout_ms' && name !== 'consistency');
+  const parameters = Object.fromEntries(
+    given.map(([name, text]) => [name, name === 'limit' && /^\d+$/.test(text) ? Number(text) : text]),
+  );
+  if (Object.keys(parameters).length < given.length) throw new InputError('a parameter is given twice');
+  return parameters;
+}
+
+function splitOnce(text: string, separator: string): [string, string] {
+  const at = text.indexOf(separator);
+  return at === -1 ? [text, ''] : [text.slice(0, at), text.slice(at + 1)];
+}
+
+function writeLimitsOf(caller: HttpCall, query: URLSearchParams): WriteLimits {
+  const { timeoutMs } = limitsOf(caller, query);
+  return { timeoutMs, caller, request: requestIdOf(caller) };
+}
+
+function limitsOf(caller: HttpCall, query: URLSearchParams): WaitOptions {
+  const timeout = query.get('timeout_ms');
+  const timeoutMs =
+    timeout === null ? TIMEOUT_MS : checkTimeout(/^\d+$/.test(timeout) ? Number(timeout) : NaN);
+  return { timeoutMs, caller };
+}
+
+function isLocal(query: URLSearchParams): boolean {
+  const consistency = query.get('consistency') ?? 'linearizable';
+  if (consistency !== 'local' && consistency !== 'linearizable')
+    throw new InputError('consistency must be "linearizable" (the default) or "local"');
+  return consistency === 'local';
+}
+
+/** @throws InputError */
+function* changeOf(text: string): Sliced<Change> {
+  const { type, value } = yield* jsonObjectOf(text, '{"type": "PUT", "value": ["cat", "dog"]}');
+  const wanted = typeof type === 'string' ? type.toUpperCase() : '';
+  if (wanted === 'PUT') {
+    if (!isListOfStrings(value)) throw new InputError('the value of a PUT must be a list of strings');
+    return { type: wanted, strings: value };
+  }
+  if (wanted === 'APPEND') {
+    const strings = typeof value === 'string' ? [value] : value;
+    if (!isListOfStrings(strings) || strings.length === 0)
+      throw new InputError('the value of an APPEND must be a string, or a list of at least one');
+    return { type: wanted, strings };
+  }
+  throw new InputError('type must be "PUT" or "APPEND"');
+}
+
+/**
+ * The revision that a conditional write requires; 0 for a key that must not exist.
+ * @throws InputError
+ */
+function conditionOf({ request: { headers } }: HttpCall): number | undefined {
+  const { 'if-match': match, 'if-none-match': noneMatch } = headers;
+  if (match === undefined && noneMatch === undefined) return undefined;
+  if (match === undefined && noneMatch === '*') return 0;
+  const revision = Number(/^"([1-9]\d*)"$/.exec(match ?? '')?.[1]);
+  if (noneMatch === undefined && Number.isSafeInteger(revision)) return revision;
+  throw new InputError(
+    'a conditional write has either If-Match with the ETag of the key, such as "12" with its quotes, or ' +
+      'If-None-Match: *; nothing was done',
+  );
+}
+
+function entityTag(revision: number): OutgoingHttpHeaders {
+  return { ETag: `"${revision}"` };
+}

@@ -1,0 +1,299 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { AccessLevel } from '../../../config/tokensFile.js';
+import { InputError } from '../../../protocol/inputError.js';
+import { addressOf } from '../../../wire/net/connections.js';
+import { bytesOf } from '../../../wire/http/body.js';
+import type { ClientCall, HttpCall } from '../../../wire/http/httpCall.js';
+import { inSlices } from '../../../wire/slices/inSlices.js';
+import { errorTable, ServiceError, type LeaderAddress } from '../../../protocol/errors.js';
+import type { LeaderRouter } from '../../../node/leaderRouter.js';
+import { waitFor } from '../../../node/pendingRequests.js';
+import { parseJson } from '../../../wire/slices/parseJson.js';
+import type { Sliced } from '../../../wire/slices/sliced.js';
+import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../../protocol/command.js';
+import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
+import type { Members } from '../../peers/members.js';
+import type { Access } from '../access.js';
+import { readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
+import {
+  checkKey,
+  checkKeyQuery,
+  checkTimeout,
+  checkValue,
+  notJson,
+  requestIdFrom,
+  TIMEOUT_MS,
+} from '../../service/commands.js';
+import type { KeyValueService } from '../../service/keyValueService.js';
+import { SharedJson } from '../http/sharedJson.js';
+import type { Route } from '../apis.js';
+
+/** The reply to a message (course assignment 001). In a `fail`, `error` and `outcome` are machine-readable. */
+type JsonReply =
+  | {
+      readonly code: 'success';
+      readonly payload?:
+        { readonly key: string; readonly value: JsonValue } | { readonly clientId: string } | KeyPage;
+    }
+  | {
+      readonly code: 'fail';
+      readonly payload: {
+        readonly message: string;
+        readonly key?: string;
+        readonly error: string;
+        readonly outcome: 'notDone' | 'unknown';
+      };
+    }
+  | {
+      readonly code: 'redirect';
+      readonly payload: { readonly message: string; readonly leader: LeaderAddress };
+    };
+
+/** The parts of one server that its messages use. */
+interface JsonMessagesParts {
+  readonly service: KeyValueService;
+  readonly router: LeaderRouter<CommandResult>;
+  readonly members: Pick<Members, 'addressOf'>;
+  readonly bodyBytesMax: number;
+  readonly access?: Access | undefined;
+}
+
+/** The permission that each type of message requires. */
+export const messageLevels: Readonly<Record<Message['type'], AccessLevel>> = {
+  get: 'read',
+  list: 'read',
+  put: 'write',
+  append: 'write',
+  delete: 'write',
+  openSession: 'write',
+};
+
+type Fields = Readonly<Record<string, unknown>>;
+
+const EXAMPLE = 'a message is {"type": "put", "payload": {"key": "k", "value": "v"}}';
+
+/** Thrown for input that is not a JSON object, or has no payload. */
+class NoMessageError extends InputError {
+  override readonly name = 'NoMessageError';
+}
+
+/**
+ * The key/value API of course assignment 001: one reply per JSON message, by `POST /messages` or as lines over TCP.
+ * Values may be any JSON. A server that is not the leader redirects to the leader.
+ */
+export class JsonMessages implements Route {
+  readonly needs = { 'POST /messages': 'read' } as const;
+  readonly lineBytesMax: number;
+  private readonly shared = new SharedJson();
+
+  constructor(private readonly parts: JsonMessagesParts) {
+    this.lineBytesMax = parts.bodyBytesMax;
+  }
+
+  matches(path: string): boolean {
+    return path === '/messages';
+  }
+
+  handle(call: HttpCall): void {
+    if (call.request.method !== 'POST') {
+      call.text(405, 'Messages are sent with POST.', { Allow: 'POST' });
+      return;
+    }
+    readJson(call, this.parts.bodyBytesMax, (text) => {
+      const read = messageOf(text, () => requestIdOf(call));
+      void this.reply(read, call, 'messages').then(async ({ status, reply }) => {
+        if (reply.code === 'fail' && reply.payload.error === errorTable.notAllowed.word) {
+          this.parts.access?.refuse(call, reply.payload.message);
+          return;
+        }
+        const json = await this.jsonOf(reply, call);
+        if (!call.isGone) sendJsonPieces(call, status, [...json, '\n']);
+      });
+    });
+  }
+
+  /** Answers one line. */
+  async answer(line: string, call: ClientCall): Promise<readonly Uint8Array[]> {
+    const { reply } = await this.reply(messageOf(line), call, 'lines');
+    return (await this.jsonOf(reply, call)).map(bytesOf);
+  }
+
+  /** The reply as JSON. A long value is serialized once for all its readers. */
+  private async jsonOf(reply: JsonReply, call: ClientCall): Promise<readonly (string | Uint8Array)[]> {
+    if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
+      return [JSON.stringify(reply)];
+    const { key, value } = reply.payload;
+    const head = `{"code":"success","payload":{"key":${JSON.stringify(key)},"value":`;
+    try {
+      return [head, ...(await this.shared.of(value)).json, '}}'];
+    } catch (error) {
+      return [JSON.stringify(failureOf(call, error, key))];
+    }
+  }
+
+  private async reply(
+    read: Sliced<Message>,
+    call: ClientCall,
+    surface: 'messages' | 'lines',
+  ): Promise<{ status: 200 | 400; reply: JsonReply }> {
+    const attempted = inSlices(attempt(read));
+    const { message, error } = attempted instanceof Promise ? await attempted : attempted;
+    call.begin(surface, message?.type ?? 'none');
+    const reply =
+      message === undefined
+        ? failureOf(call, error, undefined)
+        : await this.perform(message, call).catch(
+            (reason: unknown) =>
+              redirectOf(reason, this.parts.members) ??
+              failureOf(call, reason, message.type === 'get' ? message.key : undefined),
+          );
+    call.answered(outcomeOf(reply));
+    return { status: error instanceof NoMessageError ? 400 : 200, reply };
+  }
+
+  private async perform(message: Message, caller: ClientCall): Promise<JsonReply> {
+    const { service, router, access } = this.parts;
+    const refusal = access?.check(caller, messageLevels[message.type], `the message ${message.type}`);
+    if (refusal !== undefined) throw refusal;
+    const endsAt = performance.now() + message.timeoutMs;
+    await waitFor(router.requireLeading(message.timeoutMs), caller);
+    const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
+    const limits = { timeoutMs, caller, whenElsewhere: 'redirect' } as const;
+    switch (message.type) {
+      case 'openSession':
+        return { code: 'success', payload: { clientId: await service.openSession(limits) } };
+      case 'list':
+        return { code: 'success', payload: await service.list(message.query, limits) };
+      case 'put':
+        await service.put(message.key, message.value, { ...limits, request: message.request });
+        return { code: 'success' };
+      case 'append':
+        await service.append(message.key, [message.value], { ...limits, request: message.request });
+        return { code: 'success' };
+      case 'delete': {
+        const { key, request } = message;
+        const existed = await service.delete(key, { ...limits, request });
+        return existed ? { code: 'success' } : noSuchKey(key);
+      }
+      case 'get': {
+        const { key } = message;
+        const value = await service.get(key, limits);
+        return value === undefined ? noSuchKey(key) : { code: 'success', payload: { key, value } };
+      }
+    }
+  }
+}
+
+function redirectOf(error: unknown, members: JsonMessagesParts['members']): JsonReply | undefined {
+  const leader =
+    error instanceof ServiceError && error.leader !== null ? members.addressOf(error.leader) : undefined;
+  if (leader === undefined) return undefined;
+  const { id, host, port } = leader;
+  const message = `this server does not lead; server ${id} at ${addressOf(leader)} does`;
+  return { code: 'redirect', payload: { message, leader: { id, host, port } } };
+}
+
+function failureOf(call: ClientCall, error: unknown, key: string | undefined): JsonReply {
+  if (error instanceof InputError) return failure(error.message, 'invalid', 'notDone', key);
+  if (error instanceof ServiceError)
+    return failure(error.message, errorTable[error.kind].word, error.outcome, key);
+  call.internalError(error);
+  return failure('the server could not answer this message', 'internal', 'unknown', key);
+}
+
+type Message = { readonly timeoutMs: number } & (
+  | { readonly type: 'openSession' }
+  | { readonly type: 'list'; readonly query: KeyQuery }
+  | { readonly type: 'get'; readonly key: string }
+  | { readonly type: 'delete'; readonly key: string; readonly request: RequestId | undefined }
+  | {
+      readonly type: 'put' | 'append';
+      readonly key: string;
+      readonly value: JsonValue;
+      readonly request: RequestId | undefined;
+    }
+);
+
+function* attempt(read: Sliced<Message>): Sliced<{ readonly message?: Message; readonly error?: unknown }> {
+  try {
+    return { message: yield* read };
+  } catch (error) {
+    return { error };
+  }
+}
+
+function outcomeOf(reply: JsonReply): string {
+  if (reply.code === 'fail') return reply.payload.error;
+  return reply.code === 'success' ? 'ok' : reply.code;
+}
+
+/**
+ * @param named returns the request id from the Idempotency-Key header
+ * @throws InputError
+ */
+function* messageOf(text: string, named: () => RequestId | undefined = () => undefined): Sliced<Message> {
+  const fields = yield* parsed(text);
+  const type = typeof fields['type'] === 'string' ? fields['type'].toLowerCase() : undefined;
+  if (type === 'opensession')
+    return { type: 'openSession', timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS) };
+  const payload = fields['payload'];
+  if (!isObject(payload)) throw new NoMessageError(`the payload must be an object; ${EXAMPLE}`);
+  if (type === 'list')
+    return {
+      type,
+      query: checkKeyQuery(payload),
+      timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS),
+    };
+  if (type !== 'get' && type !== 'put' && type !== 'append' && type !== 'delete')
+    throw new InputError('type must be "get", "put", "append", "delete", "list" or "openSession"');
+  const common = {
+    key: checkKey(payload['key']),
+    timeoutMs: checkTimeout(fields['timeout_ms'] ?? TIMEOUT_MS),
+  };
+  const request = requestOf(fields['request'], named());
+  if (type === 'get') return { ...common, type };
+  if (type === 'delete') return { ...common, type, request };
+  return { ...common, type, request, value: checkValue(payload['value']) };
+}
+
+/**
+ * The request id, which may be in the message, in the header, or in both.
+ * @throws InputError when they differ
+ */
+function requestOf(within: unknown, beside: RequestId | undefined): RequestId | undefined {
+  // Some libraries write null for a member that is not set.
+  if (within === undefined || within === null) return beside;
+  const request = requestIdFrom(within);
+  if (beside !== undefined && !isDeepStrictEqual(request, beside))
+    throw new InputError('Idempotency-Key and the request in the message differ: send only one of them');
+  return request;
+}
+
+/** @throws NoMessageError */
+function* parsed(text: string): Sliced<Fields> {
+  let value: unknown;
+  try {
+    value = yield* parseJson(text);
+  } catch (error) {
+    throw new NoMessageError(notJson('the message', text, error));
+  }
+  if (!isObject(value)) throw new NoMessageError(`a message must be an object; ${EXAMPLE}`);
+  return value;
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function noSuchKey(key: string): JsonReply {
+  return failure('there is no such key', 'notFound', 'notDone', key);
+}
+
+function failure(
+  message: string,
+  error: string,
+  outcome: 'notDone' | 'unknown',
+  key: string | undefined,
+): JsonReply {
+  return { code: 'fail', payload: { message, ...(key === undefined ? {} : { key }), error, outcome } };
+}

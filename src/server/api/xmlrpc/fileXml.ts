@@ -1,0 +1,131 @@
+import { SLICE_CHARS } from '../../../wire/slices/sliced.js';
+import type { HashList } from '../../../protocol/command.js';
+import type { FileList, FileRecord } from '../../stateMachine/fileMetadata.js';
+import {
+  escapeText,
+  type ParsedValue,
+  PrebuiltXml,
+  serializeValuePieces,
+  XmlRpcDateTime,
+  XmlRpcDouble,
+  type XmlRpcValue,
+} from '../../../wire/xmlrpc/index.js';
+import { invalidParams } from './method.js';
+
+/** Files whose XML is cached together. An update rebuilds only one group, and a reply consists of few pieces. */
+const FILES_PER_PIECE = 32;
+
+const OPENING = Buffer.from('<value><struct>');
+const CLOSING = Buffer.from('</struct></value>');
+
+/** The cached XML of adjacent files. Records are immutable, so it is valid as long as the files have these records. */
+interface Piece {
+  readonly records: readonly FileRecord[];
+  /** One buffer, unless the files are long. */
+  readonly bytes: readonly Buffer[];
+}
+
+/**
+ * The response of getfileinfomap: a struct of file name -> [version, hash list]. All replies share the cached bytes,
+ * and a group of files is serialized again only when one of them is updated. The output is emitted in pieces, so that a
+ * long listing never delays a heartbeat.
+ */
+export class FileMapXml {
+  /** By position in the list: files keep theirs, and new ones come last. */
+  private pieces: Piece[] = [];
+
+  /**
+   * @param files the contents of the listing, fixed even if it is serialized later
+   * @param bytes approximate size of the listing
+   */
+  write(files: FileList, bytes = 0): PrebuiltXml {
+    return new PrebuiltXml(() => this.piecesOf(files), bytes);
+  }
+
+  private *piecesOf(files: FileList): Generator<string | Buffer, void, undefined> {
+    yield OPENING;
+    const count = Math.ceil(files.length / FILES_PER_PIECE);
+    for (let position = 0; position < count; position += 1) {
+      const from = position * FILES_PER_PIECE;
+      const known = this.pieces[position];
+      if (known !== undefined && isOf(known, files, from)) yield* known.bytes;
+      else yield* this.makePiece(files, position);
+    }
+    this.pieces.length = count;
+    yield CLOSING;
+  }
+
+  private *makePiece(files: FileList, position: number): Generator<Buffer, void, undefined> {
+    const from = position * FILES_PER_PIECE;
+    const made = files.slice(from, from + FILES_PER_PIECE);
+    const bytes: Buffer[] = [];
+    for (const xml of membersXml(made)) {
+      const part = Buffer.from(xml);
+      bytes.push(part);
+      yield part;
+    }
+    this.pieces[position] = { records: made.map(([, record]) => record), bytes };
+  }
+}
+
+/** Yields parts of about `SLICE_CHARS`, because a single file can be long. */
+function* membersXml(files: FileList): Generator<string, void, undefined> {
+  let xml = '';
+  for (const [name, { version, hashList }] of files) {
+    xml += `<member><name>${escapeText(name)}</name>`;
+    for (const piece of serializeValuePieces([version, hashListToXml(hashList)])) {
+      // Only prebuilt values come as bytes.
+      xml += piece as string;
+      if (xml.length < SLICE_CHARS) continue;
+      yield xml;
+      xml = '';
+    }
+    xml += '</member>';
+  }
+  yield xml;
+}
+
+function isOf({ records }: Piece, files: FileList, from: number): boolean {
+  if (files.length < from + records.length) return false;
+  if (records.length < FILES_PER_PIECE && files.length > from + records.length) return false;
+  return records.every((record, offset) => files[from + offset]?.[1] === record);
+}
+
+/**
+ * A hash list as it came over XML-RPC, in the form in which it is replicated. Clients put strings, ints or base64 in
+ * it, or a bare string or int for a deleted file; any value that can be written back is accepted. Clients that guess
+ * types send a hash such as `1e5` as a double: it comes back with the text it had.
+ *
+ * @throws XmlRpcFault -32602 for a value that could not be returned unchanged
+ */
+export function hashListFromXml(value: ParsedValue): HashList {
+  if (typeof value === 'bigint') return { i8: value.toString() };
+  if (typeof value !== 'object') return value;
+  if (value === null) throw unsupported('nil');
+  if (value instanceof XmlRpcDouble) return { double: value.text };
+  if (value instanceof XmlRpcDateTime) throw unsupported('dateTime.iso8601');
+  if (value instanceof Uint8Array)
+    return { base64: (Buffer.isBuffer(value) ? value : Buffer.from(value)).toString('base64') };
+  if (Array.isArray(value)) return value.map(hashListFromXml);
+  return { struct: [...value].map(([name, member]) => [name, hashListFromXml(member)] as const) };
+}
+
+/** The value that the client sent, of the same types in the same order. */
+export function hashListToXml(hashList: HashList): XmlRpcValue {
+  if (typeof hashList !== 'object') return hashList;
+  if (isArray(hashList)) return hashList.map(hashListToXml);
+  if ('base64' in hashList) return Buffer.from(hashList.base64, 'base64');
+  if ('i8' in hashList) return BigInt(hashList.i8);
+  if ('double' in hashList) return new XmlRpcDouble(Number(hashList.double), hashList.double);
+  return new Map(hashList.struct.map(([name, member]) => [name, hashListToXml(member)]));
+}
+
+function unsupported(type: string): Error {
+  return invalidParams(
+    `a hash list holds strings, numbers, booleans or base64, and arrays or structs of them; ${type} is not supported`,
+  );
+}
+
+function isArray(hashList: HashList): hashList is readonly HashList[] {
+  return Array.isArray(hashList);
+}

@@ -1,0 +1,123 @@
+import { waitFor } from '../../../node/pendingRequests.js';
+import { method, type Method } from './method.js';
+import type { MethodsForPeers } from './surfstoreMethods.js';
+import { flag, serverId, text } from './validate.js';
+import type { Replica } from '../../replica/replica.js';
+import { whenReady } from '../../../wire/slices/inSlices.js';
+import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
+import type { PeerResolver } from '../../peers/peerResolver.js';
+
+/** The JSON that this server provides to the dashboards of other servers. */
+interface OwnDashboard {
+  sampleText(checksRestart: boolean, withHistory: boolean): Promise<string>;
+  logTailText(): string;
+}
+
+/** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
+export function peerMethods(
+  replica: Replica,
+  dashboard: OwnDashboard,
+  reached: Pick<PeerResolver, 'tell'>,
+): MethodsForPeers {
+  return {
+    reports: reportMethods(dashboard, reached),
+    requests: requestMethods(replica).map((each) => withCrashedFault(replica.node, each)),
+  };
+}
+
+function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tell'>): Method[] {
+  return [
+    method(
+      'surfstore.sample',
+      'read',
+      [
+        { ...flag('checkRestart'), isOptional: true },
+        { ...flag('withHistory'), isOptional: true },
+      ],
+      'string',
+      'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
+        'first reads its files, and calls its peers and its block store. With withHistory it adds its measurements of ' +
+        'the last minutes. Answers when crashed too.',
+      ([checksRestart = false, withHistory = false]: readonly [boolean?, boolean?]) =>
+        dashboard.sampleText(checksRestart, withHistory),
+    ),
+    method(
+      'surfstore.logTail',
+      'read',
+      [],
+      'string',
+      'Term, vote, commit index and the newest entries of this server as JSON, each entry as a short label, for the ' +
+        'dashboards of other servers. Answers when crashed too.',
+      () => dashboard.logTailText(),
+    ),
+    method(
+      'surfstore.reached',
+      'peer',
+      [flag('isInDoubt')],
+      'string',
+      'Only for the servers of this cluster: which servers this one reaches at the addresses in its cluster file, as JSON. ' +
+        'Answers when crashed too.',
+      ([isInDoubt]) => reached.tell(isInDoubt),
+    ),
+  ];
+}
+
+function requestMethods({ node, proposals, receiver }: Replica): Method[] {
+  /** Never settles when the link is cut. */
+  const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
+    new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
+  const raftMethod = (name: string): Method =>
+    method(
+      name,
+      'peer',
+      [text('message')],
+      'string',
+      'Only for the servers of this cluster: takes a message as JSON and gives the answer as JSON.',
+      ([message], { connection }) => receiver.answer(message, connection),
+    );
+  return [
+    method(
+      'surfstore.propose',
+      'peer',
+      [text('command'), serverId('from')],
+      'string',
+      'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
+        'of them, and gives its result. On the leader only.',
+      ([command, from], call) =>
+        whenReady(proposals.forwarded(command), (checked) =>
+          heard(from, () => waitFor(node.propose(checked, 'commit'), call)),
+        ),
+    ),
+    method(
+      'surfstore.readIndex',
+      'peer',
+      [serverId('from')],
+      'int',
+      'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
+        'the call. On the leader only.',
+      ([from], call) => heard(from, () => waitFor(node.read(from), call).then(() => node.lastApplied)),
+    ),
+    raftMethod('surfstore.appendEntries'),
+    raftMethod('surfstore.installSnapshot'),
+    raftMethod('surfstore.requestVote'),
+  ];
+}
+
+/**
+ * Makes a crashed server answer with `isCrashed` even when the arguments are invalid, because an autograder calls these
+ * methods with arguments of its own.
+ */
+function withCrashedFault(node: Replica['node'], strict: Method): Method {
+  const invokeCrashed: Method['invoke'] = async (params, call): Promise<XmlRpcValue> => {
+    try {
+      return await strict.invoke(params, call);
+    } catch (error) {
+      node.requireRunning();
+      throw error;
+    }
+  };
+  return {
+    ...strict,
+    invoke: (params, call) => (node.isCrashed ? invokeCrashed(params, call) : strict.invoke(params, call)),
+  };
+}

@@ -1,0 +1,50 @@
+// The records of `getrecords` and `getchanges` in XML-RPC.
+import type { HashList, JsonValue } from '../../../protocol/command.js';
+import type { NamedRecord } from '../../../protocol/records.js';
+import { isShort } from '../../../wire/slices/values.js';
+import { jsonPieces } from '../../../wire/slices/writeJson.js';
+import {
+  carriedByXml,
+  escapeText,
+  indexOfForbidden,
+  PrebuiltXml,
+  serializeValuePieces,
+  type XmlRpcValue,
+} from '../../../wire/xmlrpc/index.js';
+import { hashListToXml } from './fileXml.js';
+
+/** Whatever is long is converted only while the reply is written, where it counts towards the limit on replies. */
+export function recordsToXml(records: readonly NamedRecord[]): XmlRpcValue {
+  return arrayOf(records, recordToXml);
+}
+
+function recordToXml(record: NamedRecord): XmlRpcValue {
+  const { name, revision } = record;
+  const members: Record<string, unknown> = { ...record, revision: String(revision) };
+  if (indexOfForbidden(name) !== -1) members['name'] = Buffer.from(name);
+  if ('hashlist' in record) members['hashlist'] = hashesToXml(record.hashlist);
+  if ('value' in record) members['value'] = valueToXml(record.value);
+  return new Map(Object.entries(members as Record<string, XmlRpcValue>));
+}
+
+function hashesToXml(hashList: HashList): XmlRpcValue {
+  return Array.isArray(hashList) ? arrayOf(hashList, hashesToXml) : hashListToXml(hashList);
+}
+
+function valueToXml(value: JsonValue): XmlRpcValue {
+  if (isShort(value)) return carriedByXml(JSON.stringify(value));
+  return new PrebuiltXml(function* () {
+    yield '<value><string>';
+    for (const piece of jsonPieces(value)) yield escapeText(carriedByXml(piece));
+    yield '</string></value>';
+  });
+}
+
+function arrayOf<Item>(items: readonly Item[], convert: (item: Item) => XmlRpcValue): XmlRpcValue {
+  if (isShort(items)) return items.map(convert);
+  return new PrebuiltXml(function* () {
+    yield '<value><array><data>';
+    for (const item of items) yield* serializeValuePieces(convert(item));
+    yield '</data></array></value>';
+  });
+}

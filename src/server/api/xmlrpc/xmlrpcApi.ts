@@ -1,0 +1,313 @@
+import { inSlices } from '../../../wire/slices/inSlices.js';
+import { UnfinishedReply } from '../../../wire/http/limits.js';
+import { UNCOUNTED_BYTES } from '../../../wire/http/longReply.js';
+import { tooMuchUnread } from '../../../wire/http/message.js';
+import { ServiceError } from '../../../protocol/errors.js';
+import type { Sliced } from '../../../wire/slices/sliced.js';
+import {
+  type CallContext,
+  type Dispatch,
+  FAULT_CODES,
+  type ParsedValue,
+  serializeValuePieces,
+  XmlRpcFault,
+  type XmlRpcValue,
+} from '../../../wire/xmlrpc/index.js';
+import type { Access } from '../access.js';
+import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
+import { anyArray, text } from './validate.js';
+
+/** Other spellings in the assignment's prose, without prefix and in lower case. */
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['getfileinfo', 'getfileinfomap'],
+  ['getversion', 'tester_getversion'],
+]);
+
+const PREFIX = 'surfstore.';
+
+/** All unknown methods share one metrics label, because clients can send any name. */
+const UNKNOWN = 'unknown';
+
+/**
+ * Finds and calls methods by name. The prefix `surfstore.` may be left out and letter case does not matter:
+ * clients of this assignment differ in both.
+ */
+export class XmlRpcApi implements MethodDirectory {
+  readonly methods: readonly Method[];
+  private readonly byKey = new Map<string, Method>();
+
+  constructor(
+    methods: readonly Method[],
+    private readonly faults: FaultTranslator,
+    private readonly access?: Access,
+  ) {
+    this.methods = [...methods, ...introspectionMethods(() => this)];
+    for (const item of this.methods) this.byKey.set(keyOf(item.name), item);
+  }
+
+  find(name: string): Method {
+    const found = this.byKey.get(keyOf(name));
+    if (found === undefined) throw notFound(name);
+    return found;
+  }
+
+  /** Handles a top-level call. It is counted under its method name; a multicall counts as one call. */
+  readonly dispatch: Dispatch = (name, params, call) => {
+    const found = this.byKey.get(keyOf(name));
+    call.begin('xmlrpc', found?.name ?? UNKNOWN);
+    if (found !== undefined) return this.invoke(found, params, call);
+    throw this.faults.translate(this.access?.check(call, 'read', 'this call') ?? notFound(name));
+  };
+
+  /** @throws XmlRpcFault, at once or as a rejection */
+  readonly call: Dispatch = (name, params, call) => this.invoke(this.find(name), params, call);
+
+  private invoke(
+    method: Method,
+    params: ParsedValue[],
+    call: CallContext,
+  ): XmlRpcValue | Promise<XmlRpcValue> {
+    const translate = (error: unknown): never => {
+      throw this.faults.translate(error);
+    };
+    const refusal = this.access?.check(call, method.needs, method.name);
+    if (refusal !== undefined) return translate(refusal);
+    try {
+      const result = method.invoke(params, call);
+      return result instanceof Promise ? result.catch(translate) : result;
+    } catch (error) {
+      return translate(error);
+    }
+  }
+
+  faultOf(error: unknown): XmlRpcFault {
+    const fault = this.faults.translate(error);
+    return fault instanceof XmlRpcFault
+      ? fault
+      : new XmlRpcFault(FAULT_CODES.INTERNAL_ERROR, 'internal error');
+  }
+}
+
+function keyOf(name: string): string {
+  const lower = name.toLowerCase();
+  const key = lower.startsWith(PREFIX) ? lower.slice(PREFIX.length) : lower;
+  return ALIASES.get(key) ?? key;
+}
+
+function notFound(name: string): XmlRpcFault {
+  return new XmlRpcFault(
+    FAULT_CODES.METHOD_NOT_FOUND,
+    `there is no method ${shorten(name)}; system.listMethods lists those there are`,
+  );
+}
+
+function shorten(name: string): string {
+  return JSON.stringify(name.length > 80 ? `${name.slice(0, 80)}...` : name);
+}
+
+/** The maximum number of calls in one multicall. */
+const MULTICALL_MAX = 1000;
+/** Once the results exceed this size, the remaining calls are not executed. */
+const MULTICALL_BYTES_MAX = 16 * 1024 * 1024;
+const MULTICALL = 'system.multicall';
+const UPDATE = 'surfstore.updatefile';
+
+/** The methods of a service, and the way to call one by any of its names. */
+interface MethodDirectory {
+  readonly methods: readonly Method[];
+  /** @throws XmlRpcFault -32601 with a suggestion */
+  find(name: string): Method;
+  call(name: string, params: ParsedValue[], context: CallContext): XmlRpcValue | Promise<XmlRpcValue>;
+  /** The fault for an error of a call. */
+  faultOf(error: unknown): XmlRpcFault;
+}
+
+/** The methods built on the dispatch table: the `system.*` methods, and `updatefiles` for batched updates. */
+function introspectionMethods(directory: () => MethodDirectory): Method[] {
+  return [
+    method('system.listMethods', 'read', [], 'array', 'The canonical names of all methods.', () =>
+      directory()
+        .methods.map(({ name }) => name)
+        .sort(),
+    ),
+    method(
+      'system.methodSignature',
+      'read',
+      [text('name')],
+      'array',
+      'The signatures of a method: each an array of the type returned and the types of the parameters.',
+      ([name]) => {
+        const { returns, parameters } = directory().find(name);
+        const types = parameters.map(({ type }) => type);
+        const least = requiredOf(parameters).length;
+        return Array.from({ length: types.length - least + 1 }, (_, more) => [
+          returns,
+          ...types.slice(0, least + more),
+        ]);
+      },
+    ),
+    method('system.methodHelp', 'read', [text('name')], 'string', 'What a method does.', ([name]) => {
+      const found = directory().find(name);
+      return `${usage(found)} -> ${found.returns}\n${found.help}`;
+    }),
+    method(
+      'system.getCapabilities',
+      'read',
+      [],
+      'struct',
+      'The specifications that this server follows.',
+      capabilities,
+    ),
+    method(
+      MULTICALL,
+      'read',
+      [anyArray('calls')],
+      'array',
+      `Makes up to ${MULTICALL_MAX} calls, one after another. Takes structs {methodName, params}; gives for each ` +
+        'call an array with its result, or a struct {faultCode, faultString}. When the results take more than 16 MiB, the ' +
+        'calls that are left are not made: overloaded.',
+      ([calls], context) => multicall(directory(), calls, context),
+    ),
+    method(
+      'surfstore.updatefiles',
+      'write',
+      [anyArray('updates')],
+      'array',
+      `Makes up to ${MULTICALL_MAX} calls of ${UPDATE} at the same time, in no order. Takes the parameters of each as an ` +
+        'array; gives the results as system.multicall does. When none of them has a result the call ends with the fault ' +
+        'of the first.',
+      ([updates], context) => updateFiles(directory(), updates, context),
+    ),
+  ];
+}
+
+function capabilities(): XmlRpcValue {
+  const capability = (specUrl: string, specVersion: number): XmlRpcValue =>
+    new Map<string, XmlRpcValue>([
+      ['specUrl', specUrl],
+      ['specVersion', specVersion],
+    ]);
+  return new Map([
+    ['xmlrpc', capability('http://xmlrpc.com/spec', 1)],
+    ['faults_interop', capability('http://xmlrpc-epi.sourceforge.net/specs/rfc.fault_codes.php', 20010516)],
+    ['introspection', capability('http://xmlrpc-c.sourceforge.net/xmlrpc-c/introspection.html', 1)],
+    ['system.multicall', capability('http://www.xmlrpc.com/discuss/msgReader$1208', 1)],
+  ]);
+}
+
+async function multicall(
+  directory: MethodDirectory,
+  calls: readonly ParsedValue[],
+  context: CallContext,
+): Promise<XmlRpcValue> {
+  checkCount(calls);
+  const results: XmlRpcValue[] = [];
+  const reply = new MulticallReply();
+  // A call that is cancelled never settles.
+  context.onHangUp(() => reply.close());
+  for (const item of calls) {
+    try {
+      const { name, params } = readCall(item);
+      if (directory.find(name).name === MULTICALL) {
+        throw new XmlRpcFault(FAULT_CODES.INVALID_REQUEST, 'a multicall cannot hold a multicall');
+      }
+      reply.requireRoom();
+      const result = await directory.call(name, params, context);
+      // Only a read may be refused after it was made.
+      if (!(await inSlices(reply.add(result))) && directory.find(name).needs === 'read') reply.requireRoom();
+      results.push([result]);
+    } catch (error) {
+      results.push(structOf(directory.faultOf(error)));
+    }
+  }
+  reply.close();
+  return results;
+}
+
+/** Counts the results of a multicall by their encoded size, also towards the limit that all replies share. */
+class MulticallReply {
+  private held: UnfinishedReply | undefined = new UnfinishedReply();
+  private bytes = 0;
+  private isRefused = false;
+
+  /** @throws ServiceError if no further call may be made */
+  requireRoom(): void {
+    if (this.isRefused) throw new ServiceError('overloaded', tooMuchUnread);
+    if (this.bytes > MULTICALL_BYTES_MAX)
+      throw new ServiceError(
+        'overloaded',
+        'the results of this multicall are too large; send the rest in another',
+      );
+  }
+
+  /** Returns false if the shared limit leaves no room for the result. */
+  *add(result: XmlRpcValue): Sliced<boolean> {
+    // A block is held as it is until the reply is written.
+    if (result instanceof Uint8Array) return this.hold(result, Math.ceil(result.length / 3) * 4);
+    let isFirst = true;
+    for (const piece of serializeValuePieces([result])) {
+      if (!isFirst) yield;
+      isFirst = false;
+      const length = Buffer.byteLength(piece);
+      if (!this.hold(typeof piece === 'string' ? { length } : piece, length)) return false;
+    }
+    return true;
+  }
+
+  close(): void {
+    this.held?.release();
+    this.held = undefined;
+  }
+
+  private hold(piece: { readonly length: number }, encodedBytes: number): boolean {
+    this.bytes += encodedBytes;
+    this.isRefused = this.bytes > UNCOUNTED_BYTES && this.held?.add(piece) === false;
+    return !this.isRefused;
+  }
+}
+
+/** Concurrent proposals are batched in the log, so many updates take little longer than one. */
+async function updateFiles(
+  directory: MethodDirectory,
+  updates: readonly ParsedValue[],
+  context: CallContext,
+): Promise<XmlRpcValue> {
+  checkCount(updates);
+  const outcomes = await Promise.all(
+    updates.map(async (params) => {
+      try {
+        if (!Array.isArray(params))
+          throw invalidParams(`each update is an array: the parameters of ${UPDATE}`);
+        return await directory.call(UPDATE, params, context);
+      } catch (error) {
+        return directory.faultOf(error);
+      }
+    }),
+  );
+  const [first] = outcomes;
+  if (first instanceof XmlRpcFault && outcomes.every((outcome) => outcome instanceof XmlRpcFault))
+    throw first;
+  return outcomes.map((outcome) => (outcome instanceof XmlRpcFault ? structOf(outcome) : [outcome]));
+}
+
+/** @throws XmlRpcFault */
+function checkCount(calls: readonly ParsedValue[]): void {
+  if (calls.length > MULTICALL_MAX)
+    throw invalidParams(`a multicall may hold ${MULTICALL_MAX} calls, this one holds ${calls.length}`);
+}
+
+function structOf({ faultCode, faultString }: XmlRpcFault): XmlRpcValue {
+  return new Map<string, XmlRpcValue>([
+    ['faultCode', faultCode],
+    ['faultString', faultString],
+  ]);
+}
+
+function readCall(item: ParsedValue): { name: string; params: ParsedValue[] } {
+  const name = item instanceof Map ? item.get('methodName') : undefined;
+  const params = item instanceof Map ? (item.get('params') ?? []) : undefined;
+  if (typeof name !== 'string' || !Array.isArray(params)) {
+    throw invalidParams('each call of a multicall is a struct {string methodName, array params}');
+  }
+  return { name, params };
+}

@@ -1,0 +1,43 @@
+import type { Logger } from 'pino';
+import { systemClock, type Clock } from '../../node/clock.js';
+import type { LeaderRouter } from '../../node/leaderRouter.js';
+import type { RaftNode } from '../../node/raftNode.js';
+import type { LeadershipTransferResult } from '../../raft/output.js';
+import { transferFailureText } from './transfer.js';
+
+/** How long a graceful shutdown waits for in-flight calls. */
+const FINISH_MS = 500;
+const FINISH_STEP_MS = 2;
+
+/** The parts of a replica that hold in-flight calls. */
+interface DrainingReplica {
+  readonly node: Pick<RaftNode<unknown>, 'handOver' | 'beginDraining' | 'knownLeader'> & {
+    readonly status: { readonly waitingCalls: number };
+  };
+  readonly router: Pick<LeaderRouter<unknown>, 'beginDraining' | 'waitingCalls'>;
+}
+
+/**
+ * Graceful shutdown: transfers leadership, rejects new calls and drains the in-flight ones, so that no client is left
+ * with an unknown outcome. Does not wait for calls that cannot finish because there is no leader or no quorum.
+ */
+export async function drain(
+  { options, log }: { readonly options: { readonly electionMinMs: number }; readonly log: Logger },
+  { node, router }: DrainingReplica,
+  clock: Clock = systemClock,
+): Promise<void> {
+  const end = await new Promise<LeadershipTransferResult | null>((resolve) =>
+    node.handOver(undefined, resolve, true),
+  );
+  if (end === null || end.failure === 'noMajority') return;
+  if (end.failure !== null && end.failure !== 'absent')
+    log.info(
+      `leadership transfer failed: ${transferFailureText({ ...end, leader: null }, options.electionMinMs)}`,
+    );
+  node.beginDraining();
+  router.beginDraining();
+  const isBusy = (): boolean => node.status.waitingCalls + router.waitingCalls > 0;
+  const endsAt = clock.now() + FINISH_MS;
+  while (isBusy() && node.knownLeader !== null && clock.now() < endsAt)
+    await new Promise<void>((resolve) => clock.schedule(FINISH_STEP_MS, resolve));
+}

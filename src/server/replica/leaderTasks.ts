@@ -1,0 +1,27 @@
+import type { Replica } from './replica.js';
+import { encodeCommand } from '../stateMachine/commandText.js';
+
+const CHECK_MS = 1_000;
+
+/** Tombstones are timestamped at most once per this interval, because doing so costs a log entry. */
+const DATE_EVERY_MS = 60 * 60 * 1000;
+
+/**
+ * Starts the leader's periodic tasks: raising the feature level and timestamping tombstones. Returns a function that
+ * stops them.
+ */
+export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => void {
+  const { level, files } = state;
+  let datedAt = Number.NEGATIVE_INFINITY;
+  const date = async (): Promise<void> => {
+    datedAt = performance.now();
+    await node.propose(encodeCommand({ type: 'dateDeletions', atMs: Date.now() }), 'commit').promise;
+  };
+  const timer = setInterval(() => {
+    raiseIfDue();
+    const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_EVERY_MS;
+    // If this fails, the tombstones get a later timestamp and are merely kept for longer.
+    if (isDue && node.isLeader && level.current >= 1) date().catch(() => undefined);
+  }, CHECK_MS).unref();
+  return () => clearInterval(timer);
+}

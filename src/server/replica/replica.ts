@@ -1,0 +1,267 @@
+import { randomInt } from 'node:crypto';
+import { rosterOf } from '../../config/clusterFile.js';
+import { withoutPlaceholders } from '../../config/placeholder.js';
+import { GridTicker, systemClock, systemDefer } from '../../node/clock.js';
+import { misconfiguredPeerText } from '../../node/peerProblems.js';
+import { LeaderRouter } from '../../node/leaderRouter.js';
+import { listeners, type NodeListener } from '../../node/listener.js';
+import type { RaftNodeOptions } from '../../node/nodeOptions.js';
+import type { RaftNode } from '../../node/raftNode.js';
+import { TraceRing } from '../../node/traceRing.js';
+import type { PeerNetwork } from '../peers/peerNetwork.js';
+import { PeerReports } from '../peers/peerReports.js';
+import { RaftReceiver } from '../peers/raftReceiver.js';
+import { nameHashOf } from '../peers/serverClaim.js';
+import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
+import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
+import { Proposals } from '../service/proposals.js';
+import { ElectionLog } from './electionLog.js';
+import { MembershipLog } from './membershipLog.js';
+import { SlowDisks } from './slowDisks.js';
+import { generateId } from '../storage/dataDirectory.js';
+import { ChecksumComparison } from './checksumComparison.js';
+import { LevelledNode } from '../upgrade/levelledNode.js';
+import { Levels } from '../upgrade/levels.js';
+import { programVersion, type ServerSetup } from '../setup.js';
+import { LEVEL, type CommandResult } from '../../protocol/command.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { DiskWatch } from '../storage/diskSpace.js';
+import type { StatusSource } from './statusSource.js';
+import type { StateAndStorage } from './storedState.js';
+
+/** This server's copy of the replicated state and the Raft node that maintains it. The APIs are built on this. */
+export interface Replica {
+  readonly node: RaftNode<CommandResult>;
+  readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers'>;
+  /** See {@link LevelledNode.raiseIfDue}. */
+  readonly raiseIfDue: () => void;
+  /** Forwards calls to the current leader. */
+  readonly router: LeaderRouter<CommandResult>;
+  readonly state: ServiceState;
+  readonly proposals: Proposals;
+  /** Random digits for the ids of sessions opened on this server: see `encodeOpenSession`. */
+  readonly salt: string;
+  readonly receiver: Pick<RaftReceiver, 'answer'>;
+  readonly hooks: ChaosHooks;
+  readonly status: StatusSource;
+  readonly trace: TraceRing;
+  readonly elections: ElectionLog;
+  readonly checksums: Pick<ChecksumComparison, 'differing'>;
+  /** Undefined when the server has no data directory. */
+  readonly disk: DiskWatch | undefined;
+  /** Registers a callback for changes of the role, the known leader or the lifecycle state. */
+  onChange(follow: () => void): void;
+}
+
+/** After a snapshot, the log keeps a tail whose size is the snapshot threshold divided by this. */
+const TAIL_SHARE = 4;
+
+/** Upper bound on how long the transport takes to report a request's outcome, for any size and link speed. */
+const REPORT_MS_MAX = 10 * 60 * 1000;
+
+/** When the leader is lost, followers campaign in consecutive slots of this length. An election takes less than one. */
+const TURN_MS = 40;
+
+/** The size of a snapshot chunk in UTF-16 code units. Processing one takes less than a millisecond. */
+const SNAPSHOT_CHUNK_CHARS = 32_768;
+
+/** Capacity of the trace buffer: enough for hours of normal operation, or minutes of elections. */
+const TRACED_EVENTS_MAX = 1_000;
+
+/** If a peer is silent for this many maximum election timeouts, the delay before raising the feature level restarts. */
+const SILENT_TIMEOUTS = 5;
+
+/** The smallest number of ten digits. */
+const TEN_DIGITS = 1_000_000_000;
+
+/** Generates ten random digits for session ids. */
+export function randomSessionDigits(): string {
+  return String(randomInt(TEN_DIGITS, TEN_DIGITS * 10));
+}
+
+/**
+ * Builds the Raft node and the components attached to it. Nothing runs until `node.start` is called.
+ * @param metrics receives every event before the other listeners
+ */
+export function buildReplica(
+  setup: ServerSetup,
+  stored: StateAndStorage,
+  peers: PeerNetwork,
+  metrics: NodeListener,
+): Replica {
+  const { options, log } = setup;
+  const { state, disk } = stored;
+  const trace = new TraceRing(TRACED_EVENTS_MAX, options.tickMs, Date.now);
+  const elections = new ElectionLog();
+  const slowDisks = new SlowDisks(options.electionMaxMs);
+  const followers = [(): void => node.raiseIfBootstrapping(), (): void => router.reconsider()];
+  const changed = (): void => followers.forEach((follow) => follow());
+  const listener = listeners(
+    [
+      metrics,
+      peers.members,
+      setup.listener,
+      new MembershipLog(log, peers.members),
+      trace,
+      elections,
+      slowDisks,
+      stored.listener,
+      { roleChanged: changed, lifecycleChanged: changed },
+    ],
+    (error) => log.error({ err: error }, 'an observer threw'),
+  );
+  const raft = raftConfig(setup, stored);
+  const levels = levelsOf(setup, raft, state);
+  const checksums = new ChecksumComparison(state.results, log);
+  const reports = peerReportsOf(state, checksums, elections, slowDisks);
+  const nodeOptions: RaftNodeOptions<CommandResult> = {
+    raft,
+    storage: stored.storage,
+    transport: peers.guard.sending(reports.sending(peers.transport)),
+    cutLinks: peers.cutLinks,
+    stateMachine: state,
+    stateLimit: stored.stateLimit,
+    ticker: new GridTicker(options.tickMs),
+    defer: systemDefer,
+    endOfTurn: systemDefer,
+    clock: systemClock,
+    idleMs: () => performance.eventLoopUtilization().idle,
+    snapshots: {
+      entriesMax: options.snapshotEntries,
+      get bytesMax() {
+        return stored.snapshotBytes();
+      },
+      chunkChars: SNAPSHOT_CHUNK_CHARS,
+    },
+    generateId,
+    randomElectionTicks: () => randomInt(options.electionMinMs / options.tickMs, raft.electionMaxTicks + 1),
+    replyAfter: options.replyAfter,
+    waitingCallsMax: options.waitingCallsMax,
+    listener,
+  };
+  const node = new LevelledNode(nodeOptions, levels, (level) =>
+    log.info(`the cluster is at feature level ${level}: older versions can no longer take part`),
+  );
+  peers.attach(node);
+  const router = new LeaderRouter(node, peers.leaderCalls, systemClock, {
+    callsMax: options.waitingCallsMax,
+    charsMax: options.uncommittedBytesMax,
+  });
+  const receiver = new RaftReceiver(
+    { node, state, raft },
+    peers,
+    (stranger) => log.warn({ stranger }, misconfiguredPeerText(stranger)),
+    peers.guard.receiving(reports.receiving(node)),
+  );
+  return {
+    ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
+    raiseIfDue: () => node.raiseIfDue(),
+    proposals: new Proposals(state, options.bodyBytesMax, options.names),
+    salt: randomSessionDigits(),
+    hooks: reportingHooks(node, (line) => log.info(line)),
+    status: { ...statusSource(setup, stored, { node, levels }, receiver, peers), slowDisks },
+    onChange: (follow) => void followers.push(follow),
+  };
+}
+
+function peerReportsOf(
+  { results }: ServiceState,
+  checksums: ChecksumComparison,
+  elections: ElectionLog,
+  slowDisks: SlowDisks,
+): PeerReports {
+  return new PeerReports({
+    own: () => {
+      const { slowWriteMs } = slowDisks;
+      const report = { checksum: results.sums.at(-1), elections: elections.recent(), slowWriteMs };
+      return (report.checksum ?? report.elections[0] ?? slowWriteMs) === undefined ? undefined : report;
+    },
+    heard: (peer, report) => {
+      if (report.checksum !== undefined) checksums.compare(peer, report.checksum);
+      elections.merge(report.elections);
+      slowDisks.heard(peer, report.slowWriteMs);
+    },
+  });
+}
+
+function levelsOf({ options, log }: ServerSetup, raft: RaftConfig, { level }: ServiceState): Levels {
+  return new Levels({
+    raft,
+    level,
+    afterMs: options.levelAfter * 1000,
+    silenceMs: SILENT_TIMEOUTS * options.electionMaxMs,
+    nowMs: () => performance.now(),
+    fenced: (peer, reason) => log.warn({ peer }, reason),
+  });
+}
+
+function statusSource(
+  { server, options }: ServerSetup,
+  { state, openedAt }: StateAndStorage,
+  { node, levels }: { readonly node: RaftNode<CommandResult>; readonly levels: Levels },
+  { misconfiguredPeers }: RaftReceiver,
+  { probes, members, guard }: PeerNetwork,
+): StatusSource {
+  return {
+    id: server.id,
+    members,
+    node,
+    misconfiguredPeers,
+    deniedCalls: probes.denied,
+    whyNoBootstrap: () => guard.reason,
+    tickMs: options.tickMs,
+    bodyBytesMax: options.bodyBytesMax,
+    version: programVersion,
+    counts: () => ({
+      files: state.files.size,
+      keys: state.keys.size,
+      sessions: state.sessions.size,
+      stateBytes: state.bytes,
+      stateBytesMax: options.stateBytesMax,
+    }),
+    levels: () => {
+      const isReported = node.isLeader && levels.isAwaited;
+      const risesInMs = isReported ? levels.risesInMs : undefined;
+      return {
+        programLevel: LEVEL,
+        clusterLevel: state.level.current,
+        levelHeldBackBy: isReported ? levels.heldBackBy : [],
+        levelRisesInSeconds: risesInMs === undefined ? -1 : Math.ceil(risesInMs / 1000),
+        resultSums: state.results.sums,
+      };
+    },
+    uptimeSeconds: () => Math.floor((performance.now() - openedAt) / 1000),
+  };
+}
+
+/**
+ * The Raft configuration, with times in ticks. A server without stored state delays voting, because it may have lost
+ * the record of an earlier vote.
+ */
+function raftConfig({ cluster, server, options }: ServerSetup, stored: StateAndStorage): RaftConfig {
+  const ticks = (ms: number): number => ms / options.tickMs;
+  const electionMaxTicks = ticks(options.electionMaxMs);
+  return {
+    ...defaultRaftConfig,
+    id: server.id,
+    servers: withoutPlaceholders(cluster.servers).map(({ id }) => id),
+    roster: rosterOf(cluster, options.clusterName),
+    ...(options.clusterName !== undefined && { nameHash: nameHashOf(options.clusterName) }),
+    hasDirectory: options.dataDir !== undefined,
+    joins: options.join,
+    heartbeatTicks: ticks(options.heartbeatMs),
+    // Leader stickiness ends slightly before the minimum election timeout. The peers last heard from the leader at
+    // about the same time as the first server to time out, and must be free to vote for that server.
+    stickyTicks: Math.ceil((ticks(options.electionMinMs) * 5) / 6),
+    electionMinTicks: ticks(options.electionMinMs),
+    electionMaxTicks,
+    turnTicks: Math.max(1, ticks(TURN_MS)),
+    voteDelayTicks: stored.isEmpty && cluster.servers.length > 1 ? electionMaxTicks : 0,
+    checkQuorum: options.checkQuorum,
+    inFlightTicksMax: Math.ceil(ticks(REPORT_MS_MAX)),
+    silentTicksMax: 4 * Math.ceil(ticks(options.rpcTimeoutMs)),
+    tailEntriesMax: Math.floor(options.snapshotEntries / TAIL_SHARE),
+    tailBytesMax: Math.floor(stored.snapshotBytes() / TAIL_SHARE),
+    uncommittedBytesMax: options.uncommittedBytesMax,
+  };
+}

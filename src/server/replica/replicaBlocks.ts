@@ -1,0 +1,221 @@
+import { access, constants } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { blockLocationOf } from '../../config/bucketLocation.js';
+import { whyNotReady } from '../../node/readiness.js';
+import { codeOf } from '../../util/errors.js';
+import { BlocksHttp } from '../api/http/blocksHttp.js';
+import { Changes } from '../api/http/changesHttp.js';
+import { Collections } from '../api/http/collectionHttp.js';
+import type { Route } from '../api/apis.js';
+import { Backfill } from '../blocks/backfill.js';
+import { MemoryBlockStore, type BlockStore } from '../blocks/blockStore.js';
+import { ClusterBlocks, type BlockEvents, type BlockPeer } from '../blocks/clusterBlocks.js';
+import { ChangedFiles } from '../blocks/changedFiles.js';
+import { referencedBlocks } from '../blocks/referencedBlocks.js';
+import { ClusterContact } from './clusterContact.js';
+import { CollectedStore } from '../blocks/collectedStore.js';
+import { DirectoryBlockStore } from '../blocks/directoryBlockStore.js';
+import { placementIn } from '../blocks/placement.js';
+import { S3BlockStore } from '../blocks/s3BlockStore.js';
+import type { AlertConditions } from '../../protocol/sample.js';
+import { RetriedCheck } from '../process/retriedCheck.js';
+import type { BlockMetrics } from '../metrics/serverMetrics.js';
+import type { Replica } from './replica.js';
+import type { ChangeWaiters } from '../revisions/changeWaiters.js';
+import type { ServerSetup } from '../setup.js';
+import { storageErrorOf } from '../storage/storage.js';
+
+/** Timeout of the linearizable read that precedes a backfill of missing blocks. */
+const BACKFILL_MS = 10_000;
+
+/** The name of the block folder inside the data directory. */
+const BLOCKS = 'blocks';
+
+/** One server's access to the cluster's blocks, and the HTTP routes that expose it. */
+export interface BlockService {
+  readonly blocks: ClusterBlocks;
+  readonly routes: readonly Route[];
+  concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
+  /** `Backfill.hasAllBlocks`, or with `refresh`, `Backfill.check`; true with an object store. Never rejects. */
+  readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
+  /** Probes the block store and updates `blockStoreProblem`. Never rejects. */
+  checkStore(): Promise<void>;
+  close(): void;
+}
+
+/** Opens this server's block store and connects it to the stores of its peers. */
+export async function openBlockService(
+  setup: ServerSetup,
+  replica: Replica,
+  peers: () => readonly BlockPeer[],
+  metrics: BlockMetrics,
+  waiters: ChangeWaiters,
+): Promise<BlockService> {
+  const { server, log } = setup;
+  const { node, router, state } = replica;
+  const tryStore = (): Promise<void> =>
+    probe().catch((error: unknown) => {
+      // A store that has failed may have lost or missed blocks.
+      backfill.invalidate();
+      throw error;
+    });
+  const check: RetriedCheck = new RetriedCheck(tryStore, log, {
+    failed: 'blocks can be neither stored nor read',
+    recovered: 'the block store works again',
+  });
+  const { store, probe } = await openStore(setup, check.suspect);
+  const own = new CollectedStore(store);
+  const room = new RetriedCheck(() => own.requireRoom(), log, {
+    failed: 'the block store is full',
+    recovered: 'the block store has room again',
+  });
+  own.onFull = room.suspect;
+  const contact = new ClusterContact(replica, setup.options.dataDir !== undefined);
+  const events: BlockEvents = {
+    stored: metrics.stored,
+    read: metrics.read,
+    repaired: (hash, to) => {
+      metrics.repaired();
+      log.info({ hash, to }, 'read repair: restored a missing copy of a block');
+    },
+  };
+  const blocks = new ClusterBlocks(server.id, own, [], events, contact);
+  const backfill = buildBackfill(setup, replica, own, blocks);
+  own.onStored = (hash) => backfill.arrived(hash);
+  if (!own.isShared) backfill.start();
+  const { members } = replica.status;
+  let placement = placementIn(members.configuration);
+  blocks.follow(placement, peers());
+  members.onChange(() => {
+    const before = placement;
+    placement = placementIn(members.configuration);
+    blocks.follow(placement, peers());
+    if (!own.isShared && !isDeepStrictEqual(before, placement)) backfill.reset();
+  });
+  const changes = new Changes(
+    state,
+    waiters,
+    () => node.requireRunning(),
+    (timeoutMs) => router.read(timeoutMs),
+  );
+  const collecting = {
+    node,
+    state,
+    router: { propose: router.propose.bind(router), read: contact.read.bind(contact) },
+  };
+  metrics.watch(
+    () => own.usage(),
+    () => state.epoch.current,
+    () => waiters.size,
+    () => backfill.missing,
+  );
+  return {
+    blocks,
+    routes: [
+      new Collections(collecting, own, backfill, metrics.collected),
+      new BlocksHttp(replica, blocks, own),
+      changes,
+    ],
+    concerns: () => ({
+      isFetchingBlocks: !own.isShared && !backfill.isFilled && state.files.size > 0,
+      blocksMissing: backfill.missing ?? 0,
+      blockStoreProblem: check.problem ?? room.problem ?? null,
+    }),
+    hasAllBlocks: async (refresh) => own.isShared || (refresh ? backfill.check() : backfill.hasAllBlocks),
+    checkStore: () => Promise.all([check.run(), room.run()]).then(() => undefined),
+    close: () => {
+      room.close();
+      check.close();
+      backfill.close();
+      own.close();
+    },
+  };
+}
+
+function buildBackfill(
+  { log }: ServerSetup,
+  { node, router, state, status }: Replica,
+  own: CollectedStore,
+  blocks: ClusterBlocks,
+): Backfill {
+  const changes = new ChangedFiles(state.files);
+  const backfill: Backfill = new Backfill({
+    own,
+    blocks,
+    catchUp: async (isChecking) => {
+      // The server may not have received the file metadata yet. If there are no files, a read would load the leader for
+      // nothing.
+      if (state.files.size === 0 && !isChecking) {
+        // A server that has caught up and finds no files has missed no blocks.
+        if (whyNotReady(node.status) === undefined) backfill.isFilled = true;
+        throw new Error('this server knows of no files');
+      }
+      await router.read(BACKFILL_MS).promise;
+      // A configuration is in use before it is committed, and files that were written before it must not be missed.
+      if (!isChecking && state.lastApplied < status.members.configuration.index)
+        throw new Error('the change of the members is not committed yet');
+    },
+    needed: () => referencedBlocks(state.files.view()),
+    changed: () => {
+      const files = changes.take();
+      return files && referencedBlocks(files);
+    },
+    copied: (count) => log.info({ blocks: count }, 'backfill: fetched missing blocks from peers'),
+  });
+  return backfill;
+}
+
+interface OpenStore {
+  readonly store: BlockStore;
+  /** Rejects when the store cannot be used. */
+  readonly probe: () => Promise<void>;
+}
+
+/**
+ * Opens the S3 store if one is configured; otherwise a folder in the data directory, or else an in-memory store.
+ * @param onFailure called when a request to the object store has failed
+ * @throws StorageError when the directory cannot be created
+ */
+async function openStore({ options, log }: ServerSetup, onFailure: () => void): Promise<OpenStore> {
+  const { dataDir, blockStoreBytesMax: bytesMax, blocks } = options;
+  if (blocks !== undefined) {
+    const store = new S3BlockStore(blockLocationOf(blocks, process.env), {
+      onCorrupt: (hash, name) => log.error({ hash, name }, 'a block in the object store is corrupt'),
+      onFailure,
+    });
+    // Runs in the background: the server serves everything except blocks without it.
+    store.check().catch(onFailure);
+    return { store, probe: () => store.probe() };
+  }
+  const limits = bytesMax === undefined ? {} : { bytesMax };
+  if (dataDir === undefined) return { store: new MemoryBlockStore(limits), probe: () => Promise.resolve() };
+  const directory = join(dataDir, BLOCKS);
+  try {
+    const store = await DirectoryBlockStore.open(directory, {
+      limits,
+      onCorrupt: (hash, path) =>
+        log.error({ hash, path }, 'a block is corrupt, and was moved to the folder damaged'),
+      onProblem: (reason) =>
+        log.error({ reason }, 'the directory of blocks has a problem: check its owner and its disk'),
+    });
+    return { store, probe: () => probeDirectory(directory) };
+  } catch (error) {
+    throw storageErrorOf(directory, 'open', error);
+  }
+}
+
+async function probeDirectory(directory: string): Promise<void> {
+  try {
+    // The trailing `/.` fails on anything but a directory.
+    await access(`${directory}/.`, constants.R_OK | constants.W_OK);
+  } catch (error) {
+    const advice =
+      codeOf(error) === 'ENOENT'
+        ? 'create it, and the server fetches its blocks again'
+        : 'check its owner and its disk';
+    throw new Error(`cannot use the directory ${directory} (${codeOf(error) ?? 'no reason'}): ${advice}`, {
+      cause: error,
+    });
+  }
+}

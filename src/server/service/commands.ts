@@ -1,0 +1,222 @@
+import { isUtf8 } from 'node:buffer';
+import { ServiceError } from '../../protocol/errors.js';
+import {
+  type CommandResult,
+  type JsonValue,
+  type RequestId,
+  SINGLE,
+  sessionIn,
+} from '../../protocol/command.js';
+import type { KeyQuery } from '../stateMachine/sortedKeys.js';
+import { namesOf } from '../../wire/slices/values.js';
+import { InputError } from '../../protocol/inputError.js';
+
+/**
+ * Returns the result of a command that was applied, or rejected because of its content.
+ * @throws ServiceError when it was rejected because of its request id or its garbage collection epoch
+ */
+export function requireKnown(result: CommandResult): CommandResult {
+  if (result === 'stale')
+    throw new ServiceError(
+      'staleRequest',
+      'this session has already sent a later request; check the outcome of this one',
+    );
+  if (result === 'reused')
+    throw new ServiceError('requestReused', 'this request id was already used for a different request');
+  if (result === 'sessionExpired')
+    throw new ServiceError(
+      'sessionExpired',
+      'no session with this clientId is open, or not any more; nothing was done now, but an earlier attempt may ' +
+        'have been; openSession opens a session, and so does sequence 1 with a clientId that is not a long number',
+    );
+  if (result === 'epochMoved')
+    throw new ServiceError(
+      'epochMoved',
+      'a garbage collection of blocks has begun since this epoch, so blocks of the file may be gone; nothing was ' +
+        'done; ask again which are stored, and send the update with the new epoch and a new request',
+    );
+  return result;
+}
+
+/** The id of the session that a command has opened. */
+export function requireOpened(result: CommandResult): string {
+  const sessionId = sessionIn(result);
+  if (sessionId === undefined) throw new Error(`opening a session gave ${result}`);
+  return sessionId;
+}
+
+/** Longest key, in bytes of UTF-8. */
+const KEY_BYTES_MAX = 4096;
+
+/** The deepest nesting of lists and objects: more than real values need, and far below the limits of JSON libraries. */
+const DEPTH_MAX = 100;
+
+/** Longest name of a client or of a single request, in UTF-16 units. */
+const CLIENT_ID_CHARS_MAX = 256;
+
+/** The default and the maximum for the time that a call may take. */
+export const TIMEOUT_MS = 10_000;
+export const TIMEOUT_MS_MAX = 600_000;
+
+/** The default and the maximum for the number of keys in a page. */
+const PAGE_KEYS = 1_000;
+const PAGE_KEYS_MAX = 10_000;
+
+/** Explains why JSON.parse rejected a text with this error, with hints for common mistakes. */
+export function notJson(what: string, text: string, error: unknown): string {
+  if (text.trim() === '') return `${what} is empty`;
+  const sample = outsideStrings(text.slice(0, HINT_CHARS_MAX));
+  const hint = JSON_MISTAKES.find(([pattern]) => pattern.test(sample))?.[1];
+  return `${what} is not JSON: ${(error as Error).message}${hint === undefined ? '' : `; JSON ${hint}`}`;
+}
+
+/** Searching all of a long text for the mistake would block a server. */
+const HINT_CHARS_MAX = 256 * 1024;
+
+const JSON_MISTAKES = [
+  [/^[^'\u2018-\u201f]*?(?:\/[/*]|#)/, 'allows no comments'],
+  [/['\u2018-\u201f]/, 'requires straight double quotes'],
+  [/,\s*[\]}]/, 'allows no trailing commas'],
+] as const;
+
+/** JSON text with all its strings emptied. */
+export function outsideStrings(json: string): string {
+  return json.replaceAll(/\\./g, '').replaceAll(/"[^"]*"?/g, '""');
+}
+
+/** @throws InputError */
+export function checkKey(key: unknown): string {
+  if (typeof key !== 'string') throw new InputError('the key must be a string');
+  if (key === '') throw new InputError('the key must not be empty');
+  if (/\p{Cs}/u.test(key))
+    throw new InputError('the key must be whole characters: it holds half a surrogate pair');
+  const bytes = Buffer.byteLength(key);
+  if (bytes > KEY_BYTES_MAX)
+    throw new InputError(`the key is ${bytes} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
+  return key;
+}
+
+/**
+ * Validates the parameters of a listing; null counts as omitted. Unknown parameters are rejected, because a client that
+ * misspells `prefix` would get all keys, and might delete them.
+ * @throws InputError
+ */
+export function checkKeyQuery({
+  prefix,
+  after,
+  limit,
+  ...others
+}: Readonly<Record<string, unknown>>): KeyQuery {
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined)
+    throw new InputError(
+      `keys are listed by prefix, after and limit, not by ${JSON.stringify(unknown.slice(0, 40))}`,
+    );
+  return {
+    prefix: checkBound('prefix', prefix ?? ''),
+    after: checkBound('after', after ?? ''),
+    limit: checkPageLimit(limit),
+  };
+}
+
+/** The number of names in a page; null counts as omitted. @throws InputError */
+export function checkPageLimit(limit: unknown): number {
+  return checkRange('limit', limit ?? PAGE_KEYS, 1, PAGE_KEYS_MAX);
+}
+
+/** @throws InputError */
+export function checkRange(name: string, value: unknown, least: number, most: number): number {
+  if (typeof value !== 'number' || !Number.isInteger(value) || value < least || value > most)
+    throw new InputError(`${name} must be a whole number from ${least} to ${most}`);
+  return value;
+}
+
+/** A prefix, or a position in the order of names. @throws InputError */
+export function checkBound(name: string, text: unknown): string {
+  if (typeof text === 'string' && Buffer.byteLength(text) <= KEY_BYTES_MAX && text.isWellFormed())
+    return text;
+  throw new InputError(`${name} must be a string of whole characters, of at most ${KEY_BYTES_MAX} bytes`);
+}
+
+/**
+ * Validates a value from JSON.parse: it must be present and not nested too deeply.
+ * @throws InputError
+ */
+export function checkValue(value: unknown): JsonValue {
+  if (value === undefined) throw new InputError('the value is missing');
+  checkParts(value, DEPTH_MAX);
+  return value as JsonValue;
+}
+
+/** @throws InputError */
+export function checkClientId(clientId: unknown): string {
+  const isName =
+    typeof clientId === 'string' &&
+    clientId !== '' &&
+    clientId.length <= CLIENT_ID_CHARS_MAX &&
+    !/[\p{Cc}\p{Cs}]/u.test(clientId);
+  if (!isName)
+    throw new InputError(
+      `the name of a client or request must be a string of 1 to ${CLIENT_ID_CHARS_MAX} characters without control characters`,
+    );
+  return clientId;
+}
+
+/** @throws InputError */
+function checkSequence(sequence: unknown): number {
+  if (!Number.isSafeInteger(sequence) || (sequence as number) < 1)
+    throw new InputError('sequence must be a whole number from 1 to 2^53 - 1');
+  return sequence as number;
+}
+
+/** @throws InputError */
+export function checkTimeout(timeoutMs: unknown): number {
+  return checkRange('timeout_ms', timeoutMs, 1, TIMEOUT_MS_MAX);
+}
+
+/** One pass that allocates nothing: a value may have millions of parts. @throws InputError */
+function checkParts(value: unknown, levels: number): void {
+  // JSON can hold numbers that become infinite when they are read.
+  if (typeof value === 'number' && !Number.isFinite(value))
+    throw new InputError('a number in the value is larger than any that can be kept');
+  if (typeof value !== 'object' || value === null) return;
+  if (levels === 0) throw new InputError(`the value is nested more than ${DEPTH_MAX} lists or objects deep`);
+  if (Array.isArray(value)) value.forEach((item) => checkParts(item, levels - 1));
+  else for (const name of namesOf(value)) checkParts((value as Record<string, unknown>)[name], levels - 1);
+}
+
+/**
+ * The request id in an `Idempotency-Key` header, as Node.js gives it: a name for this single request, quoted or not, or the name of a client
+ * with its `sequence` as parameter: `"laptop-7"; sequence=12`. Programs send characters beyond ASCII as UTF-8 or as
+ * Latin-1; either way the name is the same as in a message.
+ *
+ * @throws InputError
+ */
+export function requestIdFromHeader(header: string): RequestId {
+  const bytes = Buffer.from(header, 'latin1');
+  const text = isUtf8(bytes) ? bytes.toString() : header;
+  const found = /^\s*(?:"([^"\\]*)"|([^\s";,]+))\s*(?:;\s*sequence=(\d{1,16})\s*)?$/.exec(text);
+  if (found === null)
+    throw new InputError(
+      'Idempotency-Key must be a name, such as "8e03978e-40d5", or a client with its sequence: "client"; sequence=1',
+    );
+  const [, quoted, bare, sequence] = found;
+  return {
+    clientId: checkClientId(quoted ?? bare),
+    sequence: sequence === undefined ? SINGLE : checkSequence(Number(sequence)),
+  };
+}
+
+/**
+ * The request id in a JSON message or an XML-RPC parameter: a name for this single request, or `{clientId, sequence}`.
+ *
+ * @throws InputError
+ */
+export function requestIdFrom(value: unknown): RequestId {
+  if (typeof value === 'string') return { clientId: checkClientId(value), sequence: SINGLE };
+  if (typeof value !== 'object' || value === null || Array.isArray(value))
+    throw new InputError('request must be a string or {clientId, sequence}');
+  const { clientId, sequence } = value as { readonly clientId?: unknown; readonly sequence?: unknown };
+  if (clientId === undefined) throw new InputError('request must have a clientId and a sequence');
+  return { clientId: checkClientId(clientId), sequence: checkSequence(sequence) };
+}

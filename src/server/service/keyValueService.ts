@@ -1,0 +1,228 @@
+import { InputError, TooLargeError } from '../../protocol/inputError.js';
+import type { Caller } from '../../wire/http/httpCall.js';
+import { whenReady } from '../../wire/slices/inSlices.js';
+import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
+import { ServiceError } from '../../protocol/errors.js';
+import {
+  asNotDone,
+  type LeaderRouter,
+  type RoutedResult,
+  type WhenElsewhere,
+} from '../../node/leaderRouter.js';
+import { waitFor } from '../../node/pendingRequests.js';
+import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
+import { transactionOutcomeOf, type Step, type TransactionOutcome } from '../../protocol/records.js';
+import type { KeyValueChange } from '../stateMachine/commandTable.js';
+import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
+import type { KeyValue } from '../stateMachine/keyValue.js';
+import type { KeyQuery } from '../stateMachine/sortedKeys.js';
+import { requireKnown, requireOpened } from './commands.js';
+import type { Proposals } from './proposals.js';
+
+/** The parts of one server that its key/value operations use. */
+interface KeyValueParts {
+  readonly router: LeaderRouter<CommandResult>;
+  readonly keys: KeyValue;
+  /** Assigns request ids to the writes of clients that send none. */
+  readonly sessions: ClientSessions;
+  /** Digits unique to this process, used as the prefix of those sessions' ids. */
+  readonly ownDigits: string;
+  /** The index of the last entry that this server has applied. */
+  readonly lastApplied: () => number;
+  /** Whether those sessions must be opened by a separate entry, as older versions expect. @default never */
+  readonly opensByEntry?: () => boolean;
+  /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
+  readonly salt?: string;
+  readonly proposals: Proposals;
+  /** @throws ServiceError when this server is down */
+  readonly requireRunning: () => void;
+}
+
+/** The deadline and the client of a call. */
+export interface WaitOptions {
+  readonly timeoutMs: number;
+  readonly caller: Caller;
+  /** @default 'forward' */
+  readonly whenElsewhere?: WhenElsewhere | undefined;
+}
+
+/** The options of a write. With a client's request id, the write takes effect once however often it is sent. */
+export interface WriteLimits extends WaitOptions {
+  readonly request: RequestId | undefined;
+}
+
+type RoutedCommand = RoutedResult<CommandResult>;
+
+/** Reads, writes and transactions on any server of the cluster, with a deadline. Callers validate the arguments. */
+export class KeyValueService {
+  private ownSessions = 0;
+
+  constructor(private readonly parts: KeyValueParts) {}
+
+  /** @throws ServiceError, TooLargeError */
+  async put(key: string, value: JsonValue, limits: WriteLimits): Promise<void> {
+    const left = await this.refuseNewDotKey(key, limits);
+    const result = await this.write({ type: 'kvPut', key, value }, left);
+    if (result !== 'applied') throw new Error(`a put gave ${result}`);
+  }
+
+  /** @throws ServiceError, TooLargeError; InputError when the value under the key cannot be appended to */
+  async append(key: string, items: readonly JsonValue[], limits: WriteLimits): Promise<void> {
+    const left = await this.refuseNewDotKey(key, limits);
+    const result = await this.write({ type: 'kvAppend', key, items }, left);
+    if (result === 'notAList') throw new InputError('the value under this key is not a list');
+    if (result === 'tooLarge') throw new TooLargeError('the list under this key would become too long');
+    if (result !== 'applied') throw new Error(`an append gave ${result}`);
+  }
+
+  /** Whether there was such a key. @throws ServiceError */
+  async delete(key: string, limits: WriteLimits): Promise<boolean> {
+    const result = await this.write({ type: 'kvDelete', key }, limits);
+    if (result !== 'applied' && result !== 'missing') throw new Error(`a delete gave ${result}`);
+    return result === 'applied';
+  }
+
+  /** The cluster must have reached feature level 2. @throws ServiceError, InputError */
+  async transact(
+    steps: readonly Step[],
+    epoch: number | undefined,
+    limits: WriteLimits,
+  ): Promise<TransactionOutcome> {
+    let left = limits;
+    for (const step of steps)
+      if ('value' in step && isDotKey(step.key)) left = await this.refuseNewDotKey(step.key, left);
+    const result = await this.write({ type: 'transact', steps, epoch }, left);
+    const outcome = transactionOutcomeOf(result);
+    if (outcome === undefined) throw new Error(`a transaction gave ${result}`);
+    return outcome;
+  }
+
+  /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
+  confirm({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<unknown> {
+    return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
+  }
+
+  /**
+   * A linearizable read of a value; undefined if the key does not exist.
+   * @throws ServiceError
+   */
+  async get(key: string, options: WaitOptions): Promise<JsonValue | undefined> {
+    await this.confirm(options);
+    return this.parts.keys.get(key);
+  }
+
+  /**
+   * A linearizable read of a page of keys.
+   * @throws ServiceError
+   */
+  async list(query: KeyQuery, options: WaitOptions): Promise<KeyPage> {
+    await this.confirm(options);
+    return this.parts.keys.page(query);
+  }
+
+  /**
+   * The id of a new session.
+   *
+   * @throws ServiceError; its outcome is always `notDone`, since an unknown session has no effect
+   */
+  async openSession({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<string> {
+    const { router, salt } = this.parts;
+    const { promise, cancel } = router.propose(encodeOpenSession(salt), timeoutMs, whenElsewhere);
+    caller.onHangUp(cancel);
+    try {
+      return requireOpened((await promise).result);
+    } catch (error) {
+      throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;
+    }
+  }
+
+  /** The value that this server has applied, which may be stale. @throws ServiceError when it is down */
+  getLocal(key: string): JsonValue | undefined {
+    this.parts.requireRunning();
+    return this.parts.keys.get(key);
+  }
+
+  /** A page of the keys that this server has applied, which may be stale. @throws ServiceError when it is down */
+  listLocal(query: KeyQuery): KeyPage {
+    this.parts.requireRunning();
+    return this.parts.keys.page(query);
+  }
+
+  /**
+   * Refuses to create the keys `.` and `..`, which HTTP clients treat as relative path segments. Such keys remain
+   * usable if an earlier version created them.
+   * @returns the limits with the remaining time
+   */
+  private async refuseNewDotKey(key: string, limits: WriteLimits): Promise<WriteLimits> {
+    if (!isDotKey(key)) return limits;
+    const startedAt = performance.now();
+    if ((await this.get(key, limits)) === undefined)
+      throw new InputError(
+        `the key must not be "${key}": HTTP clients treat it as a relative path segment and drop it; choose another name`,
+      );
+    const usedMs = Math.round(performance.now() - startedAt);
+    return { ...limits, timeoutMs: Math.max(1, limits.timeoutMs - usedMs) };
+  }
+
+  private async write(
+    change: KeyValueChange,
+    { timeoutMs, caller, request, whenElsewhere }: WriteLimits,
+  ): Promise<CommandResult> {
+    const endsAt = performance.now() + timeoutMs;
+    const leftMs = (): number => Math.max(1, Math.round(endsAt - performance.now()));
+    let abandon = (): void => undefined;
+    caller.onHangUp(() => abandon());
+    const propose = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
+      whenReady(this.parts.proposals.textOf(commandOf(change, id)), (text) => {
+        const { promise, cancel } = this.parts.router.propose(text, leftMs(), whenElsewhere);
+        abandon = () => {
+          cancel();
+          abandoned();
+        };
+        return promise;
+      });
+    if (request !== undefined) return resultOf(await propose(request, () => undefined));
+    const opening = { onHangUp: (cancel: () => void) => void (abandon = cancel) };
+    const { sessions } = this.parts;
+    for (let isRefused = false; ; isRefused = true) {
+      const call =
+        sessions.begin() ??
+        (isRefused || this.parts.opensByEntry?.() === true
+          ? sessions.beginIn(await this.openSession({ timeoutMs: leftMs(), caller: opening, whenElsewhere }))
+          : this.beginInImplicitSession());
+      try {
+        const routed = await propose(call.request, () => call.end('used'));
+        const isForgotten = routed.result === 'sessionExpired';
+        call.end(isForgotten ? 'expired' : 'used');
+        // If the session had expired before the first attempt, nothing was done: retry in a new session.
+        if (!isForgotten || routed.repeated) return resultOf(routed);
+      } catch (error) {
+        call.end(isCertainlyNotDone(error) ? 'unused' : 'used');
+        throw error;
+      }
+    }
+  }
+
+  /**
+   * Begins a request that opens its own session, so that a write takes one entry. Only these session ids begin with 0.
+   */
+  private beginInImplicitSession(): NumberedCall {
+    const { sessions, ownDigits, lastApplied } = this.parts;
+    return sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
+  }
+}
+
+function isDotKey(key: string): boolean {
+  return key === '.' || key === '..';
+}
+
+/** @throws ServiceError when the command was refused for its request id */
+function resultOf({ result, repeated }: RoutedCommand): CommandResult {
+  if (result === 'sessionExpired' && repeated)
+    throw new ServiceError('timedOut', 'it may have been done before its session expired');
+  return requireKnown(result);
+}
+
+function isCertainlyNotDone(error: unknown): boolean {
+  return error instanceof ServiceError ? error.outcome === 'notDone' : error instanceof InputError;
+}

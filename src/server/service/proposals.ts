@@ -1,0 +1,83 @@
+import type { ServerOptions } from '../../config/options.js';
+import { TooLargeError, InputError } from '../../protocol/inputError.js';
+import { inSlices } from '../../wire/slices/inSlices.js';
+import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import { writeJson } from '../../wire/slices/writeJson.js';
+import { definitionOf, type Command } from '../stateMachine/commandTable.js';
+import { commandOf, decodeLongCommand } from '../stateMachine/commandText.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import { bytesOnTheWire } from '../../wire/xml/text.js';
+import { checkClientId, checkKey, checkValue } from './commands.js';
+import { checkSteps } from './revisionInput.js';
+
+/** Room for the envelope of a message that carries a single entry. */
+const ENVELOPE_BYTES = 4096;
+
+/** No character takes more than this many bytes on the wire, so short text fits without being measured. */
+const GROWTH_MAX = 8;
+
+const QUOTES_BYTES = bytesOnTheWire('');
+
+/**
+ * Encodes commands for the log. A long command is encoded, measured and decoded for the state machine in slices before
+ * it is proposed, because afterwards it is processed in driver steps, which cannot yield. Short commands are returned
+ * synchronously.
+ */
+export class Proposals {
+  /**
+   * @param bodyBytesMax the largest request that may carry a command to a peer
+   * @param names the characters that a forwarded transaction may store in files
+   */
+  constructor(
+    private readonly state: Pick<ServiceState, 'decodeAhead'>,
+    private readonly bodyBytesMax: number,
+    private readonly names: ServerOptions['names'] = 'all',
+  ) {}
+
+  /**
+   * @param check sees each part of the text, and throws to refuse it
+   * @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it
+   */
+  textOf(command: Command, check?: (part: string) => void): string | Promise<string> {
+    return inSlices(this.encode(command, check));
+  }
+
+  /**
+   * Validates a key/value command that another server has forwarded, and re-encodes it without unknown properties.
+   * @throws InputError
+   */
+  forwarded(text: string): string | Promise<string> {
+    return inSlices(this.encodeAnew(text));
+  }
+
+  private *encode(command: Command, check?: (part: string) => void): Sliced<string> {
+    const text = yield* writeJson(command);
+    const room = this.bodyBytesMax - ENVELOPE_BYTES;
+    if (text.length <= SLICE_CHARS && text.length * GROWTH_MAX <= room) {
+      check?.(text);
+      return text;
+    }
+    let bytes = QUOTES_BYTES;
+    for (const part of partsOfText(text)) {
+      check?.(part);
+      bytes += bytesOnTheWire(part) - QUOTES_BYTES;
+      yield;
+    }
+    if (bytes > room)
+      throw new TooLargeError(`the command takes ${bytes} bytes in the log; at most ${room} are allowed`);
+    yield* this.state.decodeAhead(text);
+    return text;
+  }
+
+  private *encodeAnew(text: string): Sliced<string> {
+    const command = yield* decodeLongCommand(text);
+    const input = command && definitionOf(command).forwarded?.(command);
+    if (command === undefined || input === undefined)
+      throw new InputError('command is not a command of the key/value service');
+    input.keys.forEach(checkKey);
+    if (command.request !== undefined) checkClientId(command.request.clientId);
+    input.values.forEach(checkValue);
+    if (input.steps !== undefined) yield* checkSteps(input.steps, this.names);
+    return yield* this.encode(commandOf(command));
+  }
+}

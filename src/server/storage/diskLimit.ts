@@ -1,0 +1,174 @@
+import { ServiceError } from '../../protocol/errors.js';
+import type { StateLimit } from '../../node/stateLimit.js';
+import { definitionOf } from '../stateMachine/commandTable.js';
+import { decodeCommand } from '../stateMachine/commandText.js';
+import type { DiskReading, DiskWatch } from './diskSpace.js';
+
+/** The state is on disk up to three times: the current snapshot, a log of the same size, and the next snapshot. */
+const COPIES = 3;
+/** A quarter of the capacity is reserved for the log tail and partly filled segments. */
+const RESERVE_SHARE = 4;
+const RESERVE_BYTES_MAX = 128 * 1024 * 1024;
+const NEAR_BYTES = 128 * 1024 * 1024;
+/** A snapshot is taken at the latest when the log has grown by the capacity divided by this. */
+const LOG_SHARE = 32;
+
+/** Approximate size of a session in a snapshot, and the log's overhead per command. */
+const SESSION_BYTES = 100;
+const ENTRY_BYTES = 64;
+/** Worst-case snapshot bytes per byte in memory: JSON writes a zero byte as `\u0000`. */
+const EXPANSION_MAX = 6;
+/** The longest possible delete command, with the longest key and client name. A transaction may delete many names. */
+const DELETE_CHARS_MAX = 32_768;
+const TRANSACTION = '{"type":"transact"';
+
+interface DiskLimitParts {
+  readonly server: number;
+  readonly disk: Pick<DiskWatch, 'space' | 'announcedBytes' | 'announce'>;
+  readonly state: {
+    readonly bytes: number;
+    readonly removedBytes: number;
+    readonly sessions: { readonly size: number };
+    growthBy(command: string): number;
+  };
+  /** The memory limit, which is checked first. */
+  readonly memory: Pick<StateLimit, 'reserve'>;
+  /** Upper bound on the state's growth per character of a command. */
+  readonly bytesPerCharMax: number;
+}
+
+/**
+ * A disk quota that keeps the leader's disk from filling up. A failed write is fatal, and all servers store the same
+ * data, so servers with equal disks would all fail at once. There are two rules:
+ *
+ * 1. The state may grow only as long as its log and snapshots always fit. Overwrites and deletes are still accepted at
+ * this limit, and a delete frees quota at once.
+ * 2. If other programs have filled the disk so that the next snapshot would not fit, only deletes are accepted.
+ */
+export class DiskLimit {
+  /** The number of rejected writes, and the reason for the latest. */
+  refusals = { count: 0, reason: '' };
+  /** Disables the limit while a majority without this server has enough space: see `comparePeerDisks`. */
+  isLifted = false;
+  /** Bytes in a snapshot for each byte of {@link contentBytes}. */
+  private expansion = 1;
+  private notedBytes = 0;
+
+  constructor(private readonly parts: DiskLimitParts) {}
+
+  /** The size up to which files and keys may grow; undefined while nothing is known of the disk. */
+  get stateBytesMax(): number | undefined {
+    const { disk, state } = this.parts;
+    return disk.space === null ? undefined : Math.max(0, this.growthHeadroom(disk.space) + state.bytes);
+  }
+
+  /** The disk capacity available to the log and snapshots; Infinity until the disk has been measured. */
+  get capacityBytes(): number {
+    const { space } = this.parts.disk;
+    return space === null ? Infinity : capacityOf(space);
+  }
+
+  /** Whether clients could reach one of the two limits within seconds. */
+  get isNear(): boolean {
+    const { space } = this.parts.disk;
+    return space !== null && Math.min(this.growthHeadroom(space), this.spareBytes(space, 0)) < NEAR_BYTES;
+  }
+
+  /**
+   * Whether the next snapshot would not fit. No staged snapshot is discounted, because the second snapshot on disk may
+   * be an older one kept for a follower.
+   */
+  get isShort(): boolean {
+    const { space } = this.parts.disk;
+    return space !== null && this.spareBytes({ ...space, stagedBytes: 0 }, 0) < 0;
+  }
+
+  /** The growth of the log after which a snapshot is due at the latest, in bytes. */
+  get logBytesMax(): number {
+    return Math.floor(this.capacityBytes / LOG_SHARE);
+  }
+
+  /**
+   * Records the state's size when a snapshot begins. The state may be much larger by the time the snapshot is written.
+   */
+  noteState(): void {
+    this.notedBytes = this.contentBytes;
+  }
+
+  /** Updates the expansion factor from the file size of the snapshot recorded by `noteState`. */
+  calibrate(snapshotBytes: number): void {
+    this.expansion = Math.min(EXPANSION_MAX, Math.max(1, snapshotBytes / Math.max(1, this.notedBytes)));
+  }
+
+  /**
+   * As {@link StateLimit.reserve}.
+   * @throws ServiceError `overloaded` when the memory or the disk has no room for the command
+   */
+  reserve(command: string, inFlightBytes: number): number {
+    const { disk, memory } = this.parts;
+    const held = memory.reserve(command, inFlightBytes);
+    const logBytes = Buffer.byteLength(command) + ENTRY_BYTES;
+    const reason =
+      disk.space === null || this.isLifted
+        ? undefined
+        : this.refusalOf(command, logBytes, inFlightBytes, disk.space);
+    if (reason === undefined) {
+      disk.announce(logBytes);
+      return held;
+    }
+    this.refusals = { count: this.refusals.count + 1, reason };
+    throw new ServiceError('overloaded', reason);
+  }
+
+  private refusalOf(
+    command: string,
+    logBytes: number,
+    inFlightBytes: number,
+    space: DiskReading,
+  ): string | undefined {
+    const { server, state, bytesPerCharMax } = this.parts;
+    const toGrow = this.growthHeadroom(space) - inFlightBytes;
+    const toSpare = this.spareBytes(space, logBytes) - inFlightBytes;
+    // Far from both limits the command need not be decoded.
+    if (bytesPerCharMax * command.length <= Math.min(toGrow, toSpare)) return undefined;
+    const growth = state.growthBy(command);
+    const what = `the disk of server ${server} has ${space.freeBytes} bytes free`;
+    if (growth > 0 && growth > toGrow)
+      return (
+        `${what}, which log and snapshots need: the state takes ${state.bytes} bytes of at most ${this.stateBytesMax ?? 0}, ` +
+        `and this would add ${growth}; delete keys or files, or make room on the disks`
+      );
+    if (Math.max(0, growth) <= toSpare || freesSpace(command, growth)) return undefined;
+    return `${what}, too few for this write and the next snapshot; make room on the disks, or delete keys or files`;
+  }
+
+  private get contentBytes(): number {
+    const { state } = this.parts;
+    return state.bytes + state.removedBytes + SESSION_BYTES * state.sessions.size;
+  }
+
+  /** The headroom left after the next snapshot, once `logBytes` more are in the log. */
+  private spareBytes({ freeBytes, stagedBytes, segmentBytes }: DiskReading, logBytes: number): number {
+    const forSnapshot =
+      freeBytes + stagedBytes - 2 * segmentBytes - this.parts.disk.announcedBytes - logBytes;
+    return forSnapshot / this.expansion - this.contentBytes;
+  }
+
+  private growthHeadroom(space: DiskReading): number {
+    const capacity = capacityOf(space);
+    const forCopies = capacity - Math.min(RESERVE_BYTES_MAX, capacity / RESERVE_SHARE);
+    return Math.floor(forCopies / COPIES / this.expansion) - this.contentBytes;
+  }
+}
+
+/** The capacity available to the log and snapshots. It stays constant as their files are created and deleted. */
+function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
+  return freeBytes + usedBytes;
+}
+
+/** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
+function freesSpace(command: string, growth: number): boolean {
+  if (growth > 0 || (command.length > DELETE_CHARS_MAX && !command.startsWith(TRANSACTION))) return false;
+  const decoded = decodeCommand(command);
+  return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);
+}
