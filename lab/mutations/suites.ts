@@ -55,7 +55,11 @@ const blocks = mochaSuite('blocks', 'src/server/blocks/', [
 ]);
 
 /** Authentication and authorization. */
-const access = mochaSuite('access', 'src/server/listener/', ['test/server/listener/access']);
+const access = mochaSuite(
+  'access',
+  ['src/server/listener/', 'src/server/api/access', 'src/server/service/permissions'],
+  ['test/server/listener/access'],
+);
 
 /** Backups, and their route. */
 const backups = mochaSuite('backups', 'src/backup/', ['test/backup']);

@@ -16,17 +16,20 @@ export function isAtLeast(level: AccessLevel, needs: AccessLevel): boolean {
 /** The token that stands for every caller. */
 const EVERYBODY = '*';
 
-/** The owner of a token. */
-export interface Holder {
+/** An authenticated caller: the holder of a token, or everybody who has none. */
+export interface Principal {
   readonly level: AccessLevel;
   /** For messages and metrics; it is no secret. */
   readonly name: string;
 }
 
+/** Every caller of a server without `--tokens`. */
+export const UNRESTRICTED: Principal = { level: 'peer', name: EVERYBODY };
+
 /** The contents of the file of `--tokens`. */
 export interface Tokens {
   /** The permissions of a caller without a token. */
-  readonly everybody: Holder;
+  readonly everybody: Principal;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
   /** The numbers of the lines whose token can be guessed. */
@@ -36,10 +39,10 @@ export interface Tokens {
   /**
    * Undefined for a token that is not in the file. A token holder has at least the permissions of anonymous callers.
    */
-  holderOf(token: string): Holder | undefined;
+  holderOf(token: string): Principal | undefined;
 }
 
-interface Line extends Holder {
+interface Line extends Principal {
   readonly number: number;
   readonly token: string;
 }
@@ -96,7 +99,7 @@ export function parseTokens(text: string, source: string): Tokens {
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
     );
   // Tokens are looked up by their digests, so the lookup time reveals nothing about a token.
-  const holders = new Map<string, Holder>(
+  const holders = new Map<string, Principal>(
     secret.map(({ level, token, name }) => [
       digestOf(token),
       { name, level: isAtLeast(level, everybody) ? level : everybody },

@@ -10,11 +10,14 @@ export interface PendingCall<T> {
   readonly cancel: () => void;
 }
 
+/** The cancellation signal of a call. */
+export interface Caller {
+  /** The listener is called once if the client disconnects before the response, or at once if it already has. */
+  onHangUp(listener: () => void): void;
+}
+
 /** Waits for the answer; a client that hangs up frees its slot. */
-export function waitFor<T>(
-  { promise, cancel }: PendingCall<T>,
-  caller: { onHangUp(listener: () => void): void },
-): Promise<T> {
+export function waitFor<T>({ promise, cancel }: PendingCall<T>, caller: Caller): Promise<T> {
   caller.onHangUp(cancel);
   return promise;
 }

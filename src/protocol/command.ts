@@ -166,3 +166,7 @@ export function isRequestId(value: unknown): boolean {
     (opens === undefined || opens === true || (Number.isSafeInteger(opens) && Number(opens) >= 0))
   );
 }
+
+/** The default and the maximum for the time that a call may take. */
+export const TIMEOUT_MS = 10_000;
+export const TIMEOUT_MS_MAX = 600_000;

@@ -1,8 +1,13 @@
 import { monkeyProgram } from '../config/builtFiles.js';
 import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
-import { ClientSessions } from '../protocol/clientSessions.js';
-import { errorTable } from '../protocol/errors.js';
+import { errorTable, ServiceError } from '../protocol/errors.js';
+import { reserveForReply } from '../wire/http/longReply.js';
+import { tooMuchUnread } from '../wire/http/message.js';
+import { BlocksHttp } from './api/http/blocksHttp.js';
+import { ChangesHttp } from './api/http/changesHttp.js';
+import { CollectionHttp } from './api/http/collectionHttp.js';
+import { RevisionCalls } from './api/revisionCalls.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { peerMethods } from './api/xmlrpc/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
@@ -13,89 +18,67 @@ import { AdminStatus } from './api/http/adminStatus.js';
 import { BackupHttp } from './api/http/backupHttp.js';
 import { JsonMessages } from './api/jsonLines/jsonMessages.js';
 import { KeyValueHttp } from './api/http/keyValueHttp.js';
-import { KeyValueService } from './service/keyValueService.js';
+import type { BrowseService } from './service/browseService.js';
 import { memberMethods } from './api/xmlrpc/memberMethods.js';
 import { FaultTranslator } from './api/xmlrpc/method.js';
 import { MetricsPage, probePages } from './api/http/pages.js';
 import { RevisionHttp } from './api/http/revisionHttp.js';
 import { revisionMethods } from './api/xmlrpc/revisionMethods.js';
-import { buildRevisionService } from './service/revisionService.js';
 import type { Apis } from './api/apis.js';
 import { surfstoreMethods } from './api/xmlrpc/surfstoreMethods.js';
 import { XmlRpcApi } from './api/xmlrpc/xmlrpcApi.js';
-import { openBlockService } from './replica/replicaBlocks.js';
+import { openReplicaBlocks, type ReplicaBlocks } from './replica/replicaBlocks.js';
 import { alertConditionsOf } from './health/alertConditions.js';
 import { Dashboard } from './dashboard/dashboard.js';
-import type { DataOptions } from './dashboard/dataRoutes.js';
 import type { AlertConditions, FailedCall } from '../protocol/sample.js';
 import type { ServerMetrics } from './metrics/serverMetrics.js';
-import { randomSessionDigits, type Replica } from './replica/replica.js';
+import type { Replica } from './replica/replica.js';
 import { RestartCheck } from './health/restartCheck.js';
+import { type Services, buildServices } from './service/services.js';
 import type { ServerSetup } from './setup.js';
 import type { Storage } from '../node/storage.js';
 
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
-export interface Services {
+export interface AssembledApis {
   readonly apis: Apis;
   close(): void;
 }
 
 /** @throws StorageError when the block directory cannot be created */
-export async function buildServices(
+export async function assembleApis(
   setup: ServerSetup,
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
   storage?: Storage,
-): Promise<Services> {
+): Promise<AssembledApis> {
   const { options, log } = setup;
-  const { router, status } = replica;
+  const { node, status } = replica;
   const { members } = status;
   const { bodyBytesMax } = options;
-  const keys = buildKeyValueService(replica);
-  const { revisions, waiters, expiry } = buildRevisionService(replica, keys, options.names);
   metrics.watchRevisions(replica.state);
-  const blockService = await openBlockService(
-    setup,
-    replica,
-    () => peers.blockStores,
-    metrics.blocks,
-    waiters,
-  );
+  const blocks = await openReplicaBlocks(setup, replica, () => peers.blockStores, metrics.blocks);
+  const services = servicesOf(setup, replica, peers, blocks, metrics);
   const control = openAccessControl(setup, metrics);
   const access = control?.access;
   const restart = new RestartCheck(setup, storage, peers.probes, members);
-  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blockService, restart);
+  const concerns = (): AlertConditions => alertConditionsOf(setup, replica, blocks, restart);
   const checkRestart = async (): Promise<FailedCall[]> =>
-    (await Promise.all([restart.run(), blockService.checkStore()]))[0];
+    (await Promise.all([restart.run(), blocks.checkStore()]))[0];
   metrics.watchAlertConditions(concerns, replica.elections);
   const dashboard = buildDashboard(setup, replica, peers, metrics, {
-    blocks: blockService.blocks,
-    expiry,
-    access,
+    browser: services.browser,
     concerns,
     checkRestart,
   });
-  const messages = new JsonMessages({ service: keys, router, members, bodyBytesMax, access });
-  const methods = surfstoreMethods(
-    replica,
-    blockService.blocks,
-    options,
-    peerMethods(replica, dashboard, peers.reached),
-  );
+  const messages = new JsonMessages({ service: services.keys, members, bodyBytesMax, access });
+  const revisionCalls = new RevisionCalls(services.revisions, options.names);
+  const forPeers = peerMethods(replica, services.proposals, dashboard, peers.reached);
   const xmlrpc = new XmlRpcApi(
     [
-      ...methods,
-      ...revisionMethods(revisions),
-      ...memberMethods(
-        replica,
-        {
-          hasAllBlocks: blockService.hasAllBlocks,
-          blockReportOf: (peer) => peers.leaderCalls.blockReportOf(peer),
-          failureOf: (peer) => peers.transport.failureOf(peer),
-        },
-        options,
-      ),
+      ...surfstoreMethods(services, members, options, forPeers),
+      ...revisionMethods(revisionCalls),
+      ...memberMethods(services.members),
     ],
     new FaultTranslator(members),
     access,
@@ -113,12 +96,14 @@ export async function buildServices(
       options.tlsOnly ? 'https' : 'http',
     ),
     routes: [
-      new KeyValueHttp(keys, revisions, bodyBytesMax),
-      new RevisionHttp(revisions, bodyBytesMax),
+      new KeyValueHttp(services.keys, services.revisions, bodyBytesMax),
+      new RevisionHttp(revisionCalls, bodyBytesMax),
       messages,
-      ...blockService.routes,
-      new AdminStatus(status, (peer) => peers.leaderCalls.pingPeer(peer)),
-      new BackupHttp(replica, { program: status.version, bucket: blockService.blocks.isShared }),
+      new CollectionHttp(services.collection),
+      new BlocksHttp(services.blocks, node.cutLinks),
+      new ChangesHttp(services.files),
+      new AdminStatus(services.cluster),
+      new BackupHttp(services.backups),
       new MetricsPage(metrics),
       dashboard,
     ],
@@ -134,25 +119,41 @@ export async function buildServices(
   const close = (): void => {
     control?.close();
     restart.close();
-    expiry.close();
-    blockService.close();
+    services.close();
+    blocks.close();
     dashboard.close();
   };
   return { apis, close };
 }
 
-function buildKeyValueService({ node, levels, router, state, salt, proposals }: Replica): KeyValueService {
-  return new KeyValueService({
-    router,
-    keys: state.keys,
-    sessions: new ClientSessions(),
-    ownDigits: randomSessionDigits() + randomSessionDigits(),
-    lastApplied: () => state.lastApplied,
-    opensByEntry: () => levels.canDowngrade,
-    salt,
-    proposals,
-    requireRunning: () => node.requireRunning(),
-  });
+function servicesOf(
+  { options }: ServerSetup,
+  replica: Replica,
+  peers: PeerNetwork,
+  blocks: ReplicaBlocks,
+  metrics: ServerMetrics,
+): Services {
+  const services = buildServices(
+    replica,
+    {
+      ...blocks,
+      blockReportOf: (peer) => peers.leaderCalls.blockReportOf(peer),
+      failureOf: (peer) => peers.transport.failureOf(peer),
+      pingPeer: (peer) => peers.leaderCalls.pingPeer(peer),
+      onCollected: metrics.blocks.collected,
+      reserve: (caller, bytes) => {
+        if (!reserveForReply(caller, bytes)) throw new ServiceError('overloaded', tooMuchUnread);
+      },
+    },
+    options,
+  );
+  metrics.blocks.watch(
+    () => blocks.own.usage(),
+    () => replica.state.epoch.current,
+    services.waitingReaders,
+    () => blocks.backfill.missing,
+  );
+  return services;
 }
 
 function buildDashboard(
@@ -160,14 +161,15 @@ function buildDashboard(
   replica: Replica,
   peers: PeerNetwork,
   metrics: ServerMetrics,
-  parts: Omit<DataOptions, 'state'> & {
+  parts: {
+    readonly browser: BrowseService;
     readonly concerns: () => AlertConditions;
     readonly checkRestart: () => Promise<FailedCall[]>;
   },
 ): Dashboard {
-  const { node, router, state, status, elections, hooks, disk } = replica;
+  const { node, router, status, elections, hooks, disk } = replica;
   const dashboard = new Dashboard({
-    ...{ node, state, metrics, elections, hooks, ...parts },
+    ...{ node, metrics, elections, hooks, ...parts },
     source: status,
     leaderlessCalls: () => router.leaderlessCalls,
     disk:

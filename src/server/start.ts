@@ -7,7 +7,7 @@ import { startPeriodicChecks } from './health/checks.js';
 import { startLeaderTasks } from './replica/leaderTasks.js';
 import { drain } from './replica/gracefulShutdown.js';
 import { ServerMetrics } from './metrics/serverMetrics.js';
-import { buildServices, type Services } from './assembly.js';
+import { assembleApis, type AssembledApis } from './assembly.js';
 import { descriptorLimit, sharesOf } from './process/descriptors.js';
 import { buildReplica, type Replica } from './replica/replica.js';
 import type { ServerSetup } from './setup.js';
@@ -30,7 +30,7 @@ interface BuiltServer {
   readonly peers: PeerNetwork;
   readonly metrics: ServerMetrics;
   readonly replica: Replica;
-  readonly services: Services;
+  readonly served: AssembledApis;
 }
 
 /** A warning is logged if the client connection limit is below this. */
@@ -45,8 +45,8 @@ export async function startServer(setup: ServerSetup): Promise<RunningServer> {
   const { peers, shares } = connectPeers(setup);
   const metrics = new ServerMetrics();
   const replica = buildReplica(setup, stored, peers, metrics.node);
-  const services = await buildServices(setup, replica, peers, metrics, stored.storage);
-  return serve(setup, { stored, shares, peers, metrics, replica, services });
+  const served = await assembleApis(setup, replica, peers, metrics, stored.storage);
+  return serve(setup, { stored, shares, peers, metrics, replica, served });
 }
 
 /** Divides the file descriptors between peers and clients, and creates a client for each peer. */
@@ -68,8 +68,8 @@ function connectPeers(setup: ServerSetup): Pick<BuiltServer, 'peers' | 'shares'>
 /** Starts the node, then listens. If either fails, everything is closed again. */
 async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningServer> {
   const { server, options, log } = setup;
-  const { stored, shares, peers, metrics, replica, services } = built;
-  const listener = new HttpListener(services.apis, {}, shares, tlsOfferOf(setup));
+  const { stored, shares, peers, metrics, replica, served } = built;
+  const listener = new HttpListener(served.apis, {}, shares, tlsOfferOf(setup));
   metrics.watch(replica.status, () => ({
     connections: listener.connectionCounts,
     disk: stored.disk?.space,
@@ -84,7 +84,7 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     stopUpkeep();
     replica.node.stop();
     peers.close();
-    services.close();
+    served.close();
     await listener.close();
     const error = await new Promise<Error | undefined>((resolve) => stored.storage.close(resolve));
     if (error !== undefined) log.error({ reason: error.message }, 'the data directory was not closed');

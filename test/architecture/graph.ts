@@ -124,17 +124,22 @@ export function unusedExports(modules: readonly Module[], isPublic: (file: strin
 }
 
 /**
- * The imports from `src` that do not point to a lower layer, as `FILE -> FILE`.
+ * The imports from files under `root` that do not point to a lower layer, as `FILE -> FILE`.
  *
- * @param layers the folders of `src`, lowest layer first
+ * @param layers the folders and files of `root`, lowest layer first
  */
-export function upwardImports(modules: readonly Module[], layers: readonly (readonly string[])[]): string[] {
-  const folderOf = (file: string): string => /^src\/([^/]+)\//.exec(file)?.[1] ?? '';
+export function upwardImports(
+  modules: readonly Module[],
+  layers: readonly (readonly string[])[],
+  root = 'src/',
+): string[] {
+  const folderOf = (file: string): string =>
+    file.startsWith(root) ? withoutExtension(file.slice(root.length).replace(/\/.*/, '')) : '';
   const layerOf = (file: string): number => layers.findIndex((layer) => layer.includes(folderOf(file)));
   const isAllowed = (from: string, to: string): boolean =>
     layerOf(to) >= 0 && (folderOf(to) === folderOf(from) || layerOf(to) < layerOf(from));
   return modules
-    .filter(({ file }) => file.startsWith('src/'))
+    .filter(({ file }) => file.startsWith(root))
     .flatMap(({ file, uses }) =>
       uses.filter((use) => !isAllowed(file, use.file)).map((use) => `${file} -> ${use.file}`),
     );

@@ -15,6 +15,21 @@ const layers = [
   ['cli'],
 ];
 
+/** The same for the folders and files of `src/server`. */
+const serverLayers = [
+  ['setup', 'process', 'stateMachine'],
+  ['storage', 'revisions'],
+  ['blocks', 'upgrade'],
+  ['peers'],
+  ['replica'],
+  ['service'],
+  ['health', 'metrics'],
+  ['api'],
+  ['dashboard', 'listener'],
+  ['assembly'],
+  ['start'],
+];
+
 const root = join(import.meta.dirname, '..', '..');
 
 interface TreeFile {
@@ -59,6 +74,22 @@ describe('the source tree', () => {
   it('has layers in src, which import nothing from lab, chaos or test', () => {
     expect(upwardImports(modules, layers)).to.deep.equal([]);
   });
+
+  it('has layers in src/server', () => {
+    const upward = upwardImports(modules, serverLayers, 'src/server/');
+    expect(upward.filter((line) => line.includes('-> src/server/'))).to.deep.equal([]);
+  });
+
+  for (const [folder, forbidden] of [
+    ['src/server/service/', /^src\/wire\/(?:http|xmlrpc)\//],
+    ['lab/', /^chaos\//],
+  ] as const)
+    it(`has no import of ${forbidden.source} in ${folder}`, () => {
+      const importing = modules.filter(
+        ({ file, uses }) => file.startsWith(folder) && uses.some((use) => forbidden.test(use.file)),
+      );
+      expect(importing.map(({ file }) => file)).to.deep.equal([]);
+    });
 
   it('has no import cycle, including imports of types', () => {
     expect(importCircles(modules)).to.deep.equal([]);

@@ -16,6 +16,8 @@ import { MemoryBlockStore } from '../../src/server/blocks/blockStore.js';
 import { type BlockPeer, ClusterBlocks } from '../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../src/server/blocks/collectedStore.js';
 import type { CommandResult } from '../../src/protocol/command.js';
+import { BackupService } from '../../src/server/service/backupService.js';
+import { BlockService } from '../../src/server/service/blockService.js';
 import { encodeUpdateFile } from '../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../src/server/stateMachine/serviceState.js';
 import { freePorts } from '../../lab/cluster/ports.js';
@@ -59,8 +61,8 @@ export class SavedServer {
     };
     const own = new CollectedStore(server.store);
     const routes = [
-      new BackupHttp(replica, { program: '0.1.0', bucket: false }),
-      new BlocksHttp(replica, new ClusterBlocks(0, own, peers), own),
+      new BackupHttp(new BackupService(replica, { program: '0.1.0', bucket: false })),
+      new BlocksHttp(new BlockService(replica, new ClusterBlocks(0, own, peers), own), replica.node.cutLinks),
     ];
     const front = new HttpListener({ xmlrpc: { dispatch: () => true }, routes });
     await front.listen('127.0.0.1', port, '127.0.0.1');

@@ -1,6 +1,7 @@
 import type { Mutation } from '../mutation.js';
 
 const ours = 'our own';
+const service = 'src/server/service/backupService.ts';
 const route = 'src/server/api/http/backupHttp.ts';
 const reader = 'src/backup/backupFile.ts';
 const blocks = 'src/backup/savedBlocks.ts';
@@ -46,7 +47,7 @@ const rows: readonly Row[] = [
   ],
   [
     'a backup is made without a linearizable read',
-    route,
+    service,
     'await waitFor(router.read(',
     'void waitFor(router.read(',
   ],
@@ -56,7 +57,7 @@ const rows: readonly Row[] = [
     'if (value === undefined || call.reply.write(value)) return true;',
     'if (value === undefined || [call.reply.write(value)].length > 0) return true;',
   ],
-  ['an abandoned backup keeps its frozen view', route, 'call.onHangUp(release);', ''],
+  ['an abandoned backup keeps its frozen view', service, 'caller.onHangUp(release);', ''],
   [
     'a restore raises the epoch by one, which the old cluster may have reached',
     newHistory,

@@ -5,7 +5,7 @@ const readIndex = 'src/raft/readIndex.ts';
 const roles = 'src/raft/roles.ts';
 const pending = 'src/node/pendingRequests.ts';
 const node = 'src/node/raftNode.ts';
-const methods = 'src/server/api/xmlrpc/surfstoreMethods.ts';
+const files = 'src/server/service/fileService.ts';
 
 export const readsAndClients: readonly Mutation[] = [
   {
@@ -207,10 +207,9 @@ export const readsAndClients: readonly Mutation[] = [
     source: 'the assignment',
     edits: [
       {
-        file: methods,
-        find: '([name]) => files.versionOf(name),',
-        replace:
-          "([name]) => {\n        if (node.isCrashed) throw new ServiceError('crashed', 'down');\n        return files.versionOf(name);\n      },",
+        file: files,
+        find: 'return this.replica.state.files.versionOf(name);',
+        replace: 'this.requireRunning();\nreturn this.replica.state.files.versionOf(name);',
       },
     ],
   },
@@ -242,10 +241,10 @@ export const readsAndClients: readonly Mutation[] = [
         replace: '',
       },
       {
-        file: methods,
-        find: "waitFor(node.propose(text), call).then((result) => requireKnown(result) === 'applied'),",
+        file: files,
+        find: "waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),",
         replace:
-          'number === files.versionOf(name) + 1 && waitFor(node.propose(text), call).then(() => true),',
+          'version === this.replica.state.files.versionOf(name) + 1 && waitFor(node.propose(text), context.caller).then(() => true),',
       },
     ],
   },

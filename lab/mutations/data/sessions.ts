@@ -156,8 +156,9 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/api/xmlrpc/peerMethods.ts',
-        find: 'heard(from, () => waitFor(node.read(from), call).then(() => node.lastApplied)),',
-        replace: 'heard(from, () => Promise.resolve(call === undefined ? 0 : node.status.core.commitIndex)),',
+        find: 'heard(from, () => waitFor(node.read(from), caller).then(() => node.lastApplied)),',
+        replace:
+          'heard(from, () => Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)),',
       },
     ],
   },
@@ -494,7 +495,7 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/service/keyValueService.ts',
-        find: 'if ((await this.get(key, limits)) === undefined)',
+        find: 'if ((await this.get(key, context)) === undefined)',
         replace: "if (key === '')",
       },
     ],

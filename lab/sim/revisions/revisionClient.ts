@@ -49,7 +49,7 @@ export interface RevisionWorld {
 export interface Served {
   readonly process: SimProcess;
   readonly reader: ChangeReader;
-  readonly limits: ReadLimits;
+  readonly limits: Required<ReadLimits>;
   /** The latest revision on any server when the call arrived, and when its last wait for a change ended. */
   readonly latest: { readonly onArrival: number; afterWait?: number };
 }
@@ -175,7 +175,7 @@ export class RevisionClient {
   }
 
   /** Each attempt gets a reader of its own, so that its waits can be observed. Readers keep no state between calls. */
-  private servedBy(process: SimProcess, limits: ReadLimits): Served {
+  private servedBy(process: SimProcess, limits: Required<ReadLimits>): Served {
     const { history } = this.world;
     const { state, router, waiters, host } = process;
     const latest: Served['latest'] = { onArrival: history.latest.revision };

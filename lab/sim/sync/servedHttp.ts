@@ -1,4 +1,5 @@
 import { Socket } from 'node:net';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import { noCallEvents, HttpCall } from '../../../src/wire/http/httpCall.js';
 import type { ServerReply, ServerRequest } from '../../../src/wire/http/message.js';
@@ -37,7 +38,7 @@ export function serveHttp(
     const call = new HttpCall(request, reply, noCallEvents);
     const route = routes.find((each) => each.matches(call.path));
     if (route === undefined) call.text(404, 'there is no such page');
-    else route.handle(call);
+    else route.handle(call, UNRESTRICTED);
   });
   return { promise, cancel: () => void socket.emit('close') };
 }

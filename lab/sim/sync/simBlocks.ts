@@ -1,5 +1,5 @@
 import { BlocksHttp } from '../../../src/server/api/http/blocksHttp.js';
-import { Collections } from '../../../src/server/api/http/collectionHttp.js';
+import { CollectionHttp } from '../../../src/server/api/http/collectionHttp.js';
 import type { Route } from '../../../src/server/api/apis.js';
 import {
   type AsideBlocks,
@@ -18,6 +18,8 @@ import {
 } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { referencedBlocks } from '../../../src/server/blocks/referencedBlocks.js';
+import { BlockService } from '../../../src/server/service/blockService.js';
+import { CollectionService } from '../../../src/server/service/collectionService.js';
 import type { Prng } from '../prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
@@ -180,13 +182,15 @@ export class SimBlocks {
     };
     if (!own.isShared) look();
     return [
-      new Collections(
-        { node, router, state: { files: { view: listed }, epoch: state.epoch } },
-        own,
-        backfill,
-        () => undefined,
+      new CollectionHttp(
+        new CollectionService(
+          { node, router, state: { files: { view: listed }, epoch: state.epoch } },
+          own,
+          backfill,
+          () => undefined,
+        ),
       ),
-      new BlocksHttp({ node, state }, blocks, own),
+      new BlocksHttp(new BlockService({ node, state }, blocks, own), node.cutLinks),
     ];
   }
 

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { isAtLeast, type AccessLevel, type Holder, type Tokens } from '../../config/tokensFile.js';
+import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
 import { addHeaders } from './addedHeaders.js';
@@ -33,14 +33,16 @@ export class Access {
   /**
    * Authorizes a call. The call is aborted later if its token loses this permission.
    * @param what describes the call in the error message
-   * @returns the error if the call is not allowed
+   * @returns the caller's principal, or the error if the call is not allowed
    */
-  check(call: Caller, needs: AccessLevel, what: string): ServiceError | undefined {
+  check(call: Caller, needs: AccessLevel, what: string): Principal | ServiceError {
     const isHttp = call instanceof HttpCall;
     const headers = isHttp ? call.request.headers : undefined;
-    if (!this.allows(headers, needs)) return new ServiceError('notAllowed', this.lack(headers, needs, what));
+    const principal = this.holderOf(headers);
+    if (principal === undefined || !isAtLeast(principal.level, needs))
+      return new ServiceError('notAllowed', this.lack(headers, needs, what));
     if (isHttp && !call.isGone) this.follow(call, needs);
-    return undefined;
+    return principal;
   }
 
   /** Counts a request, or a JSON lines connection, under the name of its token. */
@@ -90,7 +92,7 @@ export class Access {
    * Undefined for an unknown token. It is never treated as anonymous, so that its sender notices the mistake while the
    * token file still has a `*` line.
    */
-  private holderOf(headers: IncomingHttpHeaders | undefined): Holder | undefined {
+  private holderOf(headers: IncomingHttpHeaders | undefined): Principal | undefined {
     const { current } = this.tokens;
     const token = headers === undefined ? undefined : tokenIn(headers);
     return token === undefined ? current.everybody : current.holderOf(token);

@@ -1,4 +1,4 @@
-import type { AccessLevel } from '../../config/tokensFile.js';
+import type { AccessLevel, Principal } from '../../config/tokensFile.js';
 import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
@@ -49,7 +49,7 @@ export interface Route {
   /** Whether the request claims to come from another server, which requires the `peer` permission. */
   claimsPeer?(call: HttpCall): boolean;
   /** Answers the request, now or later. Must not throw; errors of the connection are handled elsewhere. */
-  handle(call: HttpCall): void;
+  handle(call: HttpCall, principal: Principal): void;
 }
 
 /** An API with one JSON message per line, and one reply line for each. */

@@ -1,14 +1,16 @@
 import { dashboardFolder } from '../../config/builtFiles.js';
+import type { Principal } from '../../config/tokensFile.js';
 import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Route } from '../api/apis.js';
 import { sendJson, queryOf } from '../api/http/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { StatusSource } from '../replica/statusSource.js';
+import type { BrowseService } from '../service/browseService.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
 import type { ElectionLog } from '../replica/electionLog.js';
-import { DataRoutes, type DataOptions } from './dataRoutes.js';
+import { DataRoutes } from './dataRoutes.js';
 import { FaultActions } from './faultActions.js';
 import { LogTails, shownLog } from './logTails.js';
 import { OwnSample, type ReadingsSource } from './ownSample.js';
@@ -31,7 +33,8 @@ const parts: ReadonlySet<string> = new Set(['events', 'logs', 'chaos', 'chaos.ht
 const CHAOS_SECONDS_MAX = 600;
 const NO_HOOKS = 'This server runs with --no-chaos-hooks: nothing can be crashed or cut off from here.';
 
-interface DashboardOptions extends DataOptions {
+interface DashboardOptions {
+  readonly browser: BrowseService;
   readonly source: StatusSource;
   readonly node: Pick<RaftNode<unknown>, 'crash' | 'restore' | 'makeUnreachableFrom' | 'status' | 'logTail'>;
   readonly metrics: ReadingsSource;
@@ -127,7 +130,7 @@ export class Dashboard implements Route {
         else this.restIfIdle();
       },
     });
-    this.data = new DataRoutes(options);
+    this.data = new DataRoutes(options.browser);
     this.actions = new FaultActions({
       self: source.id,
       get servers() {
@@ -157,9 +160,9 @@ export class Dashboard implements Route {
     return path === '/ui' || path.startsWith(ROOT);
   }
 
-  handle(call: HttpCall): void {
+  handle(call: HttpCall, principal: Principal): void {
     const path = call.path.slice(ROOT.length);
-    this.answer(call, path)?.catch((error: unknown) => {
+    this.answer(call, path, principal)?.catch((error: unknown) => {
       call.internalError(error);
       call.text(500, 'internal error: the server could not answer this request');
     });
@@ -176,7 +179,7 @@ export class Dashboard implements Route {
     return { ...(await this.own.take()), history: withHistory ? this.recorder.history() : undefined };
   }
 
-  private answer(call: HttpCall, path: string): Promise<void> | undefined {
+  private answer(call: HttpCall, path: string, principal: Principal): Promise<void> | undefined {
     if (call.path === '/ui') {
       // Relative, so that it also works under the path prefix of a proxy.
       call.text(308, 'The dashboard is at /ui/.', { Location: 'ui/' });
@@ -195,7 +198,7 @@ export class Dashboard implements Route {
       call.text(405, 'The dashboard is read with GET.', { Allow: 'GET, HEAD' });
       return undefined;
     }
-    if (this.data.has(path)) return this.data.send(call, path);
+    if (this.data.has(path)) return this.data.send(call, path, principal);
     if (path === 'logs') return this.sendLogs(call);
     if (path === 'chaos') return this.chaos.scenarios().then((scenarios) => sendJson(call, 200, scenarios));
     if (path === 'chaos.html' || path === 'replay.html') return this.sendRun(call, path);

@@ -1,6 +1,6 @@
 import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
 import { isLoopbackOnly } from '../process/listenAddresses.js';
-import type { BlockService } from '../replica/replicaBlocks.js';
+import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
 import type { AlertConditions } from '../../protocol/sample.js';
 import type { Replica } from '../replica/replica.js';
 import type { RestartCheck } from './restartCheck.js';
@@ -12,8 +12,8 @@ import type { ServerSetup } from '../setup.js';
  */
 export function alertConditionsOf(
   setup: ServerSetup,
-  { state, levels, elections, checksums }: Replica,
-  blocks: BlockService,
+  { state, levels, elections, checksums }: Pick<Replica, 'state' | 'levels' | 'elections' | 'checksums'>,
+  blocks: Pick<ReplicaBlocks, 'concerns'>,
   restart: RestartCheck,
 ): AlertConditions {
   const { tokens, tls, options } = setup;

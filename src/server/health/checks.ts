@@ -13,7 +13,7 @@ import { comparePeerDisks } from './peerDisks.js';
 export function startPeriodicChecks(
   { options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,
-  { node, status }: Replica,
+  { node, status }: Pick<Replica, 'node' | 'status'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
 ): () => void {

@@ -1,5 +1,5 @@
-import type { AccessLevel } from '../../config/tokensFile.js';
-import { errorTable, type ServiceError } from '../../protocol/errors.js';
+import type { AccessLevel, Principal } from '../../config/tokensFile.js';
+import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
 import type { Access } from '../api/access.js';
@@ -18,41 +18,41 @@ export class Authorization {
   ) {}
 
   /**
-   * Whether a request may proceed to its route or page. If not, this method has sent the response.
+   * The principal of a request that may proceed to its route or page. Undefined if this method has sent the response.
    * @param target undefined if no route or page matches the path
    */
-  admits(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer'> | undefined): boolean {
+  admit(call: HttpCall, target: Pick<Route, 'needs' | 'claimsPeer'> | undefined): Principal | undefined {
     const { path, request } = call;
     const listed = target === undefined ? [] : requestsAt(target.needs, path);
     const found = listed.find(({ method }) => method === (call.isRead ? 'GET' : request.method));
-    const error =
+    const verdict =
       this.enter(call, target?.claimsPeer?.(call) === true) ??
       this.access.check(call, found?.needs ?? 'read', found?.name ?? 'this request');
-    if (error !== undefined) {
+    if (verdict instanceof ServiceError) {
       call.begin('gate', 'refused');
-      this.access.refuse(call, error.message);
-      return false;
+      this.access.refuse(call, verdict.message);
+      return undefined;
     }
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
-      return true;
+      return verdict;
     // Do not call the route: it might handle a request for which no permission is declared.
     const allowed = listed.map(({ method }) => (method === 'GET' ? 'GET, HEAD' : method)).join(', ');
     if (allowed === '') call.text(404, 'Not found.');
     else call.text(405, `Method not allowed; use ${allowed}.`, { Allow: allowed });
-    return false;
+    return undefined;
   }
 
   /** The XML-RPC handler for this request; undefined if this method has rejected the request. */
   xmlrpcFor(call: HttpCall, xmlrpc: XmlRpcServerOptions): XmlRpcServerOptions | undefined {
     const { access } = this;
     const { code } = errorTable.notAllowed;
-    const error =
+    const verdict =
       this.enter(call, false) ??
       access.check(call, isShortCall(call.request) ? 'open' : 'read', 'a call without a short, plain body');
-    if (error !== undefined) {
+    if (verdict instanceof ServiceError) {
       call.begin('gate', 'refused');
-      access.markRefused(call, error.message);
-      call.send(access.statusFor(call), 'text/xml', serializeFault(code, error.message));
+      access.markRefused(call, verdict.message);
+      call.send(access.statusFor(call), 'text/xml', serializeFault(code, verdict.message));
       return undefined;
     }
     if (call.request.headers.authorization !== undefined) return xmlrpc;
@@ -75,7 +75,8 @@ export class Authorization {
     const { headers } = call.request;
     this.access.count(headers);
     if (!claimsPeer && headers[this.peerHeader] === undefined) return undefined;
-    return this.access.check(call, 'peer', 'a request that claims to come from a peer');
+    const verdict = this.access.check(call, 'peer', 'a request that claims to come from a peer');
+    return verdict instanceof ServiceError ? verdict : undefined;
   }
 }
 

@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net';
+import { UNRESTRICTED } from '../../config/tokensFile.js';
 import { ignore } from '../../wire/net/connections.js';
 import type { ServerReply, ServerRequest } from '../../wire/http/message.js';
 import { noCallEvents, HttpCall } from '../../wire/http/httpCall.js';
@@ -195,8 +196,12 @@ export class HttpListener {
       return;
     }
     const page = pages?.get(path);
-    if (this.authorization?.admits(call, route ?? (page && { needs: pageLevels })) === false) return;
-    if (route !== undefined) route.handle(call);
+    const principal =
+      this.authorization === undefined
+        ? UNRESTRICTED
+        : this.authorization.admit(call, route ?? (page && { needs: pageLevels }));
+    if (principal === undefined) return;
+    if (route !== undefined) route.handle(call, principal);
     else if (page !== undefined) servePage(call, page);
     else if (path === '/') handleXmlRpc(call, this.apis.xmlrpc);
     else call.text(404, NOT_FOUND_TEXT, { Connection: 'close' });

@@ -102,7 +102,7 @@ export class ServerMetrics {
 }
 
 /** The block metrics: counters fed by block events, and gauges for this server's store. */
-export class BlockMetrics implements BlockEvents {
+class BlockMetrics implements BlockEvents {
   readonly read: BlockEvents['read'];
   private readonly storedBlocks: CheapCounter;
   private readonly storedBytes: CheapCounter;

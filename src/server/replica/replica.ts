@@ -14,7 +14,6 @@ import { RaftReceiver } from '../peers/raftReceiver.js';
 import { nameHashOf } from '../peers/serverClaim.js';
 import { defaultRaftConfig, type RaftConfig } from '../../raft/config.js';
 import { reportingHooks, type ChaosHooks } from './chaosHooks.js';
-import { Proposals } from '../service/proposals.js';
 import { ElectionLog } from './electionLog.js';
 import { MembershipLog } from './membershipLog.js';
 import { SlowDisks } from './slowDisks.js';
@@ -29,7 +28,7 @@ import type { DiskWatch } from '../storage/diskSpace.js';
 import type { StatusSource } from './statusSource.js';
 import type { StateAndStorage } from './storedState.js';
 
-/** This server's copy of the replicated state and the Raft node that maintains it. The APIs are built on this. */
+/** This server's copy of the replicated state and the Raft node that maintains it. The services are built on this. */
 export interface Replica {
   readonly node: RaftNode<CommandResult>;
   readonly levels: Pick<Levels, 'canDowngrade' | 'tooLow' | 'fencedPeers'>;
@@ -38,7 +37,6 @@ export interface Replica {
   /** Forwards calls to the current leader. */
   readonly router: LeaderRouter<CommandResult>;
   readonly state: ServiceState;
-  readonly proposals: Proposals;
   /** Random digits for the ids of sessions opened on this server: see `encodeOpenSession`. */
   readonly salt: string;
   readonly receiver: Pick<RaftReceiver, 'answer'>;
@@ -156,7 +154,6 @@ export function buildReplica(
   return {
     ...{ node, levels, router, state, receiver, trace, elections, checksums, disk },
     raiseIfDue: () => node.raiseIfDue(),
-    proposals: new Proposals(state, options.bodyBytesMax, options.names),
     salt: randomSessionDigits(),
     hooks: reportingHooks(node, (line) => log.info(line)),
     status: { ...statusSource(setup, stored, { node, levels }, receiver, peers), slowDisks },

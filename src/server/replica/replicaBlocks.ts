@@ -4,10 +4,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { blockLocationOf } from '../../config/bucketLocation.js';
 import { whyNotReady } from '../../node/readiness.js';
 import { codeOf } from '../../util/errors.js';
-import { BlocksHttp } from '../api/http/blocksHttp.js';
-import { Changes } from '../api/http/changesHttp.js';
-import { Collections } from '../api/http/collectionHttp.js';
-import type { Route } from '../api/apis.js';
 import { Backfill } from '../blocks/backfill.js';
 import { MemoryBlockStore, type BlockStore } from '../blocks/blockStore.js';
 import { ClusterBlocks, type BlockEvents, type BlockPeer } from '../blocks/clusterBlocks.js';
@@ -20,9 +16,7 @@ import { placementIn } from '../blocks/placement.js';
 import { S3BlockStore } from '../blocks/s3BlockStore.js';
 import type { AlertConditions } from '../../protocol/sample.js';
 import { RetriedCheck } from '../process/retriedCheck.js';
-import type { BlockMetrics } from '../metrics/serverMetrics.js';
 import type { Replica } from './replica.js';
-import type { ChangeWaiters } from '../revisions/changeWaiters.js';
 import type { ServerSetup } from '../setup.js';
 import { storageErrorOf } from '../storage/storage.js';
 
@@ -32,10 +26,13 @@ const BACKFILL_MS = 10_000;
 /** The name of the block folder inside the data directory. */
 const BLOCKS = 'blocks';
 
-/** One server's access to the cluster's blocks, and the HTTP routes that expose it. */
-export interface BlockService {
+/** One server's access to the cluster's blocks. */
+export interface ReplicaBlocks {
   readonly blocks: ClusterBlocks;
-  readonly routes: readonly Route[];
+  /** The store of this server. */
+  readonly own: CollectedStore;
+  readonly backfill: Pick<Backfill, 'missing'>;
+  readonly contact: Pick<ClusterContact, 'read'>;
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
   /** `Backfill.hasAllBlocks`, or with `refresh`, `Backfill.check`; true with an object store. Never rejects. */
   readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;
@@ -45,15 +42,14 @@ export interface BlockService {
 }
 
 /** Opens this server's block store and connects it to the stores of its peers. */
-export async function openBlockService(
+export async function openReplicaBlocks(
   setup: ServerSetup,
   replica: Replica,
   peers: () => readonly BlockPeer[],
-  metrics: BlockMetrics,
-  waiters: ChangeWaiters,
-): Promise<BlockService> {
+  metrics: BlockEvents,
+): Promise<ReplicaBlocks> {
   const { server, log } = setup;
-  const { node, router, state } = replica;
+  const { state } = replica;
   const tryStore = (): Promise<void> =>
     probe().catch((error: unknown) => {
       // A store that has failed may have lost or missed blocks.
@@ -76,7 +72,7 @@ export async function openBlockService(
     stored: metrics.stored,
     read: metrics.read,
     repaired: (hash, to) => {
-      metrics.repaired();
+      metrics.repaired(hash, to);
       log.info({ hash, to }, 'read repair: restored a missing copy of a block');
     },
   };
@@ -93,30 +89,11 @@ export async function openBlockService(
     blocks.follow(placement, peers());
     if (!own.isShared && !isDeepStrictEqual(before, placement)) backfill.reset();
   });
-  const changes = new Changes(
-    state,
-    waiters,
-    () => node.requireRunning(),
-    (timeoutMs) => router.read(timeoutMs),
-  );
-  const collecting = {
-    node,
-    state,
-    router: { propose: router.propose.bind(router), read: contact.read.bind(contact) },
-  };
-  metrics.watch(
-    () => own.usage(),
-    () => state.epoch.current,
-    () => waiters.size,
-    () => backfill.missing,
-  );
   return {
     blocks,
-    routes: [
-      new Collections(collecting, own, backfill, metrics.collected),
-      new BlocksHttp(replica, blocks, own),
-      changes,
-    ],
+    own,
+    backfill,
+    contact,
     concerns: () => ({
       isFetchingBlocks: !own.isShared && !backfill.isFilled && state.files.size > 0,
       blocksMissing: backfill.missing ?? 0,

@@ -1,7 +1,7 @@
 import type { Clock } from '../../node/clock.js';
 import { asNotDone, type LeaderRouter } from '../../node/leaderRouter.js';
-import type { PendingCall } from '../../node/pendingRequests.js';
-import type { CommandResult } from '../../protocol/command.js';
+import type { PendingCall, Caller } from '../../node/pendingRequests.js';
+import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
@@ -28,14 +28,9 @@ interface ReaderParts {
   readonly admit?: (caller: Caller, records: number) => void;
 }
 
-/** The `Caller` of `wire/http`, which this file cannot import because the simulator also runs it in a browser. */
-interface Caller {
-  onHangUp(listener: () => void): void;
-}
-
 export interface ReadLimits {
-  /** The time in which a majority must confirm the read. */
-  readonly timeoutMs: number;
+  /** The time in which a majority must confirm the read. @default TIMEOUT_MS */
+  readonly timeoutMs?: number;
   readonly caller: Caller;
 }
 
@@ -133,7 +128,7 @@ export class ChangeReader {
     }
   }
 
-  private scopeOf({ timeoutMs, caller }: ReadLimits): CallScope {
+  private scopeOf({ timeoutMs = TIMEOUT_MS, caller }: ReadLimits): CallScope {
     return new CallScope(this.parts.clock, this.parts.clock.now() + timeoutMs, caller);
   }
 

@@ -6,6 +6,7 @@ import {
   type RequestId,
   SINGLE,
   sessionIn,
+  TIMEOUT_MS_MAX,
 } from '../../protocol/command.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { namesOf } from '../../wire/slices/values.js';
@@ -53,10 +54,6 @@ const DEPTH_MAX = 100;
 
 /** Longest name of a client or of a single request, in UTF-16 units. */
 const CLIENT_ID_CHARS_MAX = 256;
-
-/** The default and the maximum for the time that a call may take. */
-export const TIMEOUT_MS = 10_000;
-export const TIMEOUT_MS_MAX = 600_000;
 
 /** The default and the maximum for the number of keys in a page. */
 const PAGE_KEYS = 1_000;

@@ -1,13 +1,10 @@
-import { waitFor } from '../../node/pendingRequests.js';
+import { waitFor, type Caller } from '../../node/pendingRequests.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
-import type { CallContext, XmlRpcValue } from '../../wire/xmlrpc/index.js';
 import type { Replica } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
-import { method, type Method } from '../api/xmlrpc/method.js';
-import { flag, wholeNumber } from '../api/xmlrpc/validate.js';
 
 /**
  * The size of the names in one entry, in UTF-16 code units. Even with a maximum-length name added and every character
@@ -16,46 +13,17 @@ import { flag, wholeNumber } from '../api/xmlrpc/validate.js';
 const ENTRY_CHARS = 3_000;
 const NAMES_PER_SLICE = 5_000;
 
-/** The methods that purge ("forget") the tombstones of deleted files, and report how many were purged. */
-export function forgettingMethods(replica: Replica): Method[] {
-  const { node, state } = replica;
-  return [
-    method(
-      'surfstore.forgetDeleted',
-      'operate',
-      [wholeNumber('seconds'), flag('isDryRun')],
-      'int',
-      'Removes from the map the files that were deleted at least this many seconds ago, and gives their number; a dry ' +
-        'run only counts. Such a name starts again at version 1. On the leader only, from feature level 1 on.',
-      ([seconds, isDryRun], call) => forgetDeleted(replica, seconds * 1000, isDryRun, call),
-    ),
-    method(
-      'surfstore.getforgotten',
-      'read',
-      [],
-      'struct',
-      'How many names were ever forgotten (names), the highest version that one of them had (version), and the id of ' +
-        'the cluster that counts them (cluster). On the leader only; waits for a majority, without a limit.',
-      (_args, call) =>
-        waitFor(node.read(), call).then(() => {
-          const { forgotten: names, version } = state.files.forgotten;
-          const cluster = node.status.core.cluster ?? '';
-          return new Map<string, XmlRpcValue>(Object.entries({ names, version, cluster }));
-        }),
-    ),
-  ];
-}
-
 /** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
-async function forgetDeleted(
-  { node, state, levels }: Replica,
+export async function forgetDeleted(
+  { node, state, levels }: Pick<Replica, 'node' | 'state' | 'levels'>,
   ageMs: number,
   isDryRun: boolean,
-  call: CallContext,
+  caller: Caller,
 ): Promise<number> {
   const { files } = state;
-  const propose = (command: Command): Promise<unknown> => waitFor(node.propose(encodeCommand(command)), call);
-  await waitFor(node.read(), call);
+  const propose = (command: Command): Promise<unknown> =>
+    waitFor(node.propose(encodeCommand(command)), caller);
+  await waitFor(node.read(), caller);
   if (state.level.current < 1) throw levels.tooLow('forgetting deleted files', 1);
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;

@@ -1,22 +1,25 @@
+import { UNRESTRICTED } from '../../config/tokensFile.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
-import type { Caller } from '../../wire/http/httpCall.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
 import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
 import { ServiceError } from '../../protocol/errors.js';
-import {
-  asNotDone,
-  type LeaderRouter,
-  type RoutedResult,
-  type WhenElsewhere,
-} from '../../node/leaderRouter.js';
+import { asNotDone, type LeaderRouter, type RoutedResult } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../protocol/command.js';
+import {
+  type CommandResult,
+  type JsonValue,
+  type KeyPage,
+  type RequestId,
+  TIMEOUT_MS,
+} from '../../protocol/command.js';
 import { transactionOutcomeOf, type Step, type TransactionOutcome } from '../../protocol/records.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
 import { requireKnown, requireOpened } from './commands.js';
+import type { RequestContext } from './context.js';
+import { requireLevel } from './permissions.js';
 import type { Proposals } from './proposals.js';
 
 /** The parts of one server that its key/value operations use. */
@@ -38,19 +41,6 @@ interface KeyValueParts {
   readonly requireRunning: () => void;
 }
 
-/** The deadline and the client of a call. */
-export interface WaitOptions {
-  readonly timeoutMs: number;
-  readonly caller: Caller;
-  /** @default 'forward' */
-  readonly whenElsewhere?: WhenElsewhere | undefined;
-}
-
-/** The options of a write. With a client's request id, the write takes effect once however often it is sent. */
-export interface WriteLimits extends WaitOptions {
-  readonly request: RequestId | undefined;
-}
-
 type RoutedCommand = RoutedResult<CommandResult>;
 
 /** Reads, writes and transactions on any server of the cluster, with a deadline. Callers validate the arguments. */
@@ -60,15 +50,17 @@ export class KeyValueService {
   constructor(private readonly parts: KeyValueParts) {}
 
   /** @throws ServiceError, TooLargeError */
-  async put(key: string, value: JsonValue, limits: WriteLimits): Promise<void> {
-    const left = await this.refuseNewDotKey(key, limits);
+  async put(key: string, value: JsonValue, context: RequestContext): Promise<void> {
+    requireLevel(context, 'write');
+    const left = await this.refuseNewDotKey(key, context);
     const result = await this.write({ type: 'kvPut', key, value }, left);
     if (result !== 'applied') throw new Error(`a put gave ${result}`);
   }
 
   /** @throws ServiceError, TooLargeError; InputError when the value under the key cannot be appended to */
-  async append(key: string, items: readonly JsonValue[], limits: WriteLimits): Promise<void> {
-    const left = await this.refuseNewDotKey(key, limits);
+  async append(key: string, items: readonly JsonValue[], context: RequestContext): Promise<void> {
+    requireLevel(context, 'write');
+    const left = await this.refuseNewDotKey(key, context);
     const result = await this.write({ type: 'kvAppend', key, items }, left);
     if (result === 'notAList') throw new InputError('the value under this key is not a list');
     if (result === 'tooLarge') throw new TooLargeError('the list under this key would become too long');
@@ -76,19 +68,20 @@ export class KeyValueService {
   }
 
   /** Whether there was such a key. @throws ServiceError */
-  async delete(key: string, limits: WriteLimits): Promise<boolean> {
-    const result = await this.write({ type: 'kvDelete', key }, limits);
+  async delete(key: string, context: RequestContext): Promise<boolean> {
+    requireLevel(context, 'write');
+    const result = await this.write({ type: 'kvDelete', key }, context);
     if (result !== 'applied' && result !== 'missing') throw new Error(`a delete gave ${result}`);
     return result === 'applied';
   }
 
-  /** The cluster must have reached feature level 2. @throws ServiceError, InputError */
+  /** For `RevisionService`, which checks the permissions and the feature level first. @throws ServiceError, InputError */
   async transact(
     steps: readonly Step[],
     epoch: number | undefined,
-    limits: WriteLimits,
+    context: RequestContext,
   ): Promise<TransactionOutcome> {
-    let left = limits;
+    let left = context;
     for (const step of steps)
       if ('value' in step && isDotKey(step.key)) left = await this.refuseNewDotKey(step.key, left);
     const result = await this.write({ type: 'transact', steps, epoch }, left);
@@ -97,8 +90,13 @@ export class KeyValueService {
     return outcome;
   }
 
+  /** Waits until a leader is known. @throws ServiceError `notLeader` if the leader is another server */
+  requireLeading({ timeoutMs = TIMEOUT_MS, caller }: RequestContext): Promise<unknown> {
+    return waitFor(this.parts.router.requireLeading(timeoutMs), caller);
+  }
+
   /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
-  confirm({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<unknown> {
+  confirm({ timeoutMs = TIMEOUT_MS, caller, whenElsewhere }: RequestContext): Promise<unknown> {
     return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
   }
 
@@ -106,8 +104,9 @@ export class KeyValueService {
    * A linearizable read of a value; undefined if the key does not exist.
    * @throws ServiceError
    */
-  async get(key: string, options: WaitOptions): Promise<JsonValue | undefined> {
-    await this.confirm(options);
+  async get(key: string, context: RequestContext): Promise<JsonValue | undefined> {
+    requireLevel(context, 'read');
+    await this.confirm(context);
     return this.parts.keys.get(key);
   }
 
@@ -115,8 +114,9 @@ export class KeyValueService {
    * A linearizable read of a page of keys.
    * @throws ServiceError
    */
-  async list(query: KeyQuery, options: WaitOptions): Promise<KeyPage> {
-    await this.confirm(options);
+  async list(query: KeyQuery, context: RequestContext): Promise<KeyPage> {
+    requireLevel(context, 'read');
+    await this.confirm(context);
     return this.parts.keys.page(query);
   }
 
@@ -125,7 +125,9 @@ export class KeyValueService {
    *
    * @throws ServiceError; its outcome is always `notDone`, since an unknown session has no effect
    */
-  async openSession({ timeoutMs, caller, whenElsewhere }: WaitOptions): Promise<string> {
+  async openSession(context: RequestContext): Promise<string> {
+    requireLevel(context, 'write');
+    const { timeoutMs = TIMEOUT_MS, caller, whenElsewhere } = context;
     const { router, salt } = this.parts;
     const { promise, cancel } = router.propose(encodeOpenSession(salt), timeoutMs, whenElsewhere);
     caller.onHangUp(cancel);
@@ -137,13 +139,15 @@ export class KeyValueService {
   }
 
   /** The value that this server has applied, which may be stale. @throws ServiceError when it is down */
-  getLocal(key: string): JsonValue | undefined {
+  getLocal(key: string, context: RequestContext): JsonValue | undefined {
+    requireLevel(context, 'read');
     this.parts.requireRunning();
     return this.parts.keys.get(key);
   }
 
   /** A page of the keys that this server has applied, which may be stale. @throws ServiceError when it is down */
-  listLocal(query: KeyQuery): KeyPage {
+  listLocal(query: KeyQuery, context: RequestContext): KeyPage {
+    requireLevel(context, 'read');
     this.parts.requireRunning();
     return this.parts.keys.page(query);
   }
@@ -151,22 +155,22 @@ export class KeyValueService {
   /**
    * Refuses to create the keys `.` and `..`, which HTTP clients treat as relative path segments. Such keys remain
    * usable if an earlier version created them.
-   * @returns the limits with the remaining time
+   * @returns the context with the remaining time
    */
-  private async refuseNewDotKey(key: string, limits: WriteLimits): Promise<WriteLimits> {
-    if (!isDotKey(key)) return limits;
+  private async refuseNewDotKey(key: string, context: RequestContext): Promise<RequestContext> {
+    if (!isDotKey(key)) return context;
     const startedAt = performance.now();
-    if ((await this.get(key, limits)) === undefined)
+    if ((await this.get(key, context)) === undefined)
       throw new InputError(
         `the key must not be "${key}": HTTP clients treat it as a relative path segment and drop it; choose another name`,
       );
     const usedMs = Math.round(performance.now() - startedAt);
-    return { ...limits, timeoutMs: Math.max(1, limits.timeoutMs - usedMs) };
+    return { ...context, timeoutMs: Math.max(1, (context.timeoutMs ?? TIMEOUT_MS) - usedMs) };
   }
 
   private async write(
     change: KeyValueChange,
-    { timeoutMs, caller, request, whenElsewhere }: WriteLimits,
+    { timeoutMs = TIMEOUT_MS, caller, request, whenElsewhere }: RequestContext,
   ): Promise<CommandResult> {
     const endsAt = performance.now() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.round(endsAt - performance.now()));
@@ -188,7 +192,14 @@ export class KeyValueService {
       const call =
         sessions.begin() ??
         (isRefused || this.parts.opensByEntry?.() === true
-          ? sessions.beginIn(await this.openSession({ timeoutMs: leftMs(), caller: opening, whenElsewhere }))
+          ? sessions.beginIn(
+              await this.openSession({
+                principal: UNRESTRICTED,
+                timeoutMs: leftMs(),
+                caller: opening,
+                whenElsewhere,
+              }),
+            )
           : this.beginInImplicitSession());
       try {
         const routed = await propose(call.request, () => call.end('used'));

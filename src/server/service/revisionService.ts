@@ -1,24 +1,21 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ServerOptions } from '../../config/options.js';
+import type { Caller } from '../../node/pendingRequests.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
-import type { RequestId } from '../../protocol/command.js';
+import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { TooLargeError, InputError } from '../../protocol/inputError.js';
-import type { ChangePage, Records, Step, TransactionOutcome } from '../../protocol/records.js';
-import type { Caller } from '../../wire/http/httpCall.js';
+import { TooLargeError } from '../../protocol/inputError.js';
+import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
-import { reserveForReply } from '../../wire/http/longReply.js';
-import { tooMuchUnread } from '../../wire/http/message.js';
 import type { Replica } from '../replica/replica.js';
 import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
 import { ExpiryTimer } from '../revisions/expiry.js';
-import { recordOf } from '../stateMachine/changeFeed.js';
+import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
-import { checkRange, checkTimeout, requestIdFrom, TIMEOUT_MS, TIMEOUT_MS_MAX } from './commands.js';
-import type { KeyValueService, WaitOptions, WriteLimits } from './keyValueService.js';
-import { checkChangeQuery, checkNames, checkSteps, requireMembers, type Members } from './revisionInput.js';
+import type { RequestContext } from './context.js';
+import type { KeyValueService } from './keyValueService.js';
+import { requireLevel } from './permissions.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -29,23 +26,25 @@ const TIMELINE_ID_BYTES = 9;
 const OVERDUE_MS_MAX = 250;
 const OVERDUE_POLL_MS = 50;
 
-/**
- * `getrecords`, `getchanges` and `transact` on any server, with arguments and results in their JSON form. Each method
- * rejects with a ServiceError or an InputError.
- */
+/** Counts the memory of an answer until its client has read the answer. @throws ServiceError if memory is short */
+export type ReserveMemory = (caller: Caller, bytes: number) => void;
+
+/** Records, the change feed and transactions, on any server. Each method fails with a ServiceError or an InputError. */
 export class RevisionService {
   constructor(
     private readonly state: ServiceState,
     private readonly reader: ChangeReader,
     private readonly writer: Pick<KeyValueService, 'transact'>,
-    private readonly names: ServerOptions['names'],
+    private readonly reserve: ReserveMemory,
     private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
 
-  async getRecords(given: Members, caller: Caller): Promise<Records> {
-    requireMembers('getrecords', given, ['files', 'keys', 'timeout_ms']);
-    const { files, keys } = checkNames(given);
-    await this.reader.confirm(limitsOf(given, caller));
+  async getRecords(
+    { files, keys }: Readonly<Record<NameSpace, readonly string[]>>,
+    context: RequestContext,
+  ): Promise<Records> {
+    requireLevel(context, 'read');
+    await this.reader.confirm(context);
     const { state } = this;
     const bytes =
       files.reduce((sum, name) => sum + state.files.bytesAt(name), 0) +
@@ -54,7 +53,7 @@ export class RevisionService {
       throw new TooLargeError(
         `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
       );
-    admit(caller, files.length + keys.length);
+    this.reserve(context.caller, (files.length + keys.length) * RECORD_OBJECT_BYTES);
     return {
       revision: state.revisions.current,
       files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
@@ -62,51 +61,35 @@ export class RevisionService {
     };
   }
 
-  async getChanges(given: Members, caller: Caller): Promise<ChangePage> {
-    requireMembers('getchanges', given, ['of', 'prefix', 'name', 'cursor', 'limit', 'wait_ms', 'timeout_ms']);
-    const waitMs = checkRange('wait_ms', given['wait_ms'] ?? 0, 0, TIMEOUT_MS_MAX);
-    return this.reader.page(checkChangeQuery(given), waitMs, limitsOf(given, caller));
-  }
-
-  /** @param header the request id of an `Idempotency-Key` header */
-  async transact(given: Members, caller: Caller, header?: RequestId): Promise<TransactionOutcome> {
-    requireMembers('transact', given, ['steps', 'epoch', 'request', 'timeout_ms']);
-    const [epoch, request] = [given['epoch'] ?? undefined, given['request'] ?? undefined];
-    if (request !== undefined && header !== undefined)
-      throw new InputError('give the request id either as "request" or as Idempotency-Key, not as both');
-    const limits = {
-      ...limitsOf(given, caller),
-      request: request === undefined ? header : requestIdFrom(request),
-    };
-    const steps = inSlices(checkSteps(given['steps'], this.names));
-    return this.run(
-      steps instanceof Promise ? await steps : steps,
-      epoch === undefined ? undefined : checkRange('epoch', epoch, 0, Number.MAX_SAFE_INTEGER),
-      limits,
-    );
+  /** The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change. */
+  getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
+    requireLevel(context, 'read');
+    return this.reader.page(query, waitMs, context);
   }
 
   /** Runs a transaction whose steps are valid. */
-  async run(
+  async transact(
     steps: readonly Step[],
     epoch: number | undefined,
-    limits: WriteLimits,
+    context: RequestContext,
   ): Promise<TransactionOutcome> {
+    requireLevel(context, 'write');
     if (this.reader.isEnabled && !this.outpacesExpiry(steps))
-      return this.writer.transact(steps, epoch, limits);
-    const endsAt = performance.now() + limits.timeoutMs;
-    await this.reader.confirm(limits);
+      return this.writer.transact(steps, epoch, context);
+    const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
+    await this.reader.confirm(context);
     while (this.outpacesExpiry(steps)) {
       if (performance.now() + OVERDUE_POLL_MS >= endsAt)
         throw new ServiceError('overloaded', 'keys expire faster than they can be removed; try again later');
       await sleep(OVERDUE_POLL_MS, undefined, { ref: false });
     }
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
-    return this.writer.transact(steps, epoch, { ...limits, timeoutMs });
+    return this.writer.transact(steps, epoch, { ...context, timeoutMs });
   }
 
   /** The revision of an existing key in this server's state; undefined below feature level 2. */
-  revisionOfKey(key: string): number | undefined {
+  revisionOfKey(key: string, context: RequestContext): number | undefined {
+    requireLevel(context, 'read');
     const { keys, revisions } = this.state;
     return revisions.isEnabled ? revisions.of(keys.recordOf(key) ?? {}) : undefined;
   }
@@ -121,7 +104,7 @@ export class RevisionService {
 export function buildRevisionService(
   replica: Pick<Replica, 'node' | 'router' | 'state' | 'onChange' | 'status'>,
   writer: Pick<KeyValueService, 'transact'>,
-  names: ServerOptions['names'],
+  reserve: ReserveMemory,
 ): { readonly revisions: RevisionService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
   const { node, router, state } = replica;
   const clock = systemClock;
@@ -138,7 +121,7 @@ export function buildRevisionService(
     generateId,
     inSlices,
     membersIndex,
-    admit,
+    admit: (caller, records) => reserve(caller, records * RECORD_OBJECT_BYTES),
   });
   members.onChange(() => {
     if (membersIndex() > 0) waiters.wakeAll();
@@ -148,15 +131,5 @@ export function buildRevisionService(
     waiters.reconsider();
     expiry.reconsider();
   });
-  return { revisions: new RevisionService(state, reader, writer, names, expiry), waiters, expiry };
-}
-
-/** @throws ServiceError */
-function admit(caller: Caller, records: number): void {
-  if (!reserveForReply(caller, records * RECORD_OBJECT_BYTES))
-    throw new ServiceError('overloaded', tooMuchUnread);
-}
-
-function limitsOf(given: Members, caller: Caller): WaitOptions {
-  return { timeoutMs: checkTimeout(given['timeout_ms'] ?? TIMEOUT_MS), caller };
+  return { revisions: new RevisionService(state, reader, writer, reserve, expiry), waiters, expiry };
 }

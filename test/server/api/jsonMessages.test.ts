@@ -40,7 +40,6 @@ class Messages {
         proposals,
         requireRunning: () => node.requireRunning(),
       }),
-      router,
       members: new Members(0, servers),
       bodyBytesMax: 100_000,
     });

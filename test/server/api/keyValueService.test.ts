@@ -1,6 +1,8 @@
 import { expect } from 'chai';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { InputError, TooLargeError } from '../../../src/protocol/inputError.js';
-import { KeyValueService, type WriteLimits } from '../../../src/server/service/keyValueService.js';
+import type { RequestContext } from '../../../src/server/service/context.js';
+import { KeyValueService } from '../../../src/server/service/keyValueService.js';
 import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
 import { WriteInDoubtError, type LeaderRouter, type RoutedResult } from '../../../src/node/leaderRouter.js';
@@ -69,15 +71,17 @@ class Bench {
   }
 
   /** `ok`, or the error that the append ended with. */
-  append(limits: Partial<WriteLimits> = {}, item = 'x'): Promise<unknown> {
+  append(limits: Partial<RequestContext> = {}, item = 'x'): Promise<unknown> {
     const caller = { onHangUp: () => undefined };
-    return this.service.append('k', [item], { timeoutMs: 1_000, request: undefined, caller, ...limits }).then(
-      () => 'ok',
-      (error: unknown) => error,
-    );
+    return this.service
+      .append('k', [item], { timeoutMs: 1_000, principal: UNRESTRICTED, caller, ...limits })
+      .then(
+        () => 'ok',
+        (error: unknown) => error,
+      );
   }
 
-  async kindOf(limits?: Partial<WriteLimits>): Promise<ErrorKind> {
+  async kindOf(limits?: Partial<RequestContext>): Promise<ErrorKind> {
     const error = await this.append(limits);
     if (error instanceof ServiceError) return error.kind;
     throw new Error(`no ServiceError: ${String(error)}`);
@@ -89,7 +93,7 @@ function pendingOf(answer: Answer): PendingCall<RoutedResult<CommandResult>> {
   return { promise, cancel: () => undefined };
 }
 
-const own = (sequence: number): Partial<WriteLimits> => ({ request: { clientId: 'client', sequence } });
+const own = (sequence: number): Partial<RequestContext> => ({ request: { clientId: 'client', sequence } });
 
 describe('api: writes of the key/value service', () => {
   it('carry the number that the client gave them', async () => {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { InputError } from '../../../src/protocol/inputError.js';
 import type { RequestMessage } from '../../../src/raft/types.js';
@@ -58,7 +59,7 @@ describe('api: whatever a method is called with', () => {
       await fc.assert(
         fc.asyncProperty(paramsFor(parameters.length), async (params) => {
           const service = await Service.leading();
-          const end = await endOf(() => service.surface.find(name).invoke(params, nobody));
+          const end = await endOf(() => service.surface.find(name).invoke(params, nobody, UNRESTRICTED));
           if ('error' in end) {
             expect(end.error).to.satisfy((error: unknown) =>
               [XmlRpcFault, ServiceError, InputError].some((kind) => error instanceof kind),

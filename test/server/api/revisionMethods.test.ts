@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
@@ -122,7 +123,9 @@ describe('api: records, changes and transactions', () => {
       fc.asyncProperty(storable, async (hashlist) => {
         // The generator also makes the doubles NaN and Infinity, which the parser never returns.
         fc.pre(!/"double":"-?(?:NaN|Infinity)"/.test(JSON.stringify(hashlist)));
-        expect(await revisions.transact({ steps: [{ file: 'f', hashlist }] }, nobody)).to.include({
+        expect(
+          await revisions.transact({ steps: [{ file: 'f', hashlist }] }, UNRESTRICTED, nobody),
+        ).to.include({
           applied: true,
         });
       }),
@@ -177,7 +180,7 @@ describe('api: records, changes and transactions', () => {
     it(`refuses the step ${JSON.stringify(step).slice(0, 70)}, also when a peer forwards it, and changes nothing`, async () => {
       const service = await revised({ names: 'bmp' });
       const steps = [{ key: 'first', value: 1 }, step];
-      const message = await service.revisions.transact({ steps }, nobody).then(String, String);
+      const message = await service.revisions.transact({ steps }, UNRESTRICTED, nobody).then(String, String);
       expect(message)
         .to.match(/^InputError: step 1: /)
         .and.include(text);
@@ -219,9 +222,9 @@ describe('api: records, changes and transactions', () => {
 
   it('refuses to answer getrecords with more than 16 MiB', async () => {
     const { revisions } = await revised();
-    await revisions.transact({ steps: [{ key: 'k', value: 'x'.repeat(20_000) }] }, nobody);
+    await revisions.transact({ steps: [{ key: 'k', value: 'x'.repeat(20_000) }] }, UNRESTRICTED, nobody);
     const asking = (count: number) =>
-      revisions.getRecords({ keys: Array.from({ length: count }, () => 'k') }, nobody);
+      revisions.getRecords({ keys: Array.from({ length: count }, () => 'k') }, UNRESTRICTED, nobody);
     expect((await asking(800)).keys).to.have.lengthOf(800);
     expect(await asking(900).then(String, String)).to.match(/^TooLargeError: .* ask for fewer names/);
   });

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { RevisionService } from '../../../src/server/service/revisionService.js';
 import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { revisedState } from '../stateMachine/revisedStates.js';
@@ -12,13 +13,14 @@ describe('transactions while removals are overdue', () => {
       revisedState(),
       { isEnabled: true, confirm: () => Promise.resolve() } as unknown as ChangeReader,
       { transact: (steps) => Promise.resolve({ applied: true, revision: written.push(steps.length) }) },
-      'all',
+      () => undefined,
       expiry,
     );
     const write = (timeoutMs: number, ...keys: string[]) =>
       service.transact(
-        { steps: keys.map((key) => ({ key, value: 1, ttl_ms: 1_000 })), timeout_ms: timeoutMs },
-        nobody,
+        keys.map((key) => ({ key, value: 1, ttl_ms: 1_000 })),
+        undefined,
+        { principal: UNRESTRICTED, caller: nobody, timeoutMs },
       );
     const waiting = write(60_000, 'a', 'b');
     await turn();

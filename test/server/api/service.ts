@@ -1,11 +1,10 @@
 import fc from 'fast-check';
-import { ClientSessions } from '../../../src/protocol/clientSessions.js';
-import { KeyValueService } from '../../../src/server/service/keyValueService.js';
+import { RevisionCalls } from '../../../src/server/api/revisionCalls.js';
+import { ClusterBlocks } from '../../../src/server/blocks/clusterBlocks.js';
+import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { FaultTranslator } from '../../../src/server/api/xmlrpc/method.js';
 import { memberMethods } from '../../../src/server/api/xmlrpc/memberMethods.js';
-import { Proposals } from '../../../src/server/service/proposals.js';
 import { revisionMethods } from '../../../src/server/api/xmlrpc/revisionMethods.js';
-import { buildRevisionService, type RevisionService } from '../../../src/server/service/revisionService.js';
 import { surfstoreMethods } from '../../../src/server/api/xmlrpc/surfstoreMethods.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { MemoryBlockStore } from '../../../src/server/blocks/blockStore.js';
@@ -20,6 +19,7 @@ import { RaftNode } from '../../../src/node/raftNode.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RefusalReason, RequestMessage, ResponseMessage } from '../../../src/raft/types.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
+import { buildServices } from '../../../src/server/service/services.js';
 import type { FileMetadata } from '../../../src/server/stateMachine/fileMetadata.js';
 import { StateLimit } from '../../../src/node/stateLimit.js';
 import { BYTES_PER_CHAR_MAX } from '../../../src/server/stateMachine/stateMachine.js';
@@ -112,7 +112,7 @@ function agree(request: RequestMessage): ResponseMessage {
 export function replicaOf(
   node: RaftNode<CommandResult>,
   state: ServiceState,
-  { bodyBytesMax, stateBytesMax, names }: ServerOptions,
+  { stateBytesMax }: ServerOptions,
   trace = new TraceRing(10, 10, () => 0),
 ): Replica {
   const notHere = (): never => {
@@ -122,7 +122,6 @@ export function replicaOf(
   return {
     ...{ node, state, trace, hooks: node, salt: '0000000000', disk: undefined },
     router: new LeaderRouter(node, { propose: notHere, readIndex: notHere }, systemClock, limits),
-    proposals: new Proposals(state, bodyBytesMax, names),
     receiver: { answer: (message) => answerPeer(node, message, undefined, state) },
     elections: new ElectionLog(),
     onChange: () => undefined,
@@ -173,7 +172,7 @@ export class Service {
   readonly state: ServiceState;
   readonly node: RaftNode<CommandResult>;
   readonly surface: XmlRpcApi;
-  readonly revisions: RevisionService;
+  readonly revisions: RevisionCalls;
 
   constructor(options: ServiceOptions = {}) {
     const { servers: size = 3, bodyBytesMax = 100_000, blockStoreBytesMax = 1_000_000 } = options;
@@ -195,33 +194,36 @@ export class Service {
     });
     const serverOptions = { ...defaultOptions, bodyBytesMax, chaosHooks, names, stateBytesMax };
     const replica = replicaOf(this.node, this.state, serverOptions, this.trace);
-    const blocks = new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax: 1000 });
-    const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
-    const forPeers = peerMethods(replica, dashboard, { tell: () => '{}' });
-    const methods = surfstoreMethods(replica, blocks, serverOptions, forPeers);
-    const keys = new KeyValueService({
-      ...replica,
-      keys: this.state.keys,
-      sessions: new ClientSessions(),
-      ownDigits: '1'.repeat(20),
-      lastApplied: () => this.state.lastApplied,
-      requireRunning: () => this.node.requireRunning(),
-    });
-    const { revisions, expiry } = buildRevisionService(replica, keys, names);
-    // Its timer would keep the test process alive.
-    expiry.close();
-    this.revisions = revisions;
-    const ofMembers = memberMethods(
+    const own = new CollectedStore(
+      new MemoryBlockStore({ bytesMax: blockStoreBytesMax, blockBytesMax: 1000 }),
+    );
+    const services = buildServices(
       replica,
       {
+        own,
+        blocks: new ClusterBlocks(0, own, []),
+        backfill: { missing: undefined },
+        contact: replica.router,
         hasAllBlocks: () => Promise.resolve(true),
         blockReportOf: () => Promise.resolve({ failure: 'out of reach' }),
         failureOf: () => undefined,
+        pingPeer: () => Promise.resolve(true),
+        onCollected: () => undefined,
+        reserve: () => undefined,
       },
       serverOptions,
     );
+    // The expiry timer would keep the test process alive.
+    services.close();
+    const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
+    const forPeers = peerMethods(replica, services.proposals, dashboard, { tell: () => '{}' });
+    this.revisions = new RevisionCalls(services.revisions, names);
     this.surface = new XmlRpcApi(
-      [...methods, ...revisionMethods(revisions), ...ofMembers],
+      [
+        ...surfstoreMethods(services, replica.status.members, serverOptions, forPeers),
+        ...revisionMethods(this.revisions),
+        ...memberMethods(services.members),
+      ],
       new FaultTranslator(replica.status.members),
     );
     this.node.start();

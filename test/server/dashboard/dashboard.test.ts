@@ -9,6 +9,7 @@ import { ClusterBlocks, type BlockPeer } from '../../../src/server/blocks/cluste
 import { DashboardCalls } from '../../../src/server/peers/dashboardCalls.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { Dashboard } from '../../../src/server/dashboard/dashboard.js';
+import { BrowseService } from '../../../src/server/service/browseService.js';
 import type { FileBlocks, FolderPage, StoredRecord } from '../../../src/server/service/browseTypes.js';
 import { ElectionLog } from '../../../src/server/replica/electionLog.js';
 import type { ChaosScenario, ClusterLogs, ClusterSample } from '../../../src/protocol/sample.js';
@@ -47,9 +48,11 @@ describe('dashboard: what is served under /ui/', () => {
         uptimeSeconds: () => 7,
       },
       node: service.node,
-      state: service.state,
-      blocks: new ClusterBlocks(0, own, [silentPeer]),
-      expiry: { leftMsOf: (key) => (key === 'lock' ? 500 : undefined) },
+      browser: new BrowseService({
+        state: service.state,
+        blocks: new ClusterBlocks(0, own, [silentPeer]),
+        expiry: { leftMsOf: (key) => (key === 'lock' ? 500 : undefined) },
+      }),
       metrics: { readings: () => Promise.resolve(serverSample(0).readings) },
       elections: new ElectionLog(),
       leaderlessCalls: () => 3,

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { pino } from 'pino';
 import { HttpListener } from '../../../src/server/listener/listener.js';
-import { buildServices, type Services } from '../../../src/server/assembly.js';
+import { assembleApis, type AssembledApis } from '../../../src/server/assembly.js';
 import { parseClusterFile, serverOf } from '../../../src/config/clusterFile.js';
 import { Members } from '../../../src/server/peers/members.js';
 import { PeerNetwork } from '../../../src/server/peers/peerNetwork.js';
@@ -30,7 +30,7 @@ export class MeteredServer {
   readonly node: RaftNode<CommandResult>;
   port = 0;
   private readonly state = new ServiceState();
-  private services: Services | undefined;
+  private served: AssembledApis | undefined;
   private front: HttpListener | undefined;
 
   constructor() {
@@ -65,8 +65,8 @@ export class MeteredServer {
     };
     const network = new PeerNetwork(setup, new Members(0, cluster.servers), { forwardedMax: 1 });
     network.leaderCalls.pingPeer = () => Promise.resolve(true);
-    this.services = await buildServices(setup, replica, network, this.metrics);
-    this.front = new HttpListener(this.services.apis);
+    this.served = await assembleApis(setup, replica, network, this.metrics);
+    this.front = new HttpListener(this.served.apis);
     this.node.start();
     this.port = await listen(this.front);
   }
@@ -87,8 +87,8 @@ export class MeteredServer {
   }
 
   /** All that it serves. */
-  get surfaces(): Partial<Services['apis']> {
-    return this.services?.apis ?? {};
+  get surfaces(): Partial<AssembledApis['apis']> {
+    return this.served?.apis ?? {};
   }
 
   /** An XML-RPC call. */
@@ -134,7 +134,7 @@ export class MeteredServer {
 
   async stop(): Promise<void> {
     this.node.stop();
-    this.services?.close();
+    this.served?.close();
     await this.front?.close();
   }
 }

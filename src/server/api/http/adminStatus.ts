@@ -1,3 +1,4 @@
+import type { Principal } from '../../../config/tokensFile.js';
 import { majorityOf } from '../../../raft/config.js';
 import { votersOf } from '../../../raft/membership/configuration.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
@@ -6,7 +7,9 @@ import { mismatchesOf } from '../../../node/peerProblems.js';
 import type { NodeStatus } from '../../../node/nodeOptions.js';
 import type { Role } from '../../../raft/types.js';
 import { type StatusSource, addressOrNothing } from '../../replica/statusSource.js';
-import { sendJson } from './jsonCall.js';
+import type { ClusterService } from '../../service/clusterService.js';
+import type { RequestContext } from '../../service/context.js';
+import { sendJson, answerError } from './jsonCall.js';
 import type { Route } from '../apis.js';
 
 /** How PySyncObj numbers the roles. */
@@ -20,40 +23,25 @@ const CONNECTED = 2;
 export class AdminStatus implements Route {
   readonly needs = { 'GET /admin/status': 'read' } as const;
 
-  /** @param pingPeer whether another server answers; followers have no other way to know this about each other */
-  constructor(
-    private readonly source: StatusSource,
-    private readonly pingPeer: (server: number) => Promise<boolean>,
-  ) {}
+  constructor(private readonly cluster: ClusterService) {}
 
   matches(path: string): boolean {
     return path === '/admin/status';
   }
 
-  handle(call: HttpCall): void {
-    if (call.isRead) void this.answer(call);
+  handle(call: HttpCall, principal: Principal): void {
+    if (call.isRead)
+      this.answer(call, { principal, caller: call }).catch((error: unknown) => answerError(call, error));
     else call.text(405, 'The status is read with GET.', { Allow: 'GET, HEAD' });
   }
 
-  private async answer(call: HttpCall): Promise<void> {
-    sendJson(call, 200, adminStatus(this.source, await connectedOf(this.source, this.pingPeer)));
+  private async answer(call: HttpCall, context: RequestContext): Promise<void> {
+    sendJson(
+      call,
+      200,
+      adminStatus(this.cluster.status(context), await this.cluster.connectedPeers(context)),
+    );
   }
-}
-
-/** The ids of the other servers that answer, excluding those cut off by `makeUnreachableFrom`. */
-async function connectedOf(
-  { members, node }: StatusSource,
-  pingPeer: (server: number) => Promise<boolean>,
-): Promise<ReadonlySet<number>> {
-  // A crashed server reaches no peer.
-  if (node.isCrashed) return new Set();
-  const { unreachableFrom } = node.status;
-  const answers = await Promise.all(
-    members.peers.map(async (other) =>
-      !unreachableFrom.includes(other) && (await pingPeer(other)) ? [other] : [],
-    ),
-  );
-  return new Set(answers.flat());
 }
 
 /** The first fields match PySyncObj's `getStatus`. `leader` is null when none is known. */

@@ -1,12 +1,13 @@
+import type { Principal } from '../../../config/tokensFile.js';
+import type { CutLinks } from '../../../node/cutLinks.js';
 import { unpackBlocks } from '../../../protocol/blockBatches.js';
 import { InputError } from '../../../protocol/inputError.js';
-import { BLOCK_BYTES_MAX, isKey, keyOf } from '../../../protocol/blocks.js';
-import { type ClusterBlocks, HASHES_MAX } from '../../blocks/clusterBlocks.js';
-import type { CollectedStore } from '../../blocks/collectedStore.js';
+import { BLOCK_BYTES_MAX, isKey } from '../../../protocol/blocks.js';
+import { HASHES_MAX } from '../../blocks/clusterBlocks.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
-import { ServiceError } from '../../../protocol/errors.js';
-import type { RaftNode } from '../../../node/raftNode.js';
+import { type BlockService, type BlockScope, blockNotFound } from '../../service/blockService.js';
+import type { RequestContext } from '../../service/context.js';
 import { readJson, sendJson, queryOf, answerError, jsonObjectIn } from './jsonCall.js';
 import type { Route } from '../apis.js';
 
@@ -19,12 +20,6 @@ const QUESTION_BYTES_MAX = 128 * 1024;
 /** A block never changes. */
 const CACHED = 'private, max-age=31536000, immutable';
 
-/** The part of a replica that the block routes use. */
-interface BlockReplica {
-  readonly node: Pick<RaftNode<unknown>, 'requireRunning' | 'cutLinks'>;
-  readonly state: { readonly epoch: { readonly current: number } };
-}
-
 /**
  * Raw blocks at `/blocks/HASH`, and the query for which blocks are stored (docs/blocks.md). Available on every server.
  */
@@ -36,11 +31,9 @@ export class BlocksHttp implements Route {
     'PUT /blocks/batch': 'write',
   } as const;
 
-  /** @param own the local store, for requests from peers, which ask only for this server's own blocks */
   constructor(
-    private readonly replica: BlockReplica,
-    private readonly blocks: ClusterBlocks,
-    private readonly own: CollectedStore,
+    private readonly blocks: BlockService,
+    private readonly cutLinks: CutLinks,
   ) {}
 
   matches(path: string): boolean {
@@ -51,33 +44,33 @@ export class BlocksHttp implements Route {
     return queryOf(call).has('from');
   }
 
-  handle(call: HttpCall): void {
+  handle(call: HttpCall, principal: Principal): void {
     const query = queryOf(call);
     // Clients send no server id, and the link to NaN is never cut.
     const from = Number(query.get('from') ?? NaN);
-    this.replica.node.cutLinks.deliver(from, () => this.route(call, query));
+    this.cutLinks.deliver(from, () => this.route(call, query, { principal, caller: call }));
   }
 
-  private route(call: HttpCall, query: URLSearchParams): void {
+  private route(call: HttpCall, query: URLSearchParams, context: RequestContext): void {
     const { path } = call;
     const { method } = call.request;
-    const isLocal = query.get('local') === '1';
+    const scope = query.get('local') === '1' ? 'local' : 'cluster';
     const isOne = path !== STORED && path !== BATCH;
     const fail = (error: unknown): void => answerError(call, error);
     if (path === STORED && method === 'POST') {
       call.begin('blocks', 'stored');
-      readJson(call, QUESTION_BYTES_MAX, (text) => void this.stored(call, text, isLocal).catch(fail));
+      readJson(call, QUESTION_BYTES_MAX, (text) => void this.stored(call, text, scope, context).catch(fail));
     } else if (path === BATCH && method === 'PUT') {
       call.begin('blocks', 'batch');
-      this.receive(call, () => (body) => this.storeAll(call, body, isLocal));
+      this.receive(call, context, () => (body) => this.storeAll(call, body, scope, context));
     } else if (call.isRead && isOne) {
       call.begin('blocks', 'GET');
-      this.get(call, isLocal).catch(fail);
+      this.get(call, scope, context).catch(fail);
     } else if (method === 'PUT' && isOne) {
       call.begin('blocks', 'PUT');
-      this.receive(call, () => {
+      this.receive(call, context, () => {
         const hash = hashIn(call);
-        return (body) => this.store(call, hash, body, isLocal);
+        return (body) => this.store(call, hash, body, scope, context);
       });
     } else {
       call.begin('blocks', 'unknown');
@@ -89,18 +82,22 @@ export class BlocksHttp implements Route {
   }
 
   /** @param begin validates the request before its body arrives, and returns the function that stores the body */
-  private receive(call: HttpCall, begin: () => (body: Buffer) => Promise<void>): void {
+  private receive(
+    call: HttpCall,
+    context: RequestContext,
+    begin: () => (body: Buffer) => Promise<void>,
+  ): void {
     const done = async (
       body: Buffer | 'not inflatable',
       store: (body: Buffer) => Promise<void>,
     ): Promise<void> => {
       if (body === 'not inflatable')
         throw new InputError('the block is not compressed as its Content-Encoding says');
-      this.replica.node.requireRunning();
+      this.blocks.admit('write', context);
       await store(body);
     };
     try {
-      this.replica.node.requireRunning();
+      this.blocks.admit('write', context);
       const store = begin();
       call.readBody({ bytesMax: BLOCK_BYTES_MAX }, (body) => {
         done(body, store).catch((error: unknown) => answerError(call, error));
@@ -110,47 +107,42 @@ export class BlocksHttp implements Route {
     }
   }
 
-  private async store(call: HttpCall, hash: string, block: Buffer, isLocal: boolean): Promise<void> {
-    const { isNew, copies } = await this.place(hash, block, isLocal);
-    this.replica.node.requireRunning();
+  private async store(
+    call: HttpCall,
+    hash: string,
+    block: Buffer,
+    scope: BlockScope,
+    context: RequestContext,
+  ): Promise<void> {
+    const { isNew, copies } = await this.blocks.put(block, hash, scope, context);
+    this.blocks.admit('write', context);
     const headers = { ETag: `"${hash}"`, 'Surfstore-Copies': copies };
     if (isNew) call.text(201, 'stored', headers);
     else call.nothing(headers);
   }
 
   /** If one block fails, others may still be stored, which is harmless. */
-  private async storeAll(call: HttpCall, body: Buffer, isLocal: boolean): Promise<void> {
+  private async storeAll(
+    call: HttpCall,
+    body: Buffer,
+    scope: BlockScope,
+    context: RequestContext,
+  ): Promise<void> {
     const blocks = unpackBlocks(body);
     if (blocks === undefined) throw new InputError('the last block is not complete');
-    const placed = await Promise.all(blocks.map(({ hash, block }) => this.place(hash, block, isLocal)));
-    this.replica.node.requireRunning();
+    const placed = await Promise.all(
+      blocks.map(({ hash, block }) => this.blocks.put(block, hash, scope, context)),
+    );
+    this.blocks.admit('write', context);
     sendJson(call, 200, { isNew: placed.map(({ isNew }) => isNew) });
   }
 
-  /** @throws InputError when the bytes do not match the hash */
-  private async place(
-    hash: string,
-    block: Uint8Array,
-    isLocal: boolean,
-  ): Promise<{ readonly isNew: boolean; readonly copies: number }> {
-    const actual = keyOf(block);
-    if (actual !== hash)
-      throw new InputError(`the SHA-256 of the ${block.byteLength} bytes that arrived is ${actual}`);
-    const { own, blocks } = this;
-    return isLocal ? { ...(await own.put(block, hash)), copies: 1 } : blocks.put(block, hash);
-  }
-
-  private async get(call: HttpCall, isLocal: boolean): Promise<void> {
-    const { own, blocks } = this;
-    this.replica.node.requireRunning();
+  private async get(call: HttpCall, scope: BlockScope, context: RequestContext): Promise<void> {
+    this.blocks.admit('read', context);
     const hash = hashIn(call);
-    const block = await (isLocal ? own : blocks).get(hash);
-    this.replica.node.requireRunning();
-    if (block === undefined)
-      throw new ServiceError(
-        'blockNotFound',
-        `${isLocal ? 'this server stores no' : 'no server stores a'} block with this hash`,
-      );
+    const block = await this.blocks.get(hash, scope, context);
+    this.blocks.admit('read', context);
+    if (block === undefined) throw blockNotFound(scope);
     const { headers, method } = call.request;
     const common = { ETag: `"${hash}"`, 'Accept-Ranges': 'bytes', 'Cache-Control': CACHED };
     if (call.answersPrecondition(common)) return;
@@ -173,15 +165,16 @@ export class BlocksHttp implements Route {
     if (!isSent) call.text(503, `overloaded: ${tooMuchUnread}`);
   }
 
-  private async stored(call: HttpCall, text: string, isLocal: boolean): Promise<void> {
-    const { own, blocks } = this;
-    this.replica.node.requireRunning();
-    const hashes = hashesIn(text);
-    // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
-    const asked = this.replica.state.epoch.current;
-    const stored = await (isLocal ? own : blocks).has(hashes);
-    this.replica.node.requireRunning();
-    sendJson(call, 200, { epoch: asked, stored });
+  private async stored(
+    call: HttpCall,
+    text: string,
+    scope: BlockScope,
+    context: RequestContext,
+  ): Promise<void> {
+    this.blocks.admit('read', context);
+    const answer = await this.blocks.stored(hashesIn(text), scope, context);
+    this.blocks.admit('read', context);
+    sendJson(call, 200, answer);
   }
 }
 

@@ -6,7 +6,7 @@ import { inSlices, whenReady } from '../../../wire/slices/inSlices.js';
 import { replyInSlices } from '../../../wire/http/longReply.js';
 import { mediaTypeOf, tooMuchUnread } from '../../../wire/http/message.js';
 import { textOfUtf8 } from '../../../wire/http/utf8.js';
-import type { RequestId } from '../../../protocol/command.js';
+import { type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError, type ErrorKind, errorTable } from '../../../protocol/errors.js';
 import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
@@ -14,7 +14,7 @@ import { isShort } from '../../../wire/slices/values.js';
 import { jsonPieces } from '../../../wire/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
-import { notJson, requestIdFromHeader } from '../../service/commands.js';
+import { notJson, requestIdFromHeader, checkTimeout } from '../../service/commands.js';
 
 const JSON_TYPE = 'application/json';
 const BYTE_ORDER_MARK = '\ufeff';
@@ -156,4 +156,9 @@ export function jsonObjectIn(text: string): Readonly<Record<string, unknown>> {
 
 export function queryOf({ request: { url = '' } }: HttpCall): URLSearchParams {
   return new URLSearchParams(url.split('?').slice(1).join('?'));
+}
+/** @throws InputError */
+export function timeoutIn(query: URLSearchParams, byDefault = TIMEOUT_MS): number {
+  const text = query.get('timeout_ms');
+  return text === null ? byDefault : checkTimeout(/^\d+$/.test(text) ? Number(text) : NaN);
 }

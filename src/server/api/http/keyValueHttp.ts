@@ -1,12 +1,22 @@
 import type { OutgoingHttpHeaders } from 'node:http';
+import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
-import { answerFailure, jsonObjectOf, readJson, requestIdOf, sendJson, sendJsonPieces } from './jsonCall.js';
-import { checkKey, checkKeyQuery, checkTimeout, TIMEOUT_MS } from '../../service/commands.js';
-import type { KeyValueService, WaitOptions, WriteLimits } from '../../service/keyValueService.js';
+import type { RequestContext } from '../../service/context.js';
+import {
+  answerFailure,
+  jsonObjectOf,
+  readJson,
+  requestIdOf,
+  sendJson,
+  sendJsonPieces,
+  timeoutIn,
+} from './jsonCall.js';
+import { checkKey, checkKeyQuery } from '../../service/commands.js';
+import type { KeyValueService } from '../../service/keyValueService.js';
 import type { RevisionService } from '../../service/revisionService.js';
 import { isListOfStrings, SharedJson } from './sharedJson.js';
 import type { Route } from '../apis.js';
@@ -39,7 +49,7 @@ export class KeyValueHttp implements Route {
 
   constructor(
     private readonly service: KeyValueService,
-    private readonly revisions: Pick<RevisionService, 'revisionOfKey' | 'run'>,
+    private readonly revisions: Pick<RevisionService, 'revisionOfKey' | 'transact'>,
     private readonly bodyBytesMax: number,
   ) {}
 
@@ -51,35 +61,35 @@ export class KeyValueHttp implements Route {
     return path.startsWith(PREFIX);
   }
 
-  handle(call: HttpCall): void {
+  handle(call: HttpCall, principal: Principal): void {
     const fail = (error: unknown): void => answerFailure(call, error);
     const { method, url = '' } = call.request;
     const [path, query] = splitOnce(url, '?');
     call.begin('keys', METHODS.has(method) ? String(method) : 'unknown');
     if (path === SESSIONS) {
-      if (method === 'POST') this.openSession(call, query).catch(fail);
+      if (method === 'POST') this.openSession(call, principal, query).catch(fail);
       else call.text(405, 'A session is opened with POST.', { Allow: 'POST' });
     } else if (path === LIST) {
-      if (call.isRead) this.list(call, query).catch(fail);
+      if (call.isRead) this.list(call, principal, query).catch(fail);
       else call.text(405, 'Keys are listed with GET; one is changed at /keys/KEY.', { Allow: 'GET, HEAD' });
-    } else if (call.isRead) this.get(call).catch(fail);
-    else if (method === 'DELETE') this.delete(call).catch(fail);
+    } else if (call.isRead) this.get(call, principal).catch(fail);
+    else if (method === 'DELETE') this.delete(call, principal).catch(fail);
     else if (method === 'POST')
-      readJson(call, this.bodyBytesMax, (text) => void this.change(call, text).catch(fail));
+      readJson(call, this.bodyBytesMax, (text) => void this.change(call, principal, text).catch(fail));
     else
       call.text(405, 'Keys are read with GET, changed with POST and removed with DELETE.', {
         Allow: 'GET, HEAD, POST, DELETE',
       });
   }
 
-  private async get(call: HttpCall): Promise<void> {
+  private async get(call: HttpCall, principal: Principal): Promise<void> {
     const { key, query } = targetOf(call);
-    const limits = limitsOf(call, query);
-    if (!isLocal(query)) await this.service.confirm(limits);
-    const value = this.service.getLocal(key);
+    const context = contextOf(call, principal, query);
+    if (!isLocal(query)) await this.service.confirm(context);
+    const value = this.service.getLocal(key, context);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {
-      const revision = this.revisions.revisionOfKey(key);
+      const revision = this.revisions.revisionOfKey(key, context);
       const headers = revision === undefined ? undefined : entityTag(revision);
       const rendered = this.shared.of(value);
       const { json, isListOfStrings } = rendered instanceof Promise ? await rendered : rendered;
@@ -92,50 +102,52 @@ export class KeyValueHttp implements Route {
     }
   }
 
-  private async list(call: HttpCall, text: string): Promise<void> {
+  private async list(call: HttpCall, principal: Principal, text: string): Promise<void> {
     // URLSearchParams would substitute U+FFFD for what it cannot decode, and no key would match.
     decoded(text, 'the query');
     const query = new URLSearchParams(text);
-    const limits = limitsOf(call, query);
+    const context = contextOf(call, principal, query);
     const asked = checkKeyQuery(listParametersOf(query));
-    const page = isLocal(query) ? this.service.listLocal(asked) : await this.service.list(asked, limits);
+    const page = isLocal(query)
+      ? this.service.listLocal(asked, context)
+      : await this.service.list(asked, context);
     sendJsonPieces(call, 200, [JSON.stringify(page), '\n']);
   }
 
-  private async openSession(call: HttpCall, query: string): Promise<void> {
-    const clientId = await this.service.openSession(limitsOf(call, new URLSearchParams(query)));
+  private async openSession(call: HttpCall, principal: Principal, query: string): Promise<void> {
+    const clientId = await this.service.openSession(contextOf(call, principal, new URLSearchParams(query)));
     sendJson(call, 201, { clientId });
   }
 
-  private async change(call: HttpCall, text: string): Promise<void> {
+  private async change(call: HttpCall, principal: Principal, text: string): Promise<void> {
     const { key, query } = targetOf(call);
-    const limits = writeLimitsOf(call, query);
+    const context = writeContextOf(call, principal, query);
     const change = inSlices(changeOf(text));
     const { type, strings } = change instanceof Promise ? await change : change;
     const ifRevision = conditionOf(call);
     if (ifRevision !== undefined) {
       if (type === 'APPEND')
         throw new InputError('an APPEND cannot be conditional; read the list, and PUT it with If-Match');
-      await this.writeIf(call, { key, ifRevision, value: strings }, limits);
+      await this.writeIf(call, { key, ifRevision, value: strings }, context);
       return;
     }
-    if (type === 'PUT') await this.service.put(key, strings, limits);
-    else await this.service.append(key, strings, limits);
+    if (type === 'PUT') await this.service.put(key, strings, context);
+    else await this.service.append(key, strings, context);
     call.nothing();
   }
 
-  private async delete(call: HttpCall): Promise<void> {
+  private async delete(call: HttpCall, principal: Principal): Promise<void> {
     const { key, query } = targetOf(call);
-    const limits = writeLimitsOf(call, query);
+    const context = writeContextOf(call, principal, query);
     const ifRevision = conditionOf(call);
-    if (ifRevision !== undefined) await this.writeIf(call, { key, ifRevision, delete: true }, limits);
-    else if (await this.service.delete(key, limits)) call.nothing();
+    if (ifRevision !== undefined) await this.writeIf(call, { key, ifRevision, delete: true }, context);
+    else if (await this.service.delete(key, context)) call.nothing();
     else call.text(404, NO_SUCH_KEY);
   }
 
   /** A conditional write is a transaction of one step. */
-  private async writeIf(call: HttpCall, step: KeyStep, limits: WriteLimits): Promise<void> {
-    const outcome = await this.revisions.run([step], undefined, limits);
+  private async writeIf(call: HttpCall, step: KeyStep, context: RequestContext): Promise<void> {
+    const outcome = await this.revisions.transact([step], undefined, context);
     const isCreation = step.ifRevision === 0;
     if (!outcome.applied)
       call.text(412, `The key ${isCreation ? 'exists' : 'does not have this revision'}; nothing was done.`);
@@ -177,16 +189,12 @@ function splitOnce(text: string, separator: string): [string, string] {
   return at === -1 ? [text, ''] : [text.slice(0, at), text.slice(at + 1)];
 }
 
-function writeLimitsOf(caller: HttpCall, query: URLSearchParams): WriteLimits {
-  const { timeoutMs } = limitsOf(caller, query);
-  return { timeoutMs, caller, request: requestIdOf(caller) };
+function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
+  return { principal, caller, timeoutMs: timeoutIn(query), request: requestIdOf(caller) };
 }
 
-function limitsOf(caller: HttpCall, query: URLSearchParams): WaitOptions {
-  const timeout = query.get('timeout_ms');
-  const timeoutMs =
-    timeout === null ? TIMEOUT_MS : checkTimeout(/^\d+$/.test(timeout) ? Number(timeout) : NaN);
-  return { timeoutMs, caller };
+function contextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
+  return { principal, caller, timeoutMs: timeoutIn(query) };
 }
 
 function isLocal(query: URLSearchParams): boolean {

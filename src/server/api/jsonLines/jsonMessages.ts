@@ -1,16 +1,14 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { AccessLevel } from '../../../config/tokensFile.js';
+import { type AccessLevel, UNRESTRICTED } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import { bytesOf } from '../../../wire/http/body.js';
 import type { ClientCall, HttpCall } from '../../../wire/http/httpCall.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import { errorTable, ServiceError, type LeaderAddress } from '../../../protocol/errors.js';
-import type { LeaderRouter } from '../../../node/leaderRouter.js';
-import { waitFor } from '../../../node/pendingRequests.js';
 import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
-import type { CommandResult, JsonValue, KeyPage, RequestId } from '../../../protocol/command.js';
+import { type JsonValue, type KeyPage, type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
 import type { Access } from '../access.js';
@@ -22,7 +20,6 @@ import {
   checkValue,
   notJson,
   requestIdFrom,
-  TIMEOUT_MS,
 } from '../../service/commands.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
 import { SharedJson } from '../http/sharedJson.js';
@@ -52,7 +49,6 @@ type JsonReply =
 /** The parts of one server that its messages use. */
 interface JsonMessagesParts {
   readonly service: KeyValueService;
-  readonly router: LeaderRouter<CommandResult>;
   readonly members: Pick<Members, 'addressOf'>;
   readonly bodyBytesMax: number;
   readonly access?: Access | undefined;
@@ -152,32 +148,34 @@ export class JsonMessages implements Route {
   }
 
   private async perform(message: Message, caller: ClientCall): Promise<JsonReply> {
-    const { service, router, access } = this.parts;
-    const refusal = access?.check(caller, messageLevels[message.type], `the message ${message.type}`);
-    if (refusal !== undefined) throw refusal;
+    const { service, access } = this.parts;
+    const principal =
+      access?.check(caller, messageLevels[message.type], `the message ${message.type}`) ?? UNRESTRICTED;
+    if (principal instanceof ServiceError) throw principal;
     const endsAt = performance.now() + message.timeoutMs;
-    await waitFor(router.requireLeading(message.timeoutMs), caller);
+    await service.requireLeading({ principal, caller, timeoutMs: message.timeoutMs });
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
-    const limits = { timeoutMs, caller, whenElsewhere: 'redirect' } as const;
+    const request = 'request' in message ? message.request : undefined;
+    const context = { principal, caller, timeoutMs, request, whenElsewhere: 'redirect' } as const;
     switch (message.type) {
       case 'openSession':
-        return { code: 'success', payload: { clientId: await service.openSession(limits) } };
+        return { code: 'success', payload: { clientId: await service.openSession(context) } };
       case 'list':
-        return { code: 'success', payload: await service.list(message.query, limits) };
+        return { code: 'success', payload: await service.list(message.query, context) };
       case 'put':
-        await service.put(message.key, message.value, { ...limits, request: message.request });
+        await service.put(message.key, message.value, context);
         return { code: 'success' };
       case 'append':
-        await service.append(message.key, [message.value], { ...limits, request: message.request });
+        await service.append(message.key, [message.value], context);
         return { code: 'success' };
       case 'delete': {
-        const { key, request } = message;
-        const existed = await service.delete(key, { ...limits, request });
+        const { key } = message;
+        const existed = await service.delete(key, context);
         return existed ? { code: 'success' } : noSuchKey(key);
       }
       case 'get': {
         const { key } = message;
-        const value = await service.get(key, limits);
+        const value = await service.get(key, context);
         return value === undefined ? noSuchKey(key) : { code: 'success', payload: { key, value } };
       }
     }

@@ -1,4 +1,5 @@
-import type { AccessLevel } from '../../../config/tokensFile.js';
+import type { AccessLevel, Principal } from '../../../config/tokensFile.js';
+import type { RequestId } from '../../../protocol/command.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { counted } from '../../../util/format.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
@@ -14,6 +15,7 @@ import {
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
 import type { Members } from '../../peers/members.js';
+import type { RequestContext } from '../../service/context.js';
 
 /** The types of XML-RPC, by the names used in `system.methodSignature`. */
 export type TypeName = 'string' | 'int' | 'boolean' | 'base64' | 'array' | 'struct';
@@ -24,6 +26,8 @@ export interface Parameter<T> {
   readonly type: TypeName;
   /** Whether the parameter may be omitted. If so, all later ones must be optional too. */
   readonly isOptional?: boolean;
+  /** Whether the argument is passed in the request context, as its request id. */
+  readonly isRequestId?: boolean;
   /** @throws XmlRpcFault -32602 */
   check(value: ParsedValue): T;
 }
@@ -38,7 +42,11 @@ export interface Method {
   readonly returns: TypeName;
   readonly help: string;
   /** @throws XmlRpcFault, ServiceError, or rejects with either */
-  invoke(params: readonly ParsedValue[], call: CallContext): XmlRpcValue | Promise<XmlRpcValue>;
+  invoke(
+    params: readonly ParsedValue[],
+    caller: CallContext,
+    principal: Principal,
+  ): XmlRpcValue | Promise<XmlRpcValue>;
 }
 
 type ArgumentsOf<P extends readonly Parameter<unknown>[]> = {
@@ -52,22 +60,27 @@ export function method<const P extends readonly Parameter<unknown>[]>(
   parameters: P,
   returns: TypeName,
   help: string,
-  run: (args: ArgumentsOf<P>, call: CallContext) => XmlRpcValue | Promise<XmlRpcValue>,
+  run: (
+    args: ArgumentsOf<P>,
+    context: RequestContext & { readonly caller: CallContext },
+  ) => XmlRpcValue | Promise<XmlRpcValue>,
 ): Method {
+  const requestAt = parameters.findIndex(({ isRequestId }) => isRequestId === true);
   return {
     name,
     needs,
     parameters,
     returns,
     help,
-    invoke(params, call) {
+    invoke(params, caller, principal) {
       const least = requiredOf(parameters).length;
       if (params.length < least || params.length > parameters.length) {
         const count = `${least === parameters.length ? '' : `${least} to `}${countOf(parameters.length)}`;
         throw invalidParams(`${usage(this)} takes ${count}, got ${params.length}`);
       }
       const args = params.map((value, position) => parameters[position]?.check(value));
-      return run(args as ArgumentsOf<P>, call);
+      const request = requestAt < 0 ? undefined : (args[requestAt] as RequestId | undefined);
+      return run(args as ArgumentsOf<P>, { principal, caller, request });
     },
   };
 }

@@ -1,4 +1,5 @@
 import { waitFor } from '../../../node/pendingRequests.js';
+import type { Proposals } from '../../service/proposals.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
 import { flag, serverId, text } from './validate.js';
@@ -6,6 +7,8 @@ import type { Replica } from '../../replica/replica.js';
 import { whenReady } from '../../../wire/slices/inSlices.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
+
+type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
 
 /** The JSON that this server provides to the dashboards of other servers. */
 interface OwnDashboard {
@@ -15,13 +18,14 @@ interface OwnDashboard {
 
 /** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
 export function peerMethods(
-  replica: Replica,
+  replica: PeerReplica,
+  proposals: Proposals,
   dashboard: OwnDashboard,
   reached: Pick<PeerResolver, 'tell'>,
 ): MethodsForPeers {
   return {
     reports: reportMethods(dashboard, reached),
-    requests: requestMethods(replica).map((each) => withCrashedFault(replica.node, each)),
+    requests: requestMethods(replica, proposals).map((each) => withCrashedFault(replica.node, each)),
   };
 }
 
@@ -62,7 +66,7 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tel
   ];
 }
 
-function requestMethods({ node, proposals, receiver }: Replica): Method[] {
+function requestMethods({ node, receiver }: PeerReplica, proposals: Proposals): Method[] {
   /** Never settles when the link is cut. */
   const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
     new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
@@ -73,7 +77,7 @@ function requestMethods({ node, proposals, receiver }: Replica): Method[] {
       [text('message')],
       'string',
       'Only for the servers of this cluster: takes a message as JSON and gives the answer as JSON.',
-      ([message], { connection }) => receiver.answer(message, connection),
+      ([message], { caller }) => receiver.answer(message, caller.connection),
     );
   return [
     method(
@@ -83,9 +87,9 @@ function requestMethods({ node, proposals, receiver }: Replica): Method[] {
       'string',
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
-      ([command, from], call) =>
+      ([command, from], { caller }) =>
         whenReady(proposals.forwarded(command), (checked) =>
-          heard(from, () => waitFor(node.propose(checked, 'commit'), call)),
+          heard(from, () => waitFor(node.propose(checked, 'commit'), caller)),
         ),
     ),
     method(
@@ -95,7 +99,8 @@ function requestMethods({ node, proposals, receiver }: Replica): Method[] {
       'int',
       'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
         'the call. On the leader only.',
-      ([from], call) => heard(from, () => waitFor(node.read(from), call).then(() => node.lastApplied)),
+      ([from], { caller }) =>
+        heard(from, () => waitFor(node.read(from), caller).then(() => node.lastApplied)),
     ),
     raftMethod('surfstore.appendEntries'),
     raftMethod('surfstore.installSnapshot'),
@@ -108,9 +113,9 @@ function requestMethods({ node, proposals, receiver }: Replica): Method[] {
  * methods with arguments of its own.
  */
 function withCrashedFault(node: Replica['node'], strict: Method): Method {
-  const invokeCrashed: Method['invoke'] = async (params, call): Promise<XmlRpcValue> => {
+  const invokeCrashed: Method['invoke'] = async (params, call, principal): Promise<XmlRpcValue> => {
     try {
-      return await strict.invoke(params, call);
+      return await strict.invoke(params, call, principal);
     } catch (error) {
       node.requireRunning();
       throw error;
@@ -118,6 +123,7 @@ function withCrashedFault(node: Replica['node'], strict: Method): Method {
   };
   return {
     ...strict,
-    invoke: (params, call) => (node.isCrashed ? invokeCrashed(params, call) : strict.invoke(params, call)),
+    invoke: (params, call, principal) =>
+      node.isCrashed ? invokeCrashed(params, call, principal) : strict.invoke(params, call, principal),
   };
 }

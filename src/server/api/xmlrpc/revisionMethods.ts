@@ -6,16 +6,16 @@ import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { notJson } from '../../service/commands.js';
+import type { RevisionCalls } from '../revisionCalls.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
 import { recordsToXml } from './recordXml.js';
 import type { Members } from '../../service/revisionInput.js';
-import type { RevisionService } from '../../service/revisionService.js';
 import { nameText, struct } from './validate.js';
 
 const COMMON = 'On any server, from feature level 2 on; waits for a majority for timeout_ms (10000) at most.';
 
-export function revisionMethods(service: RevisionService): Method[] {
+export function revisionMethods(calls: RevisionCalls): Method[] {
   return [
     method(
       'surfstore.getrecords',
@@ -24,8 +24,12 @@ export function revisionMethods(service: RevisionService): Method[] {
       'struct',
       'Takes {files, keys}, lists of names, and gives {revision, files, keys} with a record for each name, all of one ' +
         `moment. A revision is a decimal string, and the value of a key is JSON text. ${COMMON}`,
-      async ([names], call) => {
-        const { revision, files, keys } = await service.getRecords(await inSlices(membersOf(names)), call);
+      async ([names], { principal, caller }) => {
+        const { revision, files, keys } = await calls.getRecords(
+          await inSlices(membersOf(names)),
+          principal,
+          caller,
+        );
         return structOf({
           revision: String(revision),
           files: recordsToXml(files),
@@ -41,8 +45,8 @@ export function revisionMethods(service: RevisionService): Method[] {
       'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
         'more}. Without a cursor it lists the prefix; with the last cursor it continues, and then gives what has ' +
         `changed. Whenever more is false, the records so far equal the store at that revision. ${COMMON}`,
-      async ([query], call) => {
-        const page = await service.getChanges(await inSlices(membersOf(query)), call);
+      async ([query], { principal, caller }) => {
+        const page = await calls.getChanges(await inSlices(membersOf(query)), principal, caller);
         const records = recordsToXml(page.records);
         return structOf({ ...page, records, revision: String(page.revision) });
       },
@@ -55,8 +59,8 @@ export function revisionMethods(service: RevisionService): Method[] {
       'Takes {steps, epoch, request}, and performs all steps or none. A step has file or key, may have the condition ' +
         'ifRevision, and has at most one action: hashlist, value (JSON text, perhaps with ttl_ms), delete or renew. ' +
         `Gives {applied, revision}, or {applied, failed} with the position of the failed step. ${COMMON}`,
-      async ([transaction], call) => {
-        const outcome = await service.transact(await inSlices(membersOf(transaction)), call);
+      async ([transaction], { principal, caller }) => {
+        const outcome = await calls.transact(await inSlices(membersOf(transaction)), principal, caller);
         return structOf(outcome.applied ? { ...outcome, revision: String(outcome.revision) } : outcome);
       },
     ),

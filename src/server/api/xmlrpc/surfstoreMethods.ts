@@ -1,16 +1,12 @@
-import { whenReady } from '../../../wire/slices/inSlices.js';
-import { ServiceError } from '../../../protocol/errors.js';
 import type { ServerOptions } from '../../../config/options.js';
-import { waitFor } from '../../../node/pendingRequests.js';
-import type { Replica } from '../../replica/replica.js';
-import { commandOf, encodeOpenSession } from '../../stateMachine/commandText.js';
-import { requireKnown, requireOpened } from '../../service/commands.js';
-import { refuseBeyondBmp } from '../../../protocol/fileInput.js';
+import { type BlockService, blockNotFound } from '../../service/blockService.js';
+import type { ClusterService } from '../../service/clusterService.js';
+import type { FileService } from '../../service/fileService.js';
+import type { Services } from '../../service/services.js';
+import type { Members } from '../../peers/members.js';
+import { struct, statusStruct, traceStruct } from './statusXml.js';
 import { FileMapXml } from './fileXml.js';
-import { forgettingMethods } from '../../service/forgetting.js';
 import { method, type Method, type Parameter } from './method.js';
-import { transfer } from '../../replica/transfer.js';
-import { statusStruct, traceStruct } from './statusXml.js';
 import {
   anyFileName,
   arrayOfBlockHashes,
@@ -23,16 +19,11 @@ import {
   requestId,
   serverOf,
   version,
+  wholeNumber,
+  flag,
 } from './validate.js';
 
-/** The cluster's blocks, or a single local store. */
-interface BlocksOfCluster {
-  put(block: Uint8Array): Promise<unknown>;
-  get(hash: string): Promise<Uint8Array | undefined>;
-  has(hashes: readonly string[]): Promise<string[]>;
-}
-
-/** The methods that only other servers call, from `src/server/peers`. */
+/** The methods that only other servers call. */
 export interface MethodsForPeers {
   /** Status queries, which a crashed server answers too. */
   readonly reports: readonly Method[];
@@ -41,28 +32,25 @@ export interface MethodsForPeers {
 
 /** The table of XML-RPC methods, including those that the course assignment specifies. */
 export function surfstoreMethods(
-  replica: Replica,
-  blocks: BlocksOfCluster,
+  { files, cluster, blocks }: Services,
+  members: Members,
   options: ServerOptions,
   forPeers: MethodsForPeers,
 ): Method[] {
   return [
-    ...metadataMethods(replica, options),
-    ...forgettingMethods(replica),
+    ...metadataMethods(files, cluster),
+    ...forgettingMethods(files),
     ...forPeers.reports,
-    ...leadershipMethods(replica, options),
-    ...(options.chaosHooks ? chaosMethods(replica) : []),
-    ...blockMethods(replica, blocks),
+    ...leadershipMethods(cluster, members),
+    ...(options.chaosHooks ? chaosMethods(cluster, members) : []),
+    ...blockMethods(blocks),
     ...forPeers.requests,
   ];
 }
 
-function metadataMethods(
-  { node, state, status, salt, trace, proposals }: Replica,
-  { names }: ServerOptions,
-): Method[] {
-  const { files } = state;
+function metadataMethods(files: FileService, cluster: ClusterService): Method[] {
   const fileMap = new FileMapXml();
+  const toXml = fileMap.write.bind(fileMap);
   return [
     method('surfstore.ping', 'open', [], 'boolean', 'True: the server is there, crashed or not.', () => true),
     method(
@@ -72,7 +60,7 @@ function metadataMethods(
       'struct',
       'All files: name -> [version, hashlist]. On the leader only; waits until a majority of the servers has ' +
         'confirmed that it leads, without a limit.',
-      (_args, call) => waitFor(node.read(), call).then(() => fileMap.write(files.list(), files.bytes)),
+      (_args, context) => files.list(context, toXml),
     ),
     method(
       'surfstore.updatefile',
@@ -84,15 +72,8 @@ function metadataMethods(
         'With a request, a name for this very call or a struct {clientId, sequence} of a session or of a client that ' +
         'has named itself, it may be sent again: it takes effect once and gives the same answer. With the epoch of /blocks/stored it is refused when a ' +
         'garbage collection of blocks has begun since.',
-      ([name, number, hashes, request, collected], call) => {
-        const command = commandOf(
-          { type: 'updateFile', name, version: number, hashList: hashes, epoch: collected },
-          request,
-        );
-        return whenReady(proposals.textOf(command, names === 'bmp' ? refuseBeyondBmp : undefined), (text) =>
-          waitFor(node.propose(text), call).then((result) => requireKnown(result) === 'applied'),
-        );
-      },
+      ([name, number, hashes, , collected], context) =>
+        files.update(name, number, hashes, collected, context),
     ),
     method(
       'surfstore.openSession',
@@ -101,7 +82,7 @@ function metadataMethods(
       'string',
       'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
         'flight at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
-      (_args, call) => waitFor(node.propose(encodeOpenSession(salt), 'commit'), call).then(requireOpened),
+      (_args, context) => files.openSession(context),
     ),
     method(
       'surfstore.tester_getversion',
@@ -109,7 +90,7 @@ function metadataMethods(
       [anyFileName('filename')],
       'int',
       'The committed version of a file on this very server, 0 for a file never written. Answers when crashed too.',
-      ([name]) => files.versionOf(name),
+      ([name], context) => files.localVersionOf(name, context),
     ),
     method(
       'surfstore.status',
@@ -117,7 +98,7 @@ function metadataMethods(
       [],
       'struct',
       'Role, term, indexes and peers of this server. Integers; -1 means not known. Answers when crashed too.',
-      () => statusStruct(status),
+      (_args, context) => statusStruct(cluster.status(context)),
     ),
     method(
       'surfstore.trace',
@@ -126,14 +107,38 @@ function metadataMethods(
       'array',
       'What this server did recently, and why, the oldest first: structs of time (ISO 8601), kind and text. Answers ' +
         'when crashed too.',
-      () => trace.list().map(traceStruct),
+      (_args, context) => cluster.trace(context).map(traceStruct),
     ),
   ];
 }
 
-function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerOptions): Method[] {
+/** The methods that purge ("forget") the tombstones of deleted files, and report how many were purged. */
+function forgettingMethods(files: FileService): Method[] {
+  return [
+    method(
+      'surfstore.forgetDeleted',
+      'operate',
+      [wholeNumber('seconds'), flag('isDryRun')],
+      'int',
+      'Removes from the map the files that were deleted at least this many seconds ago, and gives their number; a dry ' +
+        'run only counts. Such a name starts again at version 1. On the leader only, from feature level 1 on.',
+      ([seconds, isDryRun], context) => files.forgetDeleted(seconds * 1000, isDryRun, context),
+    ),
+    method(
+      'surfstore.getforgotten',
+      'read',
+      [],
+      'struct',
+      'How many names were ever forgotten (names), the highest version that one of them had (version), and the id of ' +
+        'the cluster that counts them (cluster). On the leader only; waits for a majority, without a limit.',
+      (_args, context) => files.forgotten(context).then(struct),
+    ),
+  ];
+}
+
+function leadershipMethods(cluster: ClusterService, members: Members): Method[] {
   const server: Parameter<number | undefined> = {
-    ...serverOf('server', status.members),
+    ...serverOf('server', members),
     isOptional: true,
   };
   return [
@@ -143,7 +148,7 @@ function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerO
       [],
       'boolean',
       'Whether this server leads; false on a crashed one.',
-      () => node.isLeader,
+      () => cluster.isLeader,
     ),
     method(
       'surfstore.isCrashed',
@@ -151,7 +156,7 @@ function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerO
       [],
       'boolean',
       'Whether this server is crashed.',
-      () => node.isCrashed,
+      () => cluster.isCrashed,
     ),
     method(
       'surfstore.transfer',
@@ -160,22 +165,22 @@ function leadershipMethods({ node, status }: Replica, { electionMinMs }: ServerO
       'int',
       'Transfers leadership to the given server, or to the first that has caught up, and returns the server that leads ' +
         'then. On the leader only; takes the shortest election timeout at most.',
-      ([to]) => transfer({ node, id: status.id, limitMs: electionMinMs }, to),
+      ([to], context) => cluster.transfer(to, context),
     ),
   ];
 }
 
-function chaosMethods({ status, hooks }: Replica): Method[] {
+function chaosMethods(cluster: ClusterService, members: Members): Method[] {
   return [
     method(
       'surfstore.makeUnreachableFrom',
       'operate',
-      [arrayOfServers('servers', status.members)],
+      [arrayOfServers('servers', members)],
       'boolean',
       'From now on drops every message, request or answer, that comes from these servers, and from no others; an ' +
         'empty list heals. Lasts through crash and restore; true.',
-      ([servers], { connection }) => {
-        hooks.makeUnreachableFrom(servers, connection.remoteAddress);
+      ([servers], context) => {
+        cluster.hooks(context).makeUnreachableFrom(servers, context.caller.connection.remoteAddress);
         return true;
       },
     ),
@@ -185,8 +190,8 @@ function chaosMethods({ status, hooks }: Replica): Method[] {
       [],
       'boolean',
       'Crashes this server until restore; true, also when it was crashed.',
-      (_args, { connection }) => {
-        hooks.crash(connection.remoteAddress);
+      (_args, context) => {
+        cluster.hooks(context).crash(context.caller.connection.remoteAddress);
         return true;
       },
     ),
@@ -196,17 +201,15 @@ function chaosMethods({ status, hooks }: Replica): Method[] {
       [],
       'boolean',
       'Ends a crash: back as a follower; true, also when it was up.',
-      (_args, { connection }) =>
-        new Promise((resolve) => hooks.restore(() => resolve(true), connection.remoteAddress)),
+      (_args, context) =>
+        new Promise((resolve) =>
+          cluster.hooks(context).restore(() => resolve(true), context.caller.connection.remoteAddress),
+        ),
     ),
   ];
 }
 
-function blockMethods({ node }: Replica, blocks: BlocksOfCluster): Method[] {
-  const whileUp = <T>(action: () => T): T => {
-    node.requireRunning();
-    return action();
-  };
+function blockMethods(blocks: BlockService): Method[] {
   return [
     method(
       'surfstore.putblock',
@@ -214,7 +217,7 @@ function blockMethods({ node }: Replica, blocks: BlocksOfCluster): Method[] {
       [bytes('block')],
       'boolean',
       'Stores a block, under the SHA-256 of its bytes in lower case hex, on a majority of the servers, or on as many as are up.',
-      ([block]) => whileUp(() => blocks.put(block).then(() => true)),
+      ([block], context) => blocks.put(block, undefined, 'cluster', context).then(() => true),
     ),
     method(
       'surfstore.getblock',
@@ -222,13 +225,11 @@ function blockMethods({ node }: Replica, blocks: BlocksOfCluster): Method[] {
       [blockHash('hash')],
       'base64',
       'The block with this SHA-256, whichever server has it.',
-      ([hash]) =>
-        whileUp(async () => {
-          const block = await blocks.get(hash.key);
-          if (block === undefined)
-            throw new ServiceError('blockNotFound', 'no server stores a block with this hash');
-          return block;
-        }),
+      async ([hash], context) => {
+        const block = await blocks.get(hash.key, 'cluster', context);
+        if (block === undefined) throw blockNotFound('cluster');
+        return block;
+      },
     ),
     method(
       'surfstore.hasblocks',
@@ -236,11 +237,11 @@ function blockMethods({ node }: Replica, blocks: BlocksOfCluster): Method[] {
       [arrayOfBlockHashes('hashlist')],
       'array',
       'Those of the hashes whose block a server stores, in the order and the form given: hex or base64.',
-      ([hashes]) =>
-        whileUp(async () => {
-          const stored = new Set(await blocks.has(hashes.map(({ key }) => key)));
-          return hashes.filter(({ key }) => stored.has(key)).map(({ given }) => given);
-        }),
+      async ([hashes], context) => {
+        const keys = hashes.map(({ key }) => key);
+        const stored = new Set((await blocks.stored(keys, 'cluster', context)).stored);
+        return hashes.filter(({ key }) => stored.has(key)).map(({ given }) => given);
+      },
     ),
   ];
 }

@@ -163,6 +163,7 @@ export function requestId(name: string): Parameter<RequestId | undefined> {
     name,
     type: 'string',
     isOptional: true,
+    isRequestId: true,
     check: (value) => {
       if (value === null) return undefined;
       if (typeof value !== 'string' && !(value instanceof Map))

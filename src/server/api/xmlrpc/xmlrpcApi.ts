@@ -1,3 +1,4 @@
+import { UNRESTRICTED } from '../../../config/tokensFile.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../wire/http/longReply.js';
@@ -56,7 +57,8 @@ export class XmlRpcApi implements MethodDirectory {
     const found = this.byKey.get(keyOf(name));
     call.begin('xmlrpc', found?.name ?? UNKNOWN);
     if (found !== undefined) return this.invoke(found, params, call);
-    throw this.faults.translate(this.access?.check(call, 'read', 'this call') ?? notFound(name));
+    const verdict = this.access?.check(call, 'read', 'this call');
+    throw this.faults.translate(verdict instanceof ServiceError ? verdict : notFound(name));
   };
 
   /** @throws XmlRpcFault, at once or as a rejection */
@@ -70,10 +72,10 @@ export class XmlRpcApi implements MethodDirectory {
     const translate = (error: unknown): never => {
       throw this.faults.translate(error);
     };
-    const refusal = this.access?.check(call, method.needs, method.name);
-    if (refusal !== undefined) return translate(refusal);
+    const verdict = this.access?.check(call, method.needs, method.name) ?? UNRESTRICTED;
+    if (verdict instanceof ServiceError) return translate(verdict);
     try {
-      const result = method.invoke(params, call);
+      const result = method.invoke(params, call, verdict);
       return result instanceof Promise ? result.catch(translate) : result;
     } catch (error) {
       return translate(error);
@@ -166,7 +168,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
       `Makes up to ${MULTICALL_MAX} calls, one after another. Takes structs {methodName, params}; gives for each ` +
         'call an array with its result, or a struct {faultCode, faultString}. When the results take more than 16 MiB, the ' +
         'calls that are left are not made: overloaded.',
-      ([calls], context) => multicall(directory(), calls, context),
+      ([calls], { caller }) => multicall(directory(), calls, caller),
     ),
     method(
       'surfstore.updatefiles',
@@ -176,7 +178,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
       `Makes up to ${MULTICALL_MAX} calls of ${UPDATE} at the same time, in no order. Takes the parameters of each as an ` +
         'array; gives the results as system.multicall does. When none of them has a result the call ends with the fault ' +
         'of the first.',
-      ([updates], context) => updateFiles(directory(), updates, context),
+      ([updates], { caller }) => updateFiles(directory(), updates, caller),
     ),
   ];
 }

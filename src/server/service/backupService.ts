@@ -1,0 +1,115 @@
+import type { LeaderRouter } from '../../node/leaderRouter.js';
+import { waitFor } from '../../node/pendingRequests.js';
+import type { SnapshotReader } from '../../node/stateMachine.js';
+import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
+import { TIMEOUT_MS } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { InputError } from '../../protocol/inputError.js';
+import { partsOfText } from '../../wire/slices/sliced.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { RequestContext } from './context.js';
+import { requireLevel } from './permissions.js';
+
+/** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
+const IN_FLIGHT_MAX = 2;
+
+/** The part of a replica that a backup uses. */
+interface BackedUpReplica {
+  readonly node: {
+    requireRunning(): void;
+    readonly status: { readonly core: Pick<BackupHeader, 'cluster' | 'term'> };
+  };
+  readonly router: Pick<LeaderRouter<unknown>, 'read'>;
+  readonly state: ServiceState;
+}
+
+/** Undefined marks a slice of work that has produced no output yet. */
+export type BackupPieces = Generator<Buffer | undefined, void, undefined>;
+
+/** Backups of the state, without the blocks. A backup reads the same copy-on-write view as snapshots do. */
+export class BackupService {
+  private inFlight = 0;
+
+  constructor(
+    private readonly replica: BackedUpReplica,
+    private readonly server: Pick<BackupHeader, 'program' | 'bucket'>,
+  ) {}
+
+  /**
+   * Makes a linearizable read, and passes the backup to `send`. The view of the state is released after the last piece,
+   * or when the client hangs up.
+   * @param levelMax the highest feature level that the client can read
+   * @param send calls `begin` synchronously, or not at all if the client wants no content
+   */
+  async take(
+    levelMax: number,
+    context: RequestContext,
+    send: (begin: () => BackupPieces) => void,
+  ): Promise<void> {
+    requireLevel(context, 'operate');
+    const { caller, timeoutMs = TIMEOUT_MS } = context;
+    const { node, router, state } = this.replica;
+    await waitFor(router.read(timeoutMs), caller);
+    node.requireRunning();
+    if (state.level.current > levelMax)
+      throw new InputError(
+        `this backup needs feature level ${state.level.current}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
+      );
+    if (this.inFlight >= IN_FLIGHT_MAX)
+      throw new ServiceError(
+        'overloaded',
+        `${IN_FLIGHT_MAX} backups are already in progress on this server; try again later`,
+      );
+    send(() => {
+      // Both are taken synchronously, so that the header describes exactly this state.
+      const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS)];
+      this.inFlight += 1;
+      const release = (): void => {
+        this.inFlight -= 1;
+        reader.return?.();
+      };
+      caller.onHangUp(release);
+      return this.whileRunning(piecesOf(header, reader), release);
+    });
+  }
+
+  /** @param finished called after the last piece */
+  private *whileRunning(pieces: BackupPieces, finished: () => void): BackupPieces {
+    for (const piece of pieces) {
+      this.replica.node.requireRunning();
+      yield piece;
+    }
+    finished();
+  }
+
+  private header(): BackupHeader {
+    const { node, state } = this.replica;
+    const { cluster, term } = node.status.core;
+    const { program, bucket } = this.server;
+    return {
+      format: FORMAT,
+      version: FORMAT_VERSION,
+      program,
+      time: new Date().toISOString(),
+      cluster,
+      term,
+      index: state.lastApplied,
+      files: state.files.size,
+      keys: state.keys.size,
+      sessions: state.sessions.size,
+      bucket,
+    };
+  }
+}
+
+function* piecesOf(header: BackupHeader, reader: SnapshotReader): BackupPieces {
+  const seal = new Seal();
+  yield seal.endLine(JSON.stringify(header));
+  for (;;) {
+    const chunk = reader.nextInSlices === undefined ? reader.next().value : yield* reader.nextInSlices();
+    if (chunk === undefined) break;
+    for (const part of partsOfText(chunk)) yield seal.add(part);
+    yield seal.endLine();
+  }
+  yield Buffer.from(`${seal.line}\n`);
+}

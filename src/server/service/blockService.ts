@@ -1,0 +1,77 @@
+import { keyOf } from '../../protocol/blocks.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { InputError } from '../../protocol/inputError.js';
+import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
+import type { CollectedStore } from '../blocks/collectedStore.js';
+import type { RequestContext } from './context.js';
+import { requireLevel } from './permissions.js';
+
+/** The part of a replica that the operations on blocks use. */
+interface BlockReplica {
+  readonly node: { requireRunning(): void };
+  readonly state: { readonly epoch: { readonly current: number } };
+}
+
+/** Whether an operation covers the blocks of the whole cluster, or only the store of this server. */
+export type BlockScope = 'cluster' | 'local';
+
+/** Stores and reads blocks, on any server that is running. */
+export class BlockService {
+  constructor(
+    private readonly replica: BlockReplica,
+    private readonly blocks: Pick<ClusterBlocks, 'put' | 'get' | 'has'>,
+    private readonly own: Pick<CollectedStore, 'put' | 'get' | 'has'>,
+  ) {}
+
+  /**
+   * The check that begins every operation. A transport may also make it early, before it receives a block.
+   * @throws ServiceError
+   */
+  admit(right: 'read' | 'write', context: RequestContext): void {
+    requireLevel(context, right);
+    this.replica.node.requireRunning();
+  }
+
+  /**
+   * @param hash the hash that the client expects, if it has named one
+   * @throws InputError when the bytes do not match the hash
+   */
+  async put(
+    block: Uint8Array,
+    hash: string | undefined,
+    scope: BlockScope,
+    context: RequestContext,
+  ): Promise<{ readonly isNew: boolean; readonly copies: number }> {
+    this.admit('write', context);
+    const actual = keyOf(block);
+    if (hash !== undefined && actual !== hash)
+      throw new InputError(`the SHA-256 of the ${block.byteLength} bytes that arrived is ${actual}`);
+    const { own, blocks } = this;
+    return scope === 'local' ? { ...(await own.put(block, actual)), copies: 1 } : blocks.put(block, actual);
+  }
+
+  /** Undefined if the block is not stored. */
+  get(hash: string, scope: BlockScope, context: RequestContext): Promise<Uint8Array | undefined> {
+    this.admit('read', context);
+    return (scope === 'local' ? this.own : this.blocks).get(hash);
+  }
+
+  /** The hashes whose blocks are stored, and the garbage collection epoch in which that was true. */
+  async stored(
+    hashes: readonly string[],
+    scope: BlockScope,
+    context: RequestContext,
+  ): Promise<{ readonly epoch: number; readonly stored: readonly string[] }> {
+    this.admit('read', context);
+    // Read the epoch before querying the stores, so that a collection that begins meanwhile invalidates the answer.
+    const epoch = this.replica.state.epoch.current;
+    return { epoch, stored: await (scope === 'local' ? this.own : this.blocks).has(hashes) };
+  }
+}
+
+export function blockNotFound(scope: BlockScope): ServiceError {
+  return new ServiceError(
+    'blockNotFound',
+    `${scope === 'local' ? 'this server stores no' : 'no server stores a'} block with this hash`,
+  );
+}

@@ -1,0 +1,138 @@
+import { keysIn } from '../../protocol/blocks.js';
+import type { HashList, JsonValue } from '../../protocol/command.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { counted } from '../../util/format.js';
+import { inSlices } from '../../wire/slices/inSlices.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import { jsonPieces } from '../../wire/slices/writeJson.js';
+import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
+import type { ExpiryTimer } from '../revisions/expiry.js';
+import { recordOf } from '../stateMachine/changeFeed.js';
+import { isTombstone } from '../stateMachine/fileMetadata.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+import type { SortedKeys } from '../stateMachine/sortedKeys.js';
+import type { FolderPage, FolderEntry, StoredRecord, FileBlocks } from './browseTypes.js';
+import type { RequestContext } from './context.js';
+import { listFolder } from './folders.js';
+import { requireLevel } from './permissions.js';
+
+const SUMMARY_CHARS = 120;
+/** A listing yields to other work after it has summarized a value of this size. */
+const LARGE_BYTES = 16 * 1024;
+/** The number of a file's blocks whose locations are looked up. */
+const BLOCKS_MAX = 200;
+
+interface BrowseParts {
+  readonly state: ServiceState;
+  readonly blocks: Pick<ClusterBlocks, 'heldBy' | 'isShared'>;
+  readonly expiry: Pick<ExpiryTimer, 'leftMsOf'>;
+}
+
+/**
+ * The reads of the data browser. They use this server's applied state, because `/feed` and `/records` need a majority
+ * and may append entries to the log, and viewing a cluster must not change it. The page writes with `/transactions`.
+ */
+export class BrowseService {
+  /** The sorts that are in progress, which all viewers share. */
+  private readonly sorting = new Map<NameSpace, Promise<SortedKeys>>();
+
+  constructor(private readonly parts: BrowseParts) {}
+
+  /** @param query `after` is the `next` of the previous page */
+  async folder(
+    of: NameSpace,
+    query: { readonly prefix: string; readonly after: string | undefined; readonly showsDeleted: boolean },
+    context: RequestContext,
+  ): Promise<FolderPage> {
+    requireLevel(context, 'read');
+    const { files } = this.parts.state;
+    const hidesDeleted = of === 'files' && !query.showsDeleted;
+    const { names, next } = listFolder(await this.sorted(of), {
+      ...query,
+      isHidden: (name) => hidesDeleted && files.recordOf(name)?.deletion !== undefined,
+    });
+    return { entries: await inSlices(this.entries(of, names)), next };
+  }
+
+  private sorted(of: NameSpace): Promise<SortedKeys> {
+    const job =
+      this.sorting.get(of) ??
+      Promise.resolve(inSlices(this.parts.state.changes[of].sortedNames())).finally(() =>
+        this.sorting.delete(of),
+      );
+    this.sorting.set(of, job);
+    return job;
+  }
+
+  private *entries(of: NameSpace, names: ReturnType<typeof listFolder>['names']): Sliced<FolderEntry[]> {
+    const { state } = this.parts;
+    const entries: FolderEntry[] = [];
+    for (const { name, isFolder } of names) {
+      if (isFolder) {
+        entries.push({ name, isFolder });
+        continue;
+      }
+      const record = recordOf(state, of, name);
+      const { revision } = record;
+      if ('hashlist' in record)
+        entries.push({ name, revision, version: record.version, summary: lengthOf(record.hashlist) });
+      else if ('value' in record) {
+        entries.push({
+          name,
+          revision,
+          summary: beginningOf(record.value),
+          ...this.expiryOf(name),
+        });
+        if (state.keys.bytesAt(name) > LARGE_BYTES) yield;
+      }
+    }
+    return entries;
+  }
+
+  record(of: NameSpace, name: string, context: RequestContext): StoredRecord {
+    requireLevel(context, 'read');
+    const { state } = this.parts;
+    return {
+      record: recordOf(state, of, name),
+      ...(of === 'keys' && this.expiryOf(name)),
+    };
+  }
+
+  /** Omits the member for a permanent key, because `jsonPieces` cannot write undefined. */
+  private expiryOf(key: string): { readonly expiresInMs?: number } {
+    const expiresInMs = this.parts.expiry.leftMsOf(key);
+    return expiresInMs === undefined ? {} : { expiresInMs };
+  }
+
+  async blocks(name: string, context: RequestContext): Promise<FileBlocks> {
+    requireLevel(context, 'read');
+    const { state, blocks } = this.parts;
+    const hashList = state.files.recordOf(name)?.hashList;
+    const hashes = keysIn(Array.isArray(hashList) ? hashList.slice(0, BLOCKS_MAX) : hashList);
+    const held = [...(await blocks.heldBy([...new Set(hashes)]))].sort(([a], [b]) => a - b);
+    return {
+      blocks: hashes.map((hash) => ({
+        hash,
+        servers: held.flatMap(([server, keys]) => (keys?.includes(hash) === true ? [server] : [])),
+      })),
+      silent: held.flatMap(([server, keys]) => (keys === undefined ? [server] : [])),
+      isShared: blocks.isShared,
+    };
+  }
+}
+
+/** Counts hashes instead of blocks, because the items of a hash list need not name blocks. */
+function lengthOf(hashList: HashList): string {
+  return isTombstone(hashList)
+    ? 'deleted'
+    : counted(Array.isArray(hashList) ? hashList.length : 1, 'hash', 'hashes');
+}
+
+function beginningOf(value: JsonValue): string {
+  let text = '';
+  for (const piece of jsonPieces(value)) {
+    text += piece;
+    if (text.length > SUMMARY_CHARS) return `${text.slice(0, SUMMARY_CHARS).replace(/\p{Cs}$/u, '')}…`;
+  }
+  return text;
+}

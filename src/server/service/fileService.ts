@@ -1,0 +1,112 @@
+import type { ServerOptions } from '../../config/options.js';
+import { waitFor } from '../../node/pendingRequests.js';
+import { type HashList, TIMEOUT_MS } from '../../protocol/command.js';
+import { refuseBeyondBmp } from '../../protocol/fileInput.js';
+import { whenReady } from '../../wire/slices/inSlices.js';
+import type { Replica } from '../replica/replica.js';
+import type { ChangeWaiters } from '../revisions/changeWaiters.js';
+import { commandOf, encodeOpenSession } from '../stateMachine/commandText.js';
+import type { FileList } from '../stateMachine/fileMetadata.js';
+import { requireKnown, requireOpened } from './commands.js';
+import type { RequestContext } from './context.js';
+import { forgetDeleted } from './forgetting.js';
+import { requireLevel } from './permissions.js';
+import type { Proposals } from './proposals.js';
+
+/** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
+const CONFIRM_MS = 2_000;
+
+/** The operations on the file map. Unless stated otherwise, only the leader performs them. */
+export class FileService {
+  private readonly checkText: ((text: string) => void) | undefined;
+
+  constructor(
+    private readonly replica: Pick<Replica, 'node' | 'router' | 'state' | 'levels' | 'salt'>,
+    private readonly proposals: Proposals,
+    private readonly waiters: Pick<ChangeWaiters, 'wait'>,
+    names: ServerOptions['names'],
+  ) {
+    this.checkText = names === 'bmp' ? refuseBeyondBmp : undefined;
+  }
+
+  /**
+   * A linearizable read of all files.
+   * @param present receives the files and their approximate size
+   */
+  list<Result>(
+    context: RequestContext,
+    present: (files: FileList, bytes: number) => Result,
+  ): Promise<Result> {
+    requireLevel(context, 'read');
+    const {
+      node,
+      state: { files },
+    } = this.replica;
+    return waitFor(node.read(), context.caller).then(() => present(files.list(), files.bytes));
+  }
+
+  /** False unless the version is exactly one above the stored version. */
+  update(
+    name: string,
+    version: number,
+    hashList: HashList,
+    epoch: number | undefined,
+    context: RequestContext,
+  ): boolean | Promise<boolean> {
+    requireLevel(context, 'write');
+    const { node } = this.replica;
+    const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, context.request);
+    return whenReady(this.proposals.textOf(command, this.checkText), (text) =>
+      waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),
+    );
+  }
+
+  /** The id of a new session. */
+  openSession(context: RequestContext): Promise<string> {
+    requireLevel(context, 'write');
+    const { node, salt } = this.replica;
+    return waitFor(node.propose(encodeOpenSession(salt), 'commit'), context.caller).then(requireOpened);
+  }
+
+  /** The version that this server has applied. Any server answers, even a crashed one. */
+  localVersionOf(name: string, context: RequestContext): number {
+    requireLevel(context, 'read');
+    return this.replica.state.files.versionOf(name);
+  }
+
+  /** Purges ("forgets") the tombstones of at least this age, and returns their number. */
+  forgetDeleted(ageMs: number, isDryRun: boolean, context: RequestContext): Promise<number> {
+    requireLevel(context, 'operate');
+    return forgetDeleted(this.replica, ageMs, isDryRun, context.caller);
+  }
+
+  /** How many tombstones this cluster has ever purged, and the highest version among them. */
+  async forgotten(context: RequestContext): Promise<{ names: number; version: number; cluster: string }> {
+    requireLevel(context, 'read');
+    const { node, state } = this.replica;
+    await waitFor(node.read(), context.caller);
+    const { forgotten: names, version } = state.files.forgotten;
+    return { names, version, cluster: node.status.core.cluster ?? '' };
+  }
+
+  /** @throws ServiceError when this server is down */
+  requireRunning(): void {
+    this.replica.node.requireRunning();
+  }
+
+  /** Waits until the deadline for a change to any file after the log index `since`. Any server answers. */
+  async awaitChange(
+    since: number,
+    context: RequestContext,
+  ): Promise<{ index: number; epoch: number; changed: boolean }> {
+    requireLevel(context, 'read');
+    const { caller, timeoutMs = TIMEOUT_MS } = context;
+    const { router, state } = this.replica;
+    // An index above `lastApplied` is answered at once: it comes from another log, or this server is behind.
+    const hasChanged = (): boolean => state.filesChangedAt > since || since > state.lastApplied;
+    if (!hasChanged()) await waitFor(this.waiters.wait('files', '', timeoutMs), caller);
+    // A partitioned server sees no changes, so only a linearizable read can confirm that there were none.
+    if (!hasChanged()) await waitFor(router.read(CONFIRM_MS), caller);
+    return { index: state.lastApplied, epoch: state.epoch.current, changed: hasChanged() };
+  }
+}
