@@ -6,14 +6,13 @@ import { keyOf } from '../protocol/blocks.js';
 import { Limiter, StoreRefusal } from '../sync/blockTransport.js';
 import { ClusterStore } from '../sync/clusterStore.js';
 import type { Content } from '../sync/plan.js';
-import { contentIn, type UpdateResult } from '../sync/store.js';
+import { contentIn, storedAmong, type UpdateResult } from '../sync/store.js';
 import { forEachOf } from '../util/concurrency.js';
 import { CommandError, EXIT, type Session } from './command.js';
 import { getFile } from './fileListing.js';
 
 /** The number of blocks that are held in memory and transferred together. */
 const BLOCKS_AT_ONCE = 16;
-const HASHES_PER_QUESTION = 1_000;
 
 /**
  * Reads and writes the content of single files, in the same format and through the same store as the sync client. The
@@ -119,17 +118,14 @@ export class FileContents {
 
   /** The epoch after a garbage collection has begun. @throws CommandError if the collection removed any of the blocks */
   private async epochWith(hashes: readonly string[]): Promise<number | undefined> {
-    let epoch: number | undefined;
-    for (let at = 0; at < hashes.length; at += HASHES_PER_QUESTION) {
-      const part = hashes.slice(at, at + HASHES_PER_QUESTION);
-      const known = await this.limited(this.store.storedBlocks(part));
-      if (!part.every((hash) => known.stored.has(hash)))
-        throw new CommandError(
-          'blocks gc removed blocks during the upload, and nothing was stored: run it again',
-        );
-      epoch ??= known.epoch;
-    }
-    return epoch;
+    const { stored, epoch } = await storedAmong(
+      { storedBlocks: (part) => this.limited(this.store.storedBlocks(part)) },
+      hashes,
+    );
+    if (hashes.every((hash) => stored.has(hash))) return epoch;
+    throw new CommandError(
+      'blocks gc removed blocks during the upload, and nothing was stored: run it again',
+    );
   }
 
   private async update(

@@ -61,6 +61,26 @@ export interface Store {
   clusterId(mayName: boolean): Promise<string | undefined>;
 }
 
+/** How many blocks the store is asked for at once. */
+export const HASHES_PER_QUESTION = 1_000;
+
+/** Like {@link Store.storedBlocks}, for any number of hashes. */
+export async function storedAmong(
+  store: Pick<Store, 'storedBlocks'>,
+  hashes: Iterable<string>,
+): Promise<StoredBlocks> {
+  const all = [...hashes];
+  const stored = new Set<string>();
+  let epoch: number | undefined;
+  for (let at = 0; at === 0 || at < all.length; at += HASHES_PER_QUESTION) {
+    const answer = await store.storedBlocks(all.slice(at, at + HASHES_PER_QUESTION));
+    for (const hash of answer.stored) stored.add(hash);
+    // The first answer is the oldest: if the epoch moves before the last one, the update is refused.
+    epoch ??= answer.epoch;
+  }
+  return { stored, epoch };
+}
+
 /** How the course's clients mark a deleted file. */
 const TOMBSTONE = '0';
 /** The hash of the empty block. */

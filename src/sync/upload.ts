@@ -3,13 +3,11 @@ import { forEachOf } from '../util/concurrency.js';
 import type { SyncOperation } from './plan.js';
 import { TRANSFERS_AT_ONCE, type OperationEnd, type Round } from './round.js';
 import { BUSY } from './scan.js';
-import { hashListOf, type StoredBlocks } from './store.js';
+import { HASHES_PER_QUESTION, hashListOf, storedAmong, type StoredBlocks } from './store.js';
 
 type Upload = Extract<SyncOperation, { kind: 'upload' }>;
 type DeleteRemote = Extract<SyncOperation, { kind: 'deleteRemote' }>;
 
-/** How many blocks the store is asked for at once. */
-const HASHES_PER_QUESTION = 1_000;
 /** A file with this many blocks may be refused because its hash list is too long. */
 const MANY_BLOCKS = 1_000;
 /** Limits the retries when garbage collections keep starting. */
@@ -33,10 +31,10 @@ export class Uploads {
       group.push(operation);
       for (const hash of hashListOf(operation.content)) hashes.add(hash);
       if (hashes.size < HASHES_PER_QUESTION) continue;
-      yield [group, await this.ask(hashes)];
+      yield [group, await storedAmong(this.round.store, hashes)];
       [group, hashes] = [[], new Set()];
     }
-    if (group.length > 0) yield [group, await this.ask(hashes)];
+    if (group.length > 0) yield [group, await storedAmong(this.round.store, hashes)];
   }
 
   async upload(operation: Upload, known: StoredBlocks): Promise<OperationEnd> {
@@ -47,7 +45,7 @@ export class Uploads {
       if (sent !== 'done') return sent;
       const result = await this.update(name, version, content, blocks.epoch);
       if (result !== 'epochMoved') return result;
-      blocks = await this.ask(new Set(hashListOf(content)));
+      blocks = await storedAmong(this.round.store, new Set(hashListOf(content)));
     }
     return { reason: 'garbage collection in the store keeps interrupting the upload' };
   }
@@ -59,20 +57,6 @@ export class Uploads {
     if ((await files.stat(name))?.kind === 'file' && isFirstSurprise(name)) return 'again';
     const result = await this.update(name, version, null, undefined);
     return result === 'epochMoved' ? 'again' : result;
-  }
-
-  private async ask(hashes: ReadonlySet<string>): Promise<StoredBlocks> {
-    const { store } = this.round;
-    const all = [...hashes];
-    const stored = new Set<string>();
-    let epoch: number | undefined;
-    for (let at = 0; at === 0 || at < all.length; at += HASHES_PER_QUESTION) {
-      const answer = await store.storedBlocks(all.slice(at, at + HASHES_PER_QUESTION));
-      for (const hash of answer.stored) stored.add(hash);
-      // The first answer is the oldest: if the epoch moves before the last one, the update is refused.
-      epoch ??= answer.epoch;
-    }
-    return { stored, epoch };
   }
 
   /** Sends the blocks that are missing; the file must still be the one that was hashed. */

@@ -220,8 +220,8 @@ export const syncMutations: readonly Mutation[] = [
     'y28',
     'after a collection only the epoch is asked for again, not the blocks',
     upload,
-    'blocks = await this.ask(new Set(hashListOf(content)));',
-    'blocks = { ...blocks, epoch: (await this.ask(new Set(hashListOf(content)))).epoch };',
+    'blocks = await storedAmong(this.round.store, new Set(hashListOf(content)));',
+    'blocks = { ...blocks, epoch: (await storedAmong(this.round.store, new Set(hashListOf(content)))).epoch };',
     'collectors of other stores that lose blocks',
   ),
   mutation(
