@@ -6,8 +6,8 @@ import { dirname, join } from 'node:path';
 import { counted } from '../src/util/format.js';
 import { disableDebuggerSignal } from '../src/server/process/signals.js';
 import { dateText } from './format.js';
+import { findCluster } from '../src/cli/clusterArgument.js';
 import { parseServerAddresses } from '../src/client/addresses.js';
-import { discoverServers } from '../src/client/discovery.js';
 import { ClientError } from '../src/client/errors.js';
 import { credentialsOf } from '../src/client/credentials.js';
 import { readClusterFile } from '../src/config/clusterFile.js';
@@ -59,15 +59,16 @@ function createProgram(): Command {
 async function serversIn(config: string): Promise<CalledServer[]> {
   const credentials = credentialsOf();
   const addresses = existsSync(config) ? undefined : parseServerAddresses(config);
+  // `findCluster` would drop placeholder lines, but the monkey indexes the servers by id.
   if (addresses === undefined)
     return readClusterFile(config).servers.map((server) => ({ ...server, credentials }));
   // The monkey's clients use TLS only if they have a CA certificate.
   if (addresses.some(({ isTls }) => isTls) && credentials.ca?.() === undefined)
     throw new UsageError("an https address needs SURFSTORE_CA, set to the cluster's CA certificate");
-  const servers = await discoverServers(addresses, { deadlineMs: DISCOVERY_MS });
+  const { servers } = await findCluster(config, DISCOVERY_MS);
   if (servers.some(({ id }, place) => id !== place))
     throw new UsageError(`not all servers can be found from ${config}: give a cluster file`);
-  return servers.map(({ id, host, port }) => ({ id, label: `metadata${id}`, host, port, credentials }));
+  return servers.map(({ id, label, host, port }) => ({ id, label, host, port, credentials }));
 }
 
 async function perform(config: string | undefined, flags: Flags): Promise<void> {
