@@ -1,4 +1,7 @@
 import { createHash } from 'node:crypto';
+import { itemsOf, keyFrom } from './hashLists.js';
+
+export { keyFrom };
 
 /** The largest block that any store accepts. */
 export const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
@@ -11,21 +14,9 @@ export function keyOf(block: Uint8Array): string {
   return createHash('sha256').update(block).digest('hex');
 }
 
-/**
- * Normalizes a block hash from a client: a SHA-256 in upper- or lower-case hex, or in base64. Leading zeros may be
- * missing, because Java programs often print a hash as a number.
- *
- * @returns undefined when the text is not a hash
- */
-export function keyFrom(text: string): string | undefined {
-  if (/^[0-9a-f]{56,64}$/i.test(text)) return text.toLowerCase().padStart(64, '0');
-  return /^[a-z0-9+/]{43}=$/i.test(text) ? Buffer.from(text, 'base64').toString('hex') : undefined;
-}
-
 /** The keys in a hash list, in order. A tombstone and the mark of an empty file are not keys. */
 export function keysIn(hashList: unknown): string[] {
-  const items: readonly unknown[] = Array.isArray(hashList) ? hashList : [hashList];
-  return items.flatMap((item) => {
+  return itemsOf(hashList).flatMap((item) => {
     if (item instanceof Uint8Array) return item.length === 32 ? [Buffer.from(item).toString('hex')] : [];
     return typeof item === 'string' ? (keyFrom(item) ?? []) : [];
   });

@@ -1,6 +1,8 @@
 import type { ForgottenNames } from '../client/index.js';
-import { keyFrom } from '../protocol/blocks.js';
+import { contentIn, hashListOf } from '../protocol/hashLists.js';
 import type { Content, RemoteFile } from './plan.js';
+
+export { contentIn, hashListOf };
 
 /** A hash list that means nothing to this client: some other program wrote it. */
 export interface ForeignFile {
@@ -79,34 +81,6 @@ export async function storedAmong(
     epoch ??= answer.epoch;
   }
   return { stored, epoch };
-}
-
-/** How the course's clients mark a deleted file. */
-const TOMBSTONE = '0';
-/** The hash of the empty block. */
-const EMPTY_BLOCK = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
-/** How the course's clients write an empty file, besides a list without hashes. */
-const EMPTY: ReadonlySet<unknown> = new Set(['-1', -1, EMPTY_BLOCK]);
-
-/**
- * The hash list to send for a file. An empty file gets the hash of the empty block: Java clients read the first hash
- * without checking that there is one, and some clients treat an empty list as a deletion.
- */
-export function hashListOf(content: Content | null): string[] {
-  if (content === null) return [TOMBSTONE];
-  return content.length === 0 ? [EMPTY_BLOCK] : [...content];
-}
-
-/** The content that a hash list stands for, or why it is invalid. Lists are opaque to the service. */
-export function contentIn(hashList: unknown): Content | null | { readonly reason: string } {
-  const items: readonly unknown[] = Array.isArray(hashList) ? hashList : [hashList];
-  const [first] = items;
-  if (items.length === 1 && (first === TOMBSTONE || first === 0)) return null;
-  if (items.length === 0 || (items.length === 1 && EMPTY.has(first))) return [];
-  const keys = items.map((item) => (typeof item === 'string' ? keyFrom(item) : undefined));
-  return keys.every((key) => key !== undefined)
-    ? keys
-    : { reason: 'its hash list contains items that are not SHA-256 hashes' };
 }
 
 /** The service's listing, with each hash list interpreted. */

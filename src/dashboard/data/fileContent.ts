@@ -1,10 +1,13 @@
 // The content of files: the blocks that a hash list names, and their transfer over `/blocks`.
 import type { HashList } from '../../protocol/command.js';
+import { contentIn, EMPTY_BLOCK, isTombstone, itemsOf } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
 import { call, postJson } from './calls.js';
-import { hexOf, sha256 } from './sha256.js';
+import { sha256 } from './sha256.js';
+
+export { itemsOf };
 
 /** The default block size of `sync`. */
 const BLOCK_BYTES = 65_536;
@@ -12,40 +15,20 @@ const BLOCK_BYTES = 65_536;
 const BLOCKS_AT_ONCE = 4;
 const UPLOAD_BYTES_MAX = 1024 ** 3;
 export const TEXT_BYTES_MAX = 256 * 1024;
-/** The hash of the empty block, which clients do not always store. */
-const EMPTY_BLOCK = 'e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855';
 
 type Progress = (share: number) => void;
 
-export function itemsOf(hashList: HashList): readonly unknown[] {
-  return Array.isArray(hashList) ? hashList : [hashList];
-}
-
 /** Whether the record is that of a key, or of a file that is not deleted. */
 export function exists(record: NamedRecord): boolean {
-  return 'hashlist' in record ? !isOnly('0', record.hashlist) : 'value' in record;
+  return 'hashlist' in record ? !isTombstone(record.hashlist) : 'value' in record;
 }
 
 /** The blocks of a file, as `sync` reads a hash list; null unless all items are SHA-256 hashes. */
 export function blocksOf(hashList: HashList): string[] | null {
-  // Some clients of the course write an empty file as -1.
-  if (isOnly('-1', hashList)) return [];
-  const hashes = itemsOf(hashList).map(hashIn);
-  return hashes.every((hash) => hash !== undefined) ? hashes.filter((hash) => hash !== EMPTY_BLOCK) : null;
-}
-
-function isOnly(mark: string, hashList: HashList): boolean {
-  const [first, second] = itemsOf(hashList);
-  return second === undefined && (first === mark || first === Number(mark));
-}
-
-/** Accepts the same forms as the server's `keyFrom`, which needs Node.js. */
-function hashIn(item: unknown): string | undefined {
-  if (typeof item !== 'string') return undefined;
-  if (/^[0-9a-f]{56,64}$/i.test(item)) return item.toLowerCase().padStart(64, '0');
-  return /^[a-z0-9+/]{43}=$/i.test(item)
-    ? hexOf(Array.from(atob(item), (byte) => byte.charCodeAt(0)))
-    : undefined;
+  const content = contentIn(hashList);
+  if (content === null || 'reason' in content) return null;
+  // Clients do not always store the empty block.
+  return content.filter((hash) => hash !== EMPTY_BLOCK);
 }
 
 /** The whole content. The browser may keep the parts of a large blob on disk. */
