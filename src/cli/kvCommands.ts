@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { revisionMismatch } from '../client/errors.js';
 import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import { treatOutputAs } from '../server/process/stdio.js';
@@ -106,9 +107,8 @@ function printRecord(config: string, deadlineMs: number, key: string): Promise<v
 function transactOn(config: string, { timeout, ifRevision }: Flags, step: KeyStep): Promise<void> {
   return withMetadataClient(config, timeout, async (client) => {
     const outcome = await client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]);
-    const problem = ifRevision === 0 ? 'exists' : `does not have revision ${ifRevision ?? ''}`;
     if (outcome.applied) print(String(outcome.revision));
-    else throw new CommandError(`the key ${JSON.stringify(step.key)} ${problem}; nothing was changed`);
+    else throw new CommandError(revisionMismatch(step.key, ifRevision));
   });
 }
 

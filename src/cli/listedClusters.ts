@@ -7,6 +7,7 @@ import { shellWord } from '../config/ownCommand.js';
 import { serverNames } from '../server/health/clusterSummary.js';
 import { clusterReportIn, type ClusterReport } from '../server/peers/clusterReport.js';
 import { ANSWER_MS } from '../server/peers/dashboardCalls.js';
+import { counted } from '../util/format.js';
 import { HttpClient } from '../wire/http/client.js';
 
 const MERGE =
@@ -81,10 +82,8 @@ function mayBelongTogether(a: ClusterReport, b: ClusterReport): boolean {
 }
 
 function summaryOf(reports: readonly ClusterReport[]): string {
-  const most = (noun: 'file' | 'key'): string => {
-    const count = Math.max(...reports.map((report) => report[`${noun}s`]));
-    return `${count} ${noun}${count === 1 ? '' : 's'}`;
-  };
+  const most = (noun: 'file' | 'key'): string =>
+    counted(Math.max(...reports.map((report) => report[`${noun}s`])), noun);
   const id = reports.find(({ cluster }) => cluster !== '')?.cluster;
   // A restarted server applies its log only once a leader has told it what is committed.
   const content = reports.some(({ knowsLeader }) => knowsLeader)

@@ -22,7 +22,7 @@ import {
   type MessageAnswer,
 } from './connections.js';
 import { credentialsOf } from './credentials.js';
-import { abortError, conflict } from './errors.js';
+import { abortError, conflict, revisionMismatch } from './errors.js';
 import { LIMITS, warnInMethods, warnOfOptions, warnOnce } from './ignoredArguments.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { requireTimeToLive } from './lock.js';
@@ -533,9 +533,7 @@ export class KeyValueClient {
 
   private async transact(step: KeyStep, options: OperationOptions): Promise<void> {
     const { applied } = (await this.caller.write(transactionCall([step]), options)) as TransactionOutcome;
-    if (applied) return;
-    const problem = step.ifRevision === 0 ? 'exists' : `does not have revision ${step.ifRevision ?? ''}`;
-    throw conflict('refused', `the key ${JSON.stringify(step.key)} ${problem}; nothing was changed`);
+    if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
   }
 
   private async write(

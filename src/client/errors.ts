@@ -87,6 +87,12 @@ export function conflict(code: ClientErrorCode, reason: string): ClientError {
   return new ClientError(code, CONFLICT + reason, 'notDone');
 }
 
+/** The reason for a conflict when a key does not have the revision that a write requires. */
+export function revisionMismatch(key: string, ifRevision: number | undefined): string {
+  const problem = ifRevision === 0 ? 'exists' : `does not have revision ${ifRevision ?? ''}`;
+  return `the key ${JSON.stringify(key)} ${problem}; nothing was changed`;
+}
+
 const NOTHING_LISTENING = 'nothing is listening at ';
 
 /** The reason for a failure when every server has refused the connection. */

@@ -8,6 +8,7 @@ import { lockWatchdogProgram } from '../../config/builtFiles.js';
 import { exitCodeOf } from '../../server/process/signals.js';
 import { messageOf } from '../../util/errors.js';
 import { CommandError, EXIT, warn } from '../command.js';
+import { nowMs } from './clock.js';
 import { CommandProcesses, statusOf, type CommandScope } from './commandProcesses.js';
 import { inheritedDescriptors } from './inheritedDescriptors.js';
 import { JobProbe } from './jobProbe.js';
@@ -155,8 +156,4 @@ function startWatchdog(): ChildProcess {
   };
   child.stdin.on('error', () => undefined);
   return child.on('error', report).once('exit', report);
-}
-
-function nowMs(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
 }

@@ -1,11 +1,12 @@
 // Kills the command of `surfstore lock` if that process cannot: when it has died, which closes the pipe on stdin, and
 // when it is stopped until the lock expires. Each line on stdin is an order, which replaces the previous one.
 import { createInterface } from 'node:readline';
+import { nowMs } from './clock.js';
 import { CommandProcesses, type CommandScope } from './commandProcesses.js';
 
 export interface WatchdogOrder {
   readonly scope: CommandScope;
-  /** In milliseconds of `process.hrtime`, which all processes share. */
+  /** On the clock of {@link nowMs}. */
   readonly killAtMs: number;
 }
 
@@ -20,7 +21,6 @@ for await (const line of createInterface({ input: process.stdin })) {
   const { scope, killAtMs } = JSON.parse(line) as WatchdogOrder;
   processes = new CommandProcesses(scope);
   clearTimeout(timer);
-  const leftMs = killAtMs - Number(process.hrtime.bigint()) / 1e6;
-  timer = setTimeout(() => processes?.kill(), Math.max(0, leftMs)).unref();
+  timer = setTimeout(() => processes?.kill(), Math.max(0, killAtMs - nowMs())).unref();
 }
 processes?.kill();
