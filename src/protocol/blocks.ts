@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto';
 import { itemsOf, keyFrom } from './hashLists.js';
 
-export { keyFrom };
-
 /** The largest block that any store accepts. */
 export const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 

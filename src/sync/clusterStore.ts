@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { hashListOf } from '../protocol/hashLists.js';
 import { Batches } from '../util/concurrency.js';
 import { codeOf } from '../util/errors.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
@@ -26,7 +27,6 @@ import {
   type Store,
   type StoredBlocks,
   type UpdateResult,
-  hashListOf,
   remoteMapOf,
 } from './store.js';
 import { askWhyWaiting } from './waiting.js';

@@ -1,8 +1,8 @@
 import { decodeText } from '../config/savedText.js';
+import { contentIn, hashListOf } from '../protocol/hashLists.js';
 import { readBytes, reasonOf, replaceText, unlessRefused, type FileSystem } from './fileSystem.js';
 import { INDEX_FILE, type LeftFile } from './names.js';
 import type { BaseFile } from './plan.js';
-import { contentIn, hashListOf } from './store.js';
 import type { Temporaries } from './temporaries.js';
 
 /** A longer text does not fit into a string. */

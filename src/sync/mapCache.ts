@@ -1,10 +1,11 @@
 import { crc32 } from 'node:zlib';
 import { followPages } from '../client/feed.js';
 import { ClientError, isUnsupported, type ChangePage, type RecordOf } from '../client/index.js';
+import { hashListOf } from '../protocol/hashLists.js';
 import { readBytes, systemCodeOf, systemError, unlessRefused, type FileSystem } from './fileSystem.js';
 import { OWN_FOLDER } from './names.js';
 import type { RemoteFile } from './plan.js';
-import { addFile, hashListOf, type ForeignFile, type RemoteMap } from './store.js';
+import { addFile, type ForeignFile, type RemoteMap } from './store.js';
 import { reserveOf } from './temporaries.js';
 
 export const CACHE_FILE = `${OWN_FOLDER}/remote`;

@@ -1,6 +1,7 @@
 // Finds the store's spelling of a prefix that was typed in another letter case or Unicode form.
 import { ClientError, MetadataClient, type ServerInfo } from '../client/index.js';
-import { contentIn, type Store } from './store.js';
+import { contentIn } from '../protocol/hashLists.js';
+import type { Store } from './store.js';
 
 /** The first files whose names begin with a prefix, tombstones included. */
 type Listing = (prefix: string, limit: number) => Promise<readonly { readonly isDeleted: boolean }[]>;

@@ -1,8 +1,6 @@
 import type { ForgottenNames } from '../client/index.js';
-import { contentIn, hashListOf } from '../protocol/hashLists.js';
+import { contentIn } from '../protocol/hashLists.js';
 import type { Content, RemoteFile } from './plan.js';
-
-export { contentIn, hashListOf };
 
 /** A hash list that means nothing to this client: some other program wrote it. */
 export interface ForeignFile {

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
+import { contentIn, hashListOf } from '../../src/protocol/hashLists.js';
 import type { Content } from '../../src/sync/plan.js';
 import {
-  contentIn,
-  hashListOf,
   remoteMapOf,
   type RemoteMap,
   type Store,

@@ -1,3 +1,4 @@
+import { hashListOf, contentIn } from '../../../src/protocol/hashLists.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { SafetyViolation } from '../safety.js';
 import type { CommandResult } from '../../../src/protocol/command.js';
@@ -5,7 +6,6 @@ import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
 import { foldedName, type Content } from '../../../src/sync/plan.js';
-import { contentIn, hashListOf } from '../../../src/sync/store.js';
 
 /** The hash list of the files that another program writes outside the folders' prefix. */
 export const OUTSIDE = 'outside';

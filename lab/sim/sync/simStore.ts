@@ -1,6 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ClientError, type ChangePage, type RecordOf } from '../../../src/client/index.js';
 import { SINGLE } from '../../../src/protocol/command.js';
+import { hashListOf } from '../../../src/protocol/hashLists.js';
 import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
 import type { MapCache } from '../../../src/sync/mapCache.js';
 import {
@@ -14,7 +15,6 @@ import type { VirtualTime } from '../simHost.js';
 import type { SimProcess } from '../simServer.js';
 import { StoreRefusal } from '../../../src/sync/blockTransport.js';
 import {
-  hashListOf,
   remoteMapOf,
   type FileUpdate,
   type RemoteMap,

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
+import { contentIn } from '../../../src/protocol/hashLists.js';
 import { encodeUpdateFile } from '../../../src/server/stateMachine/commandText.js';
 import { hashOf } from '../../../src/sync/fileSystem.js';
-import { contentIn } from '../../../src/sync/store.js';
 import { Prng } from '../prng.js';
 import type { RunResult } from '../run.js';
 import { SafetyViolation } from '../safety.js';

@@ -1,13 +1,11 @@
 // The content of files: the blocks that a hash list names, and their transfer over `/blocks`.
 import type { HashList } from '../../protocol/command.js';
-import { contentIn, EMPTY_BLOCK, isTombstone, itemsOf } from '../../protocol/hashLists.js';
+import { contentIn, EMPTY_BLOCK, isTombstone } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
 import { call, postJson } from './calls.js';
 import { sha256 } from './sha256.js';
-
-export { itemsOf };
 
 /** The default block size of `sync`. */
 const BLOCK_BYTES = 65_536;

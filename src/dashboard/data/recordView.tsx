@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { itemsOf } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import type { StoredRecord } from '../../server/service/browseTypes.js';
 import { duration, whole } from '../format.js';
@@ -7,7 +8,7 @@ import { BlockLocations } from './blockLocations.js';
 import { readRecord, transact } from './calls.js';
 import { Content } from './content.js';
 import { draftOf, setDraft } from './drafts.js';
-import { blocksOf, exists, itemsOf, readContent } from './fileContent.js';
+import { blocksOf, exists, readContent } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
 import { folderOf, goTo, notice, nouns, type Place } from './place.js';

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { clusterSizeMax } from '../../../config/clusterFile.js';
-import { keyFrom } from '../../../protocol/blocks.js';
 import type { HashList, RequestId } from '../../../protocol/command.js';
+import { keyFrom } from '../../../protocol/hashLists.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { XmlRpcDouble, type ParsedValue } from '../../../wire/xmlrpc/index.js';
 import type { Members } from '../../peers/members.js';
