@@ -24,9 +24,19 @@ const CLUSTER_FILE_NAME = /\.(?:txt|conf|config|cfg|ini|cluster)$|^(?:\.{1,2}|~|
 /** A larger file is not read to find out whether it is a cluster file. */
 const CLUSTER_FILE_BYTES_MAX = 64 * 1_024;
 
-/** Reads a cluster file for a command, with a line on stderr for each of its warnings. @throws ConfigError */
+const clustersRead = new Map<string, ClusterConfig>();
+
+/**
+ * Reads a cluster file for a command, with a line on stderr for each of its warnings. Later calls return the first
+ * result, because a pipe from `<(...)` can be read only once.
+ *
+ * @throws ConfigError
+ */
 export function readCluster(config: string): ClusterConfig {
+  const known = clustersRead.get(config);
+  if (known !== undefined) return known;
   const cluster = readClusterFile(config);
+  clustersRead.set(config, cluster);
   for (const warning of cluster.warnings ?? []) process.stderr.write(`surfstore: ${warning}\n`);
   return cluster;
 }

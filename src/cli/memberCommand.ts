@@ -12,7 +12,7 @@ import { credentialsOf } from '../client/credentials.js';
 import { MemberSurvey } from '../client/memberSurvey.js';
 import { isNotChanged, memberIn } from '../client/memberChanges.js';
 import { parseAddress } from '../config/address.js';
-import { areSameServers, clusterSizeMax, readClusterFile, serverOf } from '../config/clusterFile.js';
+import { areSameServers, clusterSizeMax, serverOf } from '../config/clusterFile.js';
 import { shellWord } from '../config/ownCommand.js';
 import { isPlaceholder } from '../config/placeholder.js';
 import type { AccessLevel } from '../config/tokensFile.js';
@@ -20,7 +20,7 @@ import { FETCHING_BLOCKS } from '../protocol/members.js';
 import { serverNames } from '../server/health/clusterSummary.js';
 import { evenVotersWarning } from '../server/health/notes.js';
 import { addressOf } from '../wire/net/connections.js';
-import { currentMembers, findCluster, type FoundMembers } from './clusterArgument.js';
+import { currentMembers, findCluster, readCluster, type FoundMembers } from './clusterArgument.js';
 import { addOutputFlags, clientCommand, CommandError, EXIT, parseDuration, print, warn } from './command.js';
 import { askListed, splitAmong } from './listedClusters.js';
 import { clusterFileOf, membersTable } from './memberOutput.js';
@@ -183,7 +183,7 @@ function lineOf(config: string, id: number): Line {
       `${config} is not a cluster file: this command takes the address of server ${id} from its line in that file`,
       EXIT.usage,
     );
-  const cluster = readClusterFile(config);
+  const cluster = readCluster(config);
   const server = id < cluster.servers.length ? serverOf(cluster, String(id)) : undefined;
   if (server !== undefined && !isPlaceholder(server)) return { id, address: addressOf(server) };
   throw new CommandError(

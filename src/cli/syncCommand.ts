@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
@@ -106,7 +106,7 @@ async function run(path: string, args: SyncArguments): Promise<void> {
   const stopper = new Stopper(flags.deadline, reportFor(flags));
   try {
     const folder = await openFolder(path);
-    // Read the file here only to print its warnings. Each sync of a watch reads it again.
+    // Read the file here only to print its warnings.
     if (existsSync(args.server)) readCluster(args.server);
     const release = flags.dryRun === true ? undefined : await lockFolder(folder, () => stopper.lose());
     const job: SyncJob = { ...args, cache: new MapCache(new NodeFileSystem(folder), flags.prefix ?? '') };
@@ -289,7 +289,8 @@ async function givenServers(
   signal: AbortSignal,
   onWaiting: (reason: string | undefined) => void,
 ): Promise<readonly ServerInfo[]> {
-  if (existsSync(text)) return readClusterFile(text).servers;
+  // Each sync of a watch reads a regular file again, because the file may have been edited.
+  if (existsSync(text)) return (statSync(text).isFile() ? readClusterFile : readCluster)(text).servers;
   if (parseServerAddresses(text) === undefined) throw notACluster(text);
   const fresh = { id: '', profile: 'classic', cluster: undefined, servers: [] } as const;
   const { state } = await SyncState.load(files, fresh);

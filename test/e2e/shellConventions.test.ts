@@ -126,6 +126,34 @@ describe('commands in a shell', () => {
     expect(await transact(large)).to.include({ status: 0 });
   });
 
+  const piped = '<(cat "$SURFSTORE_CLUSTER")';
+
+  for (const [command, operands] of [
+    ['transact', ''],
+    ['kv put', 'k'],
+  ] as const)
+    it(`read the cluster file from a pipe in ${command} with a large input`, async () => {
+      await cluster.kill(0);
+      await cluster.startServer(0, ['--body-bytes-max', '10000000']);
+      writeFileSync(join(folder, 'large'), JSON.stringify([{ key: 'a', value: 'x'.repeat(9e6) }]));
+      expect(await run(`surfstore ${command} ${piped} ${operands} --file large`)).to.include({
+        stderr: '',
+        status: 0,
+      });
+    });
+
+  for (const [command, operands, expected] of [
+    ['update', 'f 1 --file <(yes)', 'is larger than the 8388608 bytes'],
+    ['member add', '0', 'the only voter is server 0'],
+    ['member move', '0', 'the only voter is server 0'],
+    ['member remove', '1', 'the remaining voters have all their blocks'],
+    ['sync', '. && echo finished', 'finished'],
+  ] as const)
+    it(`read the cluster file from a pipe in ${command}`, async () => {
+      const { stdout, stderr } = await run(`SURFSTORE_CLUSTER= surfstore ${command} ${piped} ${operands}`);
+      expect(stdout + stderr).to.include(expected);
+    });
+
   it('keep a server running under nohup, and open no debugger on SIGUSR1', async () => {
     await cluster.kill(0);
     const { status, stderr } = await run(`
