@@ -1,5 +1,5 @@
-import { lstat, readdir, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { lstat, readdir, realpath, rm, stat } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
@@ -105,25 +105,29 @@ function totalOf(sizes: readonly number[]): Pick<PruneResult, 'blocks' | 'bytes'
 class BlockReferences {
   readonly hashes = new Set<string>();
   private readonly seen = new Set<string>();
+  /** The real paths of the subfolders that the current update has entered. Symbolic links may form a cycle. */
+  private readonly visited = new Set<string>();
 
   constructor(readonly directory: string) {}
 
   /** Reads the files that are new or have changed. @throws BackupError if a backup cannot be read */
   async update(ignored: readonly string[] = []): Promise<void> {
+    this.visited.clear();
     // Two listings in this order, so that a save which finishes meanwhile is found under one of its names.
     for (const name of await readdir(this.directory)) if (isUnfinished(name)) await this.add(name);
     for (const name of await readdir(this.directory))
       if (!isUnfinished(name) && !isSystemName(name) && !ignored.includes(name)) await this.add(name);
   }
 
-  private async add(name: string): Promise<void> {
-    const path = join(this.directory, name);
+  private async add(relativePath: string): Promise<void> {
+    const path = join(this.directory, relativePath);
+    const name = basename(path);
     const status = await stat(path).catch(ifMissing);
-    if (status?.isDirectory() === true && name !== 'blocks') await this.addFolder(name);
+    if (status?.isDirectory() === true && name !== 'blocks') await this.addFolder(relativePath);
     if (status === undefined && hasBackupName(name) && (await lstat(path).catch(ifMissing)) !== undefined)
-      throw unknownBlocks(name, new BackupError('failed', 'it is a link to a file that is missing'));
+      throw unknownBlocks(relativePath, new BackupError('failed', 'it is a link to a file that is missing'));
     if (status?.isFile() !== true) return;
-    const version = `${name} ${status.ino} ${status.size} ${status.mtimeMs}`;
+    const version = `${relativePath} ${status.ino} ${status.size} ${status.mtimeMs}`;
     if (this.seen.has(version) && !isUnfinished(name)) return;
     try {
       const { state } = await readBackup(path);
@@ -138,16 +142,18 @@ class BlockReferences {
         (isUnfinished(name) || (await mayHoldBackup(path, name).catch(ifMissing)) !== true)
       )
         return;
-      throw unknownBlocks(name, error);
+      throw unknownBlocks(relativePath, error);
     }
   }
 
   /** Backups that were moved into a subfolder still need their blocks, unless that folder has blocks of its own. */
   private async addFolder(folder: string): Promise<void> {
-    const names = (await readdir(join(this.directory, folder)).catch(ifMissing)) ?? [];
-    if (names.includes('blocks')) return;
-    for (const name of names)
-      if (hasBackupName(name) && !isSystemName(name)) await this.add(join(folder, name));
+    const path = await realpath(join(this.directory, folder)).catch(ifMissing);
+    if (path === undefined || this.visited.has(path)) return;
+    this.visited.add(path);
+    if ((await stat(join(path, 'blocks')).catch(ifMissing))?.isDirectory() === true) return;
+    for (const name of (await readdir(path).catch(ifMissing)) ?? [])
+      if (!isSystemName(name)) await this.add(join(folder, name));
   }
 }
 

@@ -104,28 +104,31 @@ describe('pruning backups', () => {
     }
   });
 
-  it('deletes nothing while any file may hold a backup, however it was packed or named', async () => {
-    const [old = ''] = await backupsAged(20, 10);
-    const bytes = readFileSync(old);
-    rmSync(old);
-    for (const [name, content] of [
-      ['old.jsonl.gz.enc', 'Salted__'],
-      ['OLD.JSONL.BR', 'x'],
-      ['2025.tgz', gzipSync(bytes)],
-      ['old.asc', '-----BEGIN PGP MESSAGE-----\n'],
-      ['old.b64', bytes.toString('base64')],
-      ['xaa', bytes.subarray(0, 100)],
-      ['on another disk.jsonl', undefined],
-    ] as const) {
-      if (content === undefined) symlinkSync('missing', join(folder, name));
-      else writeFileSync(join(folder, name), content);
-      expect(String(await rejection(pruneBackups(folder, { keepLast: 9 })))).to.contain(
-        `which blocks ${name} needs`,
-      );
-      expect(await blockCount()).to.equal(3);
-      rmSync(join(folder, name));
-    }
-  });
+  for (const place of ['.', 'keep', 'keep/old'])
+    it(`deletes nothing while any file in ${place}/ may hold a backup, however it was packed or named`, async () => {
+      const [old = ''] = await backupsAged(20, 10);
+      const bytes = readFileSync(old);
+      rmSync(old);
+      mkdirSync(join(folder, place), { recursive: true });
+      for (const [file, content] of [
+        ['old.jsonl.gz.enc', 'Salted__'],
+        ['OLD.JSONL.BR', 'x'],
+        ['2025.tgz', gzipSync(bytes)],
+        ['old.asc', '-----BEGIN PGP MESSAGE-----\n'],
+        ['old.b64', bytes.toString('base64')],
+        ['xaa', bytes.subarray(0, 100)],
+        ['on another disk.jsonl', undefined],
+      ] as const) {
+        const name = join(place, file);
+        if (content === undefined) symlinkSync('missing', join(folder, name));
+        else writeFileSync(join(folder, name), content);
+        expect(String(await rejection(pruneBackups(folder, { keepLast: 9 })))).to.contain(
+          `which blocks ${name} needs`,
+        );
+        expect(await blockCount()).to.equal(3);
+        rmSync(join(folder, name));
+      }
+    });
 
   it('keeps the blocks of backups in a subfolder, and ignores checksums, signatures and notes', async () => {
     const [first = '', second = ''] = await backupsAged(30, 20, 10);
@@ -135,6 +138,28 @@ describe('pruning backups', () => {
     writeFileSync(`${second}.asc`, '-----BEGIN PGP SIGNATURE-----\n');
     writeFileSync(join(folder, 'notes.txt'), '\ufeffnächtlich \u001b[1m\r\n', 'utf16le');
     expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ files: [second], blocks: 1 });
+  });
+
+  for (const name of ['keep/before the upgrade', 'keep/old/x.jsonl', 'keep/blocks'])
+    it(`keeps the blocks of a backup that was moved to ${name}`, async () => {
+      const [first = ''] = await backupsAged(30, 20, 10);
+      mkdirSync(join(folder, 'keep', 'old'), { recursive: true });
+      renameSync(first, join(folder, name));
+      expect(await pruneBackups(folder, { keepLast: 1 })).to.include({ blocks: 1 });
+      renameSync(join(folder, name), first);
+      expect(await lostIn(first)).to.deep.equal([]);
+    });
+
+  it('ignores notes, system files, cycles of links and other backup directories in a subfolder', async () => {
+    await backupsAged(20);
+    const subfolder = join(folder, '2025-01-01T00-00-00Z');
+    await server.save(join(subfolder, 'other'));
+    await backupsAged(10);
+    writeFileSync(join(subfolder, 'notes.txt'), 'hello');
+    writeFileSync(join(subfolder, '.DS_Store'), '\0\0\0\x01');
+    symlinkSync('.', join(subfolder, 'self'));
+    symlinkSync('..', join(subfolder, 'parent'));
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.include({ blocks: 1 });
   });
 
   it('refuses a directory without backups, and a data directory', async () => {
