@@ -13,8 +13,8 @@ info:
 
     The dashboard at `/ui/` is a page for people (docs/monitoring.md); what it asks for may change with it.
 
-    A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low with 403,
-    each with a line of text that begins with `notAllowed` (docs/reference.md has the levels).
+    A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low or
+    lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference.md).
 
     Only `/keys/{key}` evaluates `If-Match` and `If-None-Match` in a POST or DELETE. Any other such condition, and
     `If-Unmodified-Since`, is refused with 400, and a `Host` outside `--allowed-hosts` with 421.

@@ -22,6 +22,8 @@ interface ClusterOptions {
   readonly durable: boolean;
   /** Whether the servers demand tokens and TLS. */
   readonly secure?: boolean;
+  /** Whether the clients' token is limited to the prefixes that the benchmark uses. */
+  readonly limited?: boolean;
   readonly flags?: readonly string[];
   /** The `main.js` of another build, instead of this tree's. */
   readonly main?: string | undefined;
@@ -46,7 +48,8 @@ export class BenchCluster extends LocalCluster<ProcessGroup> implements System {
     super(ports, { host, folder, dataRoot: options.durable ? folder : undefined });
     this.addresses = ports.map((port, id) => ({ id, host, port }));
     this.config = this.writeConfig();
-    const made = options.secure === true ? makeSecrets(main, this.config, folder) : undefined;
+    const made =
+      options.secure === true ? makeSecrets(main, this.config, folder, options.limited) : undefined;
     this.secrets = made?.secrets;
     this.secureFlags = made?.flags ?? [];
   }

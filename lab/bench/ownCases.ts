@@ -22,6 +22,8 @@ export interface OwnCaseSettings extends RoundSettings {
   readonly against?: string;
   /** Whether this build runs with tokens and TLS. The other one, which may then be the same, never does. */
   readonly secure?: boolean;
+  /** Whether both builds run with tokens and TLS, and the token of this build is limited to prefixes. */
+  readonly limited?: boolean;
   /** Whether this build reaches feature level 2 in memory too, and maintains the indexes of its change feeds. */
   readonly revisions?: boolean;
   readonly cpuProfile?: string;
@@ -40,7 +42,9 @@ const CASES: readonly Case[] = [
   { name: 'getfileinfomap', operation: 'getfileinfomap', durable: false },
   { name: 'PUT of a key', operation: 'putKey', durable: false },
   { name: 'PUT of a key, through a follower', operation: 'putKey', durable: false, throughFollower: true },
+  { name: 'PUT of a key, durable', operation: 'putKey', durable: true },
   { name: 'GET of a key', operation: 'getKey', durable: false },
+  { name: 'GET of a key, durable', operation: 'getKey', durable: true },
   { name: 'GET of a key, from a follower', operation: 'getKey', durable: false, throughFollower: true },
 ];
 const FILES = 100;
@@ -56,12 +60,16 @@ interface MeasuredCase {
  * with `ping` with as many clients, which is the bare cost of HTTP and XML, and with the same case of another build.
  */
 export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProcess): Promise<string> {
-  const { servers, against, clients, secure } = settings;
+  const { servers, against, clients, secure, limited = false } = settings;
   const own = await startBuild(settings, 'this build');
   const other =
     against === undefined
       ? undefined
-      : await startBuild({ ...settings, secure: false, revisions: false }, 'the other build', against);
+      : await startBuild(
+          { ...settings, secure: limited, limited: false, revisions: false },
+          'the other build',
+          against,
+        );
   const measured = casesOf(settings).map((one): MeasuredCase => ({
     own: own(one),
     ...(other && { other: other(one) }),
@@ -71,7 +79,7 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
   const results = await new Rounds(settings, load, subjects).run(() => syncs.measure());
   const owns = measured.map((one) => one.own);
   return [
-    `${servers} servers${secure === true ? ' with tokens and TLS' : ''}, ${FILES}+ files; ${legend(settings)}`,
+    `${servers} servers${limited ? ' with a limited token and TLS' : secure === true ? ' with tokens and TLS' : ''}, ${FILES}+ files; ${legend(settings)}`,
     '',
     subjectTable(columnsOf(settings, measured), owns, clients, results),
     '',
@@ -82,13 +90,20 @@ export async function measureOwnCases(settings: OwnCaseSettings, load: LoadProce
 
 /** Starts the two clusters of a build; returns a function from a case to its subject. */
 async function startBuild(
-  { servers, cpuProfile, secure = false, revisions = false }: OwnCaseSettings,
+  { servers, cpuProfile, secure = false, limited = false, revisions = false }: OwnCaseSettings,
   systemName: string,
   main?: string,
 ): Promise<(one: Case) => Subject> {
   const nodeFlags = cpuProfile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${cpuProfile}`];
   const start = async (durable: boolean): Promise<BenchCluster> => {
-    const cluster = await BenchCluster.start({ servers, durable, secure, nodeFlags, main });
+    const cluster = await BenchCluster.start({
+      servers,
+      durable,
+      secure: secure || limited,
+      limited,
+      nodeFlags,
+      main,
+    });
     await fill(cluster);
     if (revisions) await listOnce(cluster);
     return cluster;
@@ -99,7 +114,7 @@ async function startBuild(
     ...rest,
     systemName,
     system: durable ? onDisk : inMemory,
-    hasRuntimeMetrics: true,
+    hasRuntimeMetrics: !limited,
   });
 }
 

@@ -37,6 +37,12 @@ const program = new Command('bench')
     text.split(';').map((name) => name.trim()),
   )
   .option('--against <main.js>', 'measure another build in turn with this one, and print the ratios')
+  .addOption(
+    new Option(
+      '--limited',
+      'both builds with tokens and TLS, and the token of this build limited to prefixes',
+    ).conflicts('revisions'),
+  )
   .option('--secure', 'with tokens and TLS; the build of --against, which may be this one, runs without')
   .option('--revisions', 'this build serves listings first, so that it maintains revisions and their indexes')
   .option('--cpu-profile <dir>', 'write CPU profiles of the servers there')
@@ -45,7 +51,7 @@ const program = new Command('bench')
     new Option(
       '--peers',
       'instead: etcd and ZooKeeper in turn with this build, if they are installed',
-    ).conflicts(['cases', 'against', 'secure', 'revisions', 'cpuProfile']),
+    ).conflicts(['cases', 'against', 'secure', 'limited', 'revisions', 'cpuProfile']),
   )
   .option('--keys <n>', 'with --peers: the number of keys that are listed', Number, 100_000)
   .option('--svg <file>', 'with --peers: a picture of the throughput of writes');

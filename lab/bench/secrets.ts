@@ -15,11 +15,13 @@ export function makeSecrets(
   main: string,
   config: string,
   directory: string,
+  isLimited = false,
 ): { flags: string[]; secrets: Secrets } {
   const [tls, tokens] = [join(directory, 'tls'), join(directory, 'tokens.txt')];
   const [peer, token] = [randomBytes(16).toString('hex'), randomBytes(16).toString('hex')];
   execFileSync(process.execPath, [main, 'certs', config, tls]);
-  writeFileSync(tokens, `peer ${peer} servers\nwrite ${token} bench\n`, { mode: 0o600 });
+  const level = isLimited ? 'write:files=file-,write:files=bench,write:keys=bench' : 'write';
+  writeFileSync(tokens, `peer ${peer} servers\n${level} ${token} bench\n`, { mode: 0o600 });
   return {
     flags: ['--tokens', tokens, '--tls', tls, '--tls-only'],
     secrets: { token, ca: join(tls, 'ca.crt') },

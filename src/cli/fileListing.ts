@@ -30,6 +30,11 @@ export async function listFiles(
       ({ cursor, more } = page);
     }
     return files;
+  }).catch((error: unknown) => {
+    // A limited token may not follow the feed of all files, but the map lists the files that it may read.
+    if (prefix === '' && error instanceof ClientError && error.code === 'denied')
+      return session.client.getFileInfoMap();
+    throw error;
   });
   return prefix === '' ? all : new Map([...all].filter(([name]) => name.startsWith(prefix)));
 }

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { statSync } from 'node:fs';
+import { type Grant, isGranted, parseGrant } from '../util/grants.js';
 import { ConfigError } from './clusterFile.js';
 import { decodeText } from './savedText.js';
 import { WatchedFiles } from './watchedFiles.js';
@@ -18,13 +19,18 @@ const EVERYBODY = '*';
 
 /** An authenticated caller: the holder of a token, or everybody who has none. */
 export interface Principal {
+  /** The level for the whole store and the cluster. A limited token has only the level of everybody. */
   readonly level: AccessLevel;
+  /** The permissions by prefix that it has in addition. */
+  readonly grants: readonly Grant[];
+  /** Set if its writes are limited to prefixes. Only principals with the same scope share request ids. */
+  readonly requestScope?: string | undefined;
   /** For messages and metrics; it is no secret. */
   readonly name: string;
 }
 
 /** Every caller of a server without `--tokens`. */
-export const UNRESTRICTED: Principal = { level: 'peer', name: EVERYBODY };
+export const UNRESTRICTED: Principal = { level: 'peer', grants: [], name: EVERYBODY };
 
 /** The contents of the file of `--tokens`. */
 export interface Tokens {
@@ -45,6 +51,7 @@ export interface Tokens {
 interface Line extends Principal {
   readonly number: number;
   readonly token: string;
+  readonly isNamed: boolean;
 }
 
 const FORM = 'a line is "LEVEL TOKEN NAME"';
@@ -54,6 +61,8 @@ const DISTINCT_CHARS_MIN = 5;
 /** It must fit into the head of a request, in Base64. */
 const TOKEN_CHARS_MAX = 1024;
 const NAME_CHARS_MAX = 64;
+const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
+const GRANT_PART = /\b(?:keys|files)=/i;
 const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
 /** @throws ConfigError with the line and the reason */
@@ -70,8 +79,9 @@ function modeWarnings(path: string): string[] {
 }
 
 /**
- * Reads lines of `LEVEL TOKEN NAME`; the name may be left out, and `#` begins a comment. No message quotes a line:
- * in a line that is wrong, any word may be a secret.
+ * Reads lines of `LEVEL TOKEN NAME`; the name may be left out, and `#` begins a comment. A limited token has its
+ * permissions in place of the level, where release 0.4 refuses them. No message quotes a line: in a line that is wrong,
+ * any word may be a secret.
  *
  * @param source the name of the file, for messages
  * @throws ConfigError
@@ -86,7 +96,13 @@ export function parseTokens(text: string, source: string): Tokens {
     throw new ConfigError(
       `${source} has no token of level peer, which the servers need: add "peer TOKEN servers"`,
     );
-  const everybody = lines.find(({ token }) => token === EVERYBODY)?.level ?? 'open';
+  const { level = 'open', grants = [] } = lines.find(({ token }) => token === EVERYBODY) ?? {};
+  const everybody = {
+    level,
+    grants,
+    name: EVERYBODY,
+    requestScope: grants.length > 0 ? EVERYBODY : undefined,
+  };
   const weaknesses = secret.flatMap(({ number, token }) => {
     const kind = weaknessOf(token);
     return kind === undefined ? [] : { number, kind };
@@ -94,24 +110,49 @@ export function parseTokens(text: string, source: string): Tokens {
   const warnings = weaknesses.map(
     ({ number, kind }) => `${source}:${number}: ${kind} can be guessed; ${MAKE_ONE}`,
   );
-  if (everybody === 'peer')
+  for (const line of secret) {
+    const warning = whyNotLimited(line, everybody);
+    if (warning !== undefined) warnings.push(`${source}:${line.number}: ${warning}`);
+  }
+  if (everybody.level === 'peer')
     warnings.push(
       `${source} lets everybody do everything: remove "peer *" when all servers and clients have tokens`,
     );
   // Tokens are looked up by their digests, so the lookup time reveals nothing about a token.
-  const holders = new Map<string, Principal>(
-    secret.map(({ level, token, name }) => [
-      digestOf(token),
-      { name, level: isAtLeast(level, everybody) ? level : everybody },
-    ]),
-  );
+  const holders = new Map(secret.map((line) => [digestOf(line.token), principalOf(line, everybody)]));
   return {
-    everybody: { level: everybody, name: EVERYBODY },
+    everybody,
     peerToken: secret.find(({ level }) => level === 'peer')?.token,
     guessableLines: weaknesses.map(({ number }) => number),
     warnings,
     holderOf: (token) => holders.get(digestOf(token)),
   };
+}
+
+function principalOf({ level, grants: own, name, token, isNamed }: Line, everybody: Principal): Principal {
+  const grants = isAtLeast(level, 'write') ? [] : [...own, ...everybody.grants];
+  // The name outlasts a rotation of the token, which the number of a line may not.
+  const scope = isNamed ? `name ${name}` : `token ${digestOf(token)}`;
+  return {
+    level: isAtLeast(level, everybody.level) ? level : everybody.level,
+    grants,
+    name,
+    requestScope: grants.length > 0 ? scope : undefined,
+  };
+}
+
+/** A warning for a token that reaches more than its line suggests. */
+function whyNotLimited({ grants, name, token }: Line, everybody: Principal): string | undefined {
+  if (grants.length === 0)
+    return GRANT_PART.test(`${token} ${name}`)
+      ? `this token is not limited to prefixes; to limit it, put the permissions first, as in ${LIMITED_FORM}`
+      : undefined;
+  const isRaised =
+    everybody.level !== 'open' ||
+    everybody.grants.some(({ right, of, prefix }) => !isGranted(grants, right, of, prefix));
+  return isRaised
+    ? 'this token is limited to prefixes, but the line with * grants more to every caller, including this one'
+    : undefined;
 }
 
 /** An empty shell variable leaves the name in the token's place, and a quoted one is not expanded. */
@@ -134,9 +175,20 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const commentAt = words.findIndex((word) => word.startsWith('#'));
   const [first = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
   if (first === '') return undefined;
-  const level = accessLevels.find((each) => each === first.toLowerCase());
-  if (level === undefined || level === 'open')
-    throw wrong(`${FORM}, and its level is read, write, operate or peer`);
+  const isLimited = /^(?:read|write):/i.test(first) || GRANT_PART.test(first);
+  const level = isLimited
+    ? 'open'
+    : accessLevels.find((each) => each !== 'open' && each === first.toLowerCase());
+  if (level === undefined) throw wrong(`${FORM}, and its level is read, write, operate or peer`);
+  const grants = (isLimited ? first.split(',') : []).map((part, at) => {
+    const grant = parseGrant(part);
+    if (typeof grant === 'string') throw wrong(`permission ${at + 1} is not valid: ${grant}`);
+    return grant;
+  });
+  if (isLimited && hasStraySpace(token ?? '', rest))
+    throw wrong(
+      `the permissions must be one word, as in ${LIMITED_FORM}: write a space in a prefix as %20, choose a token that does not end with a slash, and a name that does not look like a token`,
+    );
   if (token === undefined) throw wrong(`the token is missing: ${FORM}; ${MAKE_ONE}`);
   if (!/^[\x21-\x7e]+$/.test(token) || token.length > TOKEN_CHARS_MAX)
     throw wrong(`a token has up to ${TOKEN_CHARS_MAX} visible characters of ASCII; ${MAKE_ONE}`);
@@ -148,7 +200,15 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   // Names are shown, so a token must not be mistaken for one.
   if (token.length < TOKEN_CHARS_MIN && rest.some((word) => word.length >= TOKEN_CHARS_MIN))
     throw wrong(`the name looks more like a token than the token does: ${FORM}`);
-  return { number, level, token, name: name === '' ? `line ${number}` : name };
+  return { number, level, grants, token, name: name === '' ? `line ${number}` : name, isNamed: name !== '' };
+}
+
+/** A space inside the permissions would shorten a prefix, and make the next word the token and the secret a name. */
+function hasStraySpace(token: string, name: readonly string[]): boolean {
+  if (token.endsWith('/') || token.startsWith(',') || [token, ...name].some((word) => GRANT_PART.test(word)))
+    return true;
+  const isDoubtful = token.includes('/') || weaknessOf(token) !== undefined;
+  return name.some((word) => weaknessOf(word) === undefined && (isDoubtful || /[a-z0-9+/]{20}/i.test(word)));
 }
 
 function refuseAmbiguity(lines: readonly Line[], source: string): void {

@@ -1,17 +1,26 @@
 import { type JSX, render } from 'preact';
 import 'uplot/dist/uPlot.min.css';
+import { grantText } from '../util/grants.js';
 import { Charts, Figures } from './charts.js';
 import { DataBrowser } from './data/dataBrowser.js';
-import { place } from './data/place.js';
+import { place, type Place } from './data/place.js';
 import { Faults } from './faults.js';
 import { clockTime, duration } from './format.js';
+import { isLimited, loadPermissions, permissions } from './permissions.js';
 import { Ring } from './ring.js';
 import { ServerTable, HealthBanner } from './serverTable.js';
 import { follow, sample, stream } from './store.js';
 import './style.css';
 import './data/style.css';
 
+/** A limited token has no page for the cluster, and begins with the files or keys that its first permission names. */
+function shownPlace(): Place | null {
+  const of = isLimited.value ? permissions.value?.grants?.[0]?.of : undefined;
+  return place.value ?? (of === undefined ? null : { of, view: 'folder', path: '' });
+}
+
 function App(): JSX.Element {
+  const shown = shownPlace();
   return (
     <>
       <header>
@@ -20,12 +29,12 @@ function App(): JSX.Element {
           SurfStore
         </a>
         <Tabs />
-        <Connection />
+        {!isLimited.value && <Connection />}
       </header>
       <main>
-        <HealthBanner />
-        {place.value !== null && <DataBrowser place={place.value} />}
-        {place.value === null && sample.value !== null && (
+        {isLimited.value ? <Limits /> : <HealthBanner />}
+        {shown !== null && <DataBrowser place={shown} />}
+        {shown === null && sample.value !== null && (
           <>
             <div class="top">
               <Ring />
@@ -50,16 +59,24 @@ function App(): JSX.Element {
 const tabs = { cluster: 'Cluster', files: 'Files', keys: 'Keys' } as const;
 
 function Tabs(): JSX.Element {
-  const current = place.value?.of ?? 'cluster';
+  const current = shownPlace()?.of ?? 'cluster';
+  const offered = Object.entries(tabs).filter(
+    ([id]) => !isLimited.value || permissions.value?.grants?.some(({ of }) => of === id),
+  );
   return (
     <nav class="tabs" aria-label="Sections">
-      {Object.entries(tabs).map(([id, title]) => (
+      {offered.map(([id, title]) => (
         <a key={id} href={`#${id}`} aria-current={id === current ? 'page' : undefined}>
           {title}
         </a>
       ))}
     </nav>
   );
+}
+
+function Limits(): JSX.Element {
+  const grants = permissions.value?.grants ?? [];
+  return <h1 class="muted limits">{`Your access is limited to ${grants.map(grantText).join(', ')}`}</h1>;
 }
 
 /** Shows which server this page is connected to, and whether the connection is alive. */
@@ -94,7 +111,9 @@ const root = document.getElementById('app');
 if (root === null) throw new Error('the page has no element for the dashboard');
 const { username, password } = new URL(document.baseURI);
 if (username === '' && password === '') {
-  follow();
+  void loadPermissions().then(() => {
+    if (!isLimited.value) follow();
+  });
   render(<App />, root);
 } else {
   // Remove the token from the page's address, or every relative link would repeat it. The browser remembers the token

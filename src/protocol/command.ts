@@ -128,7 +128,7 @@ export function sessionIn(result: CommandResult): string | undefined {
 export const NO_SALT = '0000000000';
 
 /** Whether a client may have chosen this name. Longer numbers are the ids of sessions that servers have opened. */
-function mayBeClientChosen(clientId: string): boolean {
+export function mayBeClientChosen(clientId: string): boolean {
   return clientId.length <= NO_SALT.length || /[^0-9]/.test(clientId);
 }
 

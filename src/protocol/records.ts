@@ -105,3 +105,6 @@ export function transactionOutcomeOf(result: string): TransactionOutcome | undef
   if (word === 'applied' && number !== undefined) return { applied: true, revision: Number(number) };
   return word === 'conflict' ? { applied: false, failed: Number(number) } : undefined;
 }
+
+/** A list whose first item is a random id, by which `sync` recognizes the cluster. The first client appends it. */
+export const CLUSTER_KEY = 'surfstore/cluster';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { hashListOf } from '../protocol/hashLists.js';
 import { Batches } from '../util/concurrency.js';
 import { codeOf } from '../util/errors.js';
-import { REVISIONS_LEVEL } from '../protocol/records.js';
+import { REVISIONS_LEVEL, CLUSTER_KEY } from '../protocol/records.js';
 import { parseServerAddress, parseServerAddresses } from '../client/addresses.js';
 import { credentialsOf } from '../client/credentials.js';
 import { Denials } from '../client/denials.js';
@@ -42,11 +42,6 @@ interface ClusterStoreOptions {
   readonly onWaiting: (reason: string | undefined) => void;
   readonly newId: () => string;
 }
-
-/**
- * The key that holds the cluster's name. The name is the first item of its list, so the first client to append wins.
- */
-const CLUSTER_KEY = 'surfstore/cluster';
 
 /** The delay after which the user is told why a call is waiting. */
 const LONG_MS = 2_000;
@@ -212,7 +207,10 @@ export class ClusterStore implements Store {
     };
     const known = await read();
     if (known !== undefined || !mayName) return known;
-    await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, newId(), { signal }));
+    // A client that may only read leaves the naming to the first client that may write.
+    await this.reportingWaits(() => this.keys.append(CLUSTER_KEY, newId(), { signal })).catch(
+      undefinedIf((error) => error instanceof ClientError && error.code === 'denied'),
+    );
     return read();
   }
 

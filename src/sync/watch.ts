@@ -232,7 +232,11 @@ export async function watchStore(
     }
     at += 1;
     members.suspect();
-    await sleep(news === 'silent' ? PAUSE_MS : POLL_MS, undefined, { signal }).catch(() => undefined);
+    // A token that is limited to a prefix may not poll `/changes`, so the pause ends as soon as there is a cursor.
+    for (let leftMs = news === 'silent' ? PAUSE_MS : POLL_MS; leftMs > 0; leftMs -= PAUSE_MS) {
+      await sleep(PAUSE_MS, undefined, { signal }).catch(() => undefined);
+      if (cache?.lastRead !== followed) break;
+    }
     if (news === 'unknown') onChanged();
   }
 }
@@ -262,7 +266,7 @@ async function followFeed(
   }
 }
 
-/** `silent`: the server does not answer, or cannot right now; `unknown`: it does not support this request. */
+/** `silent`: the server does not answer, or cannot right now; `unknown`: it does not support or permit this request. */
 async function askForChanges(
   client: HttpClient,
   server: ServerInfo,

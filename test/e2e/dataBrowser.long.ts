@@ -11,7 +11,8 @@ import { axeProblems } from '../lab/playground/raftPage.js';
 
 const WRITER = 'writer-0123456789abcdef0123456789';
 const READER = 'reader-0123456789abcdef0123456789';
-const TOKENS = `peer peer-0123456789abcdef0123456789 servers\nwrite ${WRITER} editor\nread ${READER} viewer\n`;
+const LIMITED = 'limited-0123456789abcdef0123456789';
+const TOKENS = `peer peer-0123456789abcdef0123456789 servers\nwrite ${WRITER} editor\nread ${READER} viewer\nwrite:keys=app-a/,read:keys=shared/,write:files=app-a/ ${LIMITED} app-a\n`;
 
 describe('the data browser of the dashboard', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -272,6 +273,40 @@ describe('the data browser of the dashboard', function () {
     await tab.getByRole('link', { name: 'readable' }).click();
     await sees('This file is empty.', tab);
     expect(await tab.getByRole('button').allTextContents()).to.deep.equal(['Download']);
+    await tab.context().close();
+  });
+
+  it('lets a limited token browse and edit its own prefixes, and nothing else', async () => {
+    await write(...['app-a/mode', 'app-b/secret', 'shared/region'].map((key) => ({ key, value: 'old' })));
+    const tab = await openAs(LIMITED);
+    const follow = (name: string): Promise<void> =>
+      tab.getByRole('link', { name, exact: true }).first().click();
+    await open('', tab);
+    await tab.locator('.listing').waitFor();
+    expect(await tab.locator('.listing tbody th').allTextContents()).to.deep.equal(['app-a/', 'shared/']);
+    expect(await tab.locator('.tabs a').allTextContents()).to.deep.equal(['Files', 'Keys']);
+    expect(await axeProblems(tab)).to.deep.equal([]);
+    await follow('app-a/');
+    await write({ key: 'app-a/live', value: 1 });
+    await follow('live');
+    await button('Edit', tab).click();
+    await field('Value', tab).fill('2');
+    await button('Save', tab).click();
+    await sees('Saved as revision', tab);
+    expect(await stored('keys', 'app-a/live')).to.include({ value: 2 });
+    await follow('Files');
+    await follow('New file');
+    await tab.locator('input[type=file]').setInputFiles(temporaryFile('notes.txt', 'hello'));
+    await button('Save', tab).click();
+    await sees('Saved as', tab);
+    await sees('hello', tab);
+    expect(await stored('files', 'app-a/notes.txt')).to.include({ version: 1 });
+    await open('keys?name=shared/region', tab);
+    await sees('Read-only here', tab);
+    await sees('old', tab);
+    expect(await button('Edit', tab).count()).to.equal(0);
+    await open('keys?name=app-b/secret', tab);
+    await sees('needs the permission read:keys=app-b/', tab);
     await tab.context().close();
   });
 

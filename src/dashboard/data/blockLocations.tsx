@@ -4,7 +4,6 @@ import type { FileRecord } from '../../protocol/records.js';
 import type { FileBlocks } from '../../server/service/browseTypes.js';
 import { messageOf } from '../../util/errors.js';
 import { counted, listed } from '../../util/format.js';
-import { servers } from '../store.js';
 import { call } from './calls.js';
 import { blocksOf } from './fileContent.js';
 import { Problem } from './parts.js';
@@ -39,7 +38,7 @@ export function BlockLocations({ record }: { readonly record: FileRecord }): JSX
 }
 
 function BlockTable({ file }: { readonly file: FileBlocks }): JSX.Element {
-  const columns = file.isShared ? [] : servers.value.map(({ id }) => id);
+  const columns = file.isShared ? [] : file.asked;
   return (
     <div class="block-table" tabIndex={0} role="region" aria-label="Where each block is stored">
       <table>

@@ -1,8 +1,7 @@
 import type { JSX } from 'preact';
-import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
-import type { Permissions } from '../../server/service/browseTypes.js';
+import { useEffect, useLayoutEffect } from 'preact/hooks';
+import { isLimited, loadPermissions, permissions, writablePath } from '../permissions.js';
 import { health, ownSample, stream } from '../store.js';
-import { call } from './calls.js';
 import { draftAt, emptyDraft } from './drafts.js';
 import { Editor } from './editor.js';
 import { FolderView } from './folderView.js';
@@ -16,7 +15,9 @@ const titles = { files: 'Files', keys: 'Keys' } as const;
 export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
   const { of, view, path } = place;
   const href = hrefOf(place);
-  const mayWrite = useMayWrite();
+  const writable = writablePath(of, path);
+  const mayWrite = permissions.value && (view === 'folder' ? writable !== undefined : writable === path);
+  useEffect(() => void loadPermissions(), [stream.value.kind, isLimited.value && href]);
   const draft = draftAt(place) ?? (view === 'new' ? emptyDraft(of, path) : undefined);
   useLayoutEffect(() => {
     scrollTo(0, 0);
@@ -26,9 +27,16 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
     <section class="card data" aria-labelledby="data-title">
       <div class="data-head">
         <Breadcrumbs place={place} />
-        {mayWrite === false && <span class="badge">Read-only token</span>}
+        {mayWrite === false && (
+          <span class="badge">
+            {permissions.value?.grants === undefined ? 'Read-only token' : 'Read-only here'}
+          </span>
+        )}
         {mayWrite === true && view === 'folder' && (
-          <a class="button primary" href={hrefOf({ ...place, view: 'new' })}>{`New ${nouns[of]}`}</a>
+          <a
+            class="button primary"
+            href={hrefOf({ of, view: 'new', path: writable ?? path })}
+          >{`New ${nouns[of]}`}</a>
         )}
       </div>
       <p class="notice" role="status">
@@ -44,18 +52,6 @@ export function DataBrowser({ place }: { readonly place: Place }): JSX.Element {
       )}
     </section>
   );
-}
-
-/** Undefined until the server has answered. */
-function useMayWrite(): boolean | undefined {
-  const [mayWrite, setMayWrite] = useState<boolean>();
-  useEffect(() => {
-    // A failure is shown as a lost stream, and the next connection repeats the request.
-    call('permissions')
-      .then(async (reply) => setMayWrite(((await reply.json()) as Permissions).mayWrite))
-      .catch(() => undefined);
-  }, [stream.value.kind]);
-  return mayWrite;
 }
 
 function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): JSX.Element {

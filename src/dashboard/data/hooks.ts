@@ -1,11 +1,14 @@
 import { computed } from '@preact/signals';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../util/errors.js';
+import { isLimited } from '../permissions.js';
 import { ownSample, stream } from '../store.js';
 import { call } from './calls.js';
 
 /** Limits the traffic for a large value: the next refresh waits 1 ms for this many characters. */
 const CHARS_PER_MS = 1_000;
+/** Without the stream of samples, the page reads again at this interval. */
+const POLL_MS = 1_000;
 const RETRY_MS = 2_000;
 
 /** Changes whenever the server's files and keys may have changed. */
@@ -38,7 +41,7 @@ export function useLive<Value>(path: string): Live<Value> {
           const text = await (await call(path, { signal })).text();
           signal.throwIfAborted();
           setLive({ path, value: JSON.parse(text) as Value, atMs: performance.now() });
-          await Promise.all([changed, sleep(text.length / CHARS_PER_MS)]);
+          await Promise.all([isLimited.value ? sleep(POLL_MS) : changed, sleep(text.length / CHARS_PER_MS)]);
         } catch (error) {
           if (controller.signal.aborted) return;
           setLive((before) => ({ ...before, problem: messageOf(error) }));

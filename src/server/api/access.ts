@@ -1,7 +1,9 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { isAtLeast, type AccessLevel, type Principal, type Tokens } from '../../config/tokensFile.js';
 import { ServiceError } from '../../protocol/errors.js';
+import { type Right, isGrantedAnywhere } from '../../util/grants.js';
 import { HttpCall, type Caller } from '../../wire/http/httpCall.js';
+import { permits, levelText, PermissionError } from '../service/permissions.js';
 import { addHeaders } from './addedHeaders.js';
 
 /** The name under which requests with a token that is not in the file are counted. */
@@ -10,12 +12,22 @@ const HOW = 'send it as the password of Basic, or as Bearer';
 const REALM = 'realm="surfstore"';
 
 /**
+ * What a method or request requires before it reaches the service. A plain level is one for the whole store, so limited
+ * tokens are refused by default. `prefix read` and `prefix write` admit them too; the service then checks each name.
+ */
+export type Needs = AccessLevel | `prefix ${Right}`;
+
+export function levelOf(needs: Needs): AccessLevel {
+  return needs === 'prefix read' ? 'read' : needs === 'prefix write' ? 'write' : needs;
+}
+
+/**
  * Token authentication and authorization: checks each request's token against the tokens that are currently valid. A
  * server without `--tokens` has no `Access` object, so its calls pay no overhead.
  */
 export class Access {
-  /** In-flight calls, each with the highest permission that it has required. */
-  private readonly inFlight = new Map<HttpCall, AccessLevel>();
+  /** In-flight calls, each with its principal and the highest level that it has required. */
+  private readonly inFlight = new Map<HttpCall, { principal: Principal; level: AccessLevel }>();
   private readonly followers: (() => void)[] = [];
 
   /** @param counted receives the name of the token of each request */
@@ -25,9 +37,9 @@ export class Access {
   ) {}
 
   /** @param headers undefined for a JSON lines connection */
-  allows(headers: IncomingHttpHeaders | undefined, needs: AccessLevel): boolean {
+  allows(headers: IncomingHttpHeaders | undefined, needs: Needs): boolean {
     const holder = this.holderOf(headers);
-    return holder !== undefined && isAtLeast(holder.level, needs);
+    return holder !== undefined && meets(holder, needs);
   }
 
   /**
@@ -35,39 +47,19 @@ export class Access {
    * @param what describes the call in the error message
    * @returns the caller's principal, or the error if the call is not allowed
    */
-  check(call: Caller, needs: AccessLevel, what: string): Principal | ServiceError {
+  check(call: Caller, needs: Needs, what: string): Principal | ServiceError {
     const isHttp = call instanceof HttpCall;
     const headers = isHttp ? call.request.headers : undefined;
     const principal = this.holderOf(headers);
-    if (principal === undefined || !isAtLeast(principal.level, needs))
-      return new ServiceError('notAllowed', this.lack(headers, needs, what));
-    if (isHttp && !call.isGone) this.follow(call, needs);
+    if (principal === undefined || !meets(principal, needs))
+      return refusalOf(principal, headers, levelOf(needs), what);
+    if (isHttp && !call.isGone) this.follow(call, principal, levelOf(needs));
     return principal;
   }
 
   /** Counts a request, or a JSON lines connection, under the name of its token. */
   count(headers: IncomingHttpHeaders | undefined): void {
     this.counted(this.holderOf(headers)?.name ?? WRONG);
-  }
-
-  /** Sends a plain text response to a call that {@link check} has rejected. */
-  refuse(call: HttpCall, message: string): void {
-    this.markRefused(call, message);
-    call.text(this.statusFor(call), message);
-  }
-
-  /** Makes the upcoming response a 401 or 403, and closes the connection after it. */
-  markRefused(call: HttpCall, message: string): void {
-    const { reply } = call;
-    const status = this.statusFor(call);
-    // Clients such as Python's `xmlrpc.client` show only the status line.
-    reply.statusMessage = message.replace(/[^\x20-\x7e]/g, '?');
-    addHeaders(reply, { 'WWW-Authenticate': challengesFor(call, status), Connection: 'close' }, status);
-  }
-
-  /** 401 makes a browser ask for a token, and some libraries send theirs only then. */
-  statusFor({ request: { headers } }: HttpCall): 401 | 403 {
-    return headers.authorization === undefined || this.holderOf(headers) === undefined ? 401 : 403;
   }
 
   /** Registers a callback for changes of the tokens. */
@@ -77,15 +69,20 @@ export class Access {
 
   /** Call when the tokens have changed. Aborts the streams and waiting calls that are no longer allowed. */
   reconsider(): void {
-    for (const [{ request, connection }, needs] of this.inFlight)
-      if (!this.allows(request.headers, needs)) connection.destroy();
+    for (const [{ request, connection }, { principal, level }] of this.inFlight)
+      if (!retains(this.holderOf(request.headers), principal, level)) connection.destroy();
     for (const follow of this.followers) follow();
   }
 
-  private follow(call: HttpCall, needs: AccessLevel): void {
+  private follow(call: HttpCall, principal: Principal, level: AccessLevel): void {
     const before = this.inFlight.get(call);
-    if (before === undefined) call.reply.once('close', () => this.inFlight.delete(call));
-    if (before === undefined || isAtLeast(needs, before)) this.inFlight.set(call, needs);
+    if (before === undefined) {
+      call.reply.once('close', () => this.inFlight.delete(call));
+      this.inFlight.set(call, { principal, level });
+    } else {
+      before.principal = principal;
+      if (isAtLeast(level, before.level)) before.level = level;
+    }
   }
 
   /**
@@ -97,15 +94,54 @@ export class Access {
     const token = headers === undefined ? undefined : tokenIn(headers);
     return token === undefined ? current.everybody : current.holderOf(token);
   }
+}
 
-  private lack(headers: IncomingHttpHeaders | undefined, needs: AccessLevel, what: string): string {
-    const holder = this.holderOf(headers);
-    if (holder === undefined) return `this server does not know the token; check it, and ${HOW}`;
-    const need = `${what} needs a token of level ${needs}`;
-    return headers?.authorization === undefined
-      ? `${need}; ${HOW}`
-      : `${need}; ${holder.name} has ${holder.level}`;
-  }
+function meets(principal: Principal, needs: Needs): boolean {
+  const level = levelOf(needs);
+  return (
+    isAtLeast(principal.level, level) ||
+    (level !== needs && isGrantedAnywhere(principal.grants, level as Right))
+  );
+}
+
+/** Whether a token still has everything that it had for calls of this level. The names of a call are not recorded. */
+function retains(now: Principal | undefined, before: Principal, level: AccessLevel): boolean {
+  if (now === undefined) return false;
+  if (isAtLeast(now.level, level)) return true;
+  return (
+    isAtLeast(now.level, before.level) &&
+    before.grants.every(({ right, of, prefix }) => permits(now, level === 'read' ? level : right, of, prefix))
+  );
+}
+
+function refusalOf(
+  principal: Principal | undefined,
+  headers: IncomingHttpHeaders | undefined,
+  level: AccessLevel,
+  what: string,
+): ServiceError {
+  if (principal === undefined)
+    return new ServiceError('notAllowed', `this server does not know the token; check it, and ${HOW}`);
+  const lack = `${what} needs ${levelText(level, principal)}`;
+  return headers?.authorization === undefined
+    ? new ServiceError('notAllowed', `${lack}; ${HOW}`)
+    : new PermissionError(lack, principal);
+}
+
+/** Sends a plain text response to a call that {@link Access.check} or the service has refused. */
+export function refuse(call: HttpCall, error: Error): void {
+  call.text(markRefused(call, error), error.message);
+}
+
+/** Makes the upcoming response a 401 or 403, and closes the connection after it. */
+export function markRefused(call: HttpCall, error: Error, message = error.message): 401 | 403 {
+  const { request, reply } = call;
+  // 401 makes a browser ask for a token, and some libraries send theirs only then.
+  const status = error instanceof PermissionError && request.headers.authorization !== undefined ? 403 : 401;
+  // Clients such as Python's `xmlrpc.client` show only the status line.
+  reply.statusMessage = message.replace(/[^\x20-\x7e]/g, '?');
+  addHeaders(reply, { 'WWW-Authenticate': challengesFor(call, status), Connection: 'close' }, status);
+  return status;
 }
 
 /** RFC 6750, section 3. Each challenge is a header of its own, because browsers read only one from each. */

@@ -1,8 +1,8 @@
-import type { AccessLevel, Principal } from '../../config/tokensFile.js';
+import type { Principal } from '../../config/tokensFile.js';
 import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import type { Access } from './access.js';
+import type { Access, Needs } from './access.js';
 import type { Recipient } from '../peers/recipient.js';
 
 /** Everything that one port serves. */
@@ -36,7 +36,7 @@ export interface Apis {
  * includes HEAD, and the longest matching path wins. A request that is not listed is served only to peers.
  */
 export type RequestLevels = Readonly<
-  Record<`${'GET' | 'POST' | 'PUT' | 'DELETE' | 'OPTIONS'} /${string}`, AccessLevel>
+  Record<`${'GET' | 'POST' | 'PUT' | 'DELETE' | 'OPTIONS'} /${string}`, Needs>
 >;
 
 /** An HTTP API that matches its own paths. */

@@ -2,11 +2,12 @@ import { dashboardFolder } from '../../config/builtFiles.js';
 import type { Principal } from '../../config/tokensFile.js';
 import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Route } from '../api/apis.js';
-import { sendJson, queryOf } from '../api/http/jsonCall.js';
+import { sendJson, queryOf, answerFailure } from '../api/http/jsonCall.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import type { BrowseService } from '../service/browseService.js';
+import { requireLevel } from '../service/permissions.js';
 import { ChaosRuns } from './chaosRuns.js';
 import { Collector } from './collector.js';
 import type { ElectionLog } from '../replica/electionLog.js';
@@ -68,8 +69,8 @@ interface DashboardOptions {
  */
 export class Dashboard implements Route {
   readonly needs = {
-    'GET /ui': 'read',
-    'GET /ui/*': 'read',
+    'GET /ui': 'prefix read',
+    'GET /ui/*': 'prefix read',
     'POST /ui/servers/*': 'operate',
     'POST /ui/chaos/*': 'operate',
   } as const;
@@ -156,16 +157,18 @@ export class Dashboard implements Route {
   /** To be called when the node's role, leader or lifecycle has changed. */
   readonly poke = (): void => this.collector.poke();
 
+  /** The paths below `/ui/` that can be read, other than static files. */
+  get endpoints(): string[] {
+    return [...parts, ...this.data.paths];
+  }
+
   matches(path: string): boolean {
     return path === '/ui' || path.startsWith(ROOT);
   }
 
   handle(call: HttpCall, principal: Principal): void {
     const path = call.path.slice(ROOT.length);
-    this.answer(call, path, principal)?.catch((error: unknown) => {
-      call.internalError(error);
-      call.text(500, 'internal error: the server could not answer this request');
-    });
+    this.answer(call, path, principal).catch((error: unknown) => answerFailure(call, error));
   }
 
   close(): void {
@@ -179,7 +182,7 @@ export class Dashboard implements Route {
     return { ...(await this.own.take()), history: withHistory ? this.recorder.history() : undefined };
   }
 
-  private answer(call: HttpCall, path: string, principal: Principal): Promise<void> | undefined {
+  private async answer(call: HttpCall, path: string, principal: Principal): Promise<void> {
     if (call.path === '/ui') {
       // Relative, so that it also works under the path prefix of a proxy.
       call.text(308, 'The dashboard is at /ui/.', { Location: 'ui/' });
@@ -190,7 +193,7 @@ export class Dashboard implements Route {
     const [, run] = /^chaos\/([a-z-]+)$/.exec(path) ?? [];
     if (run !== undefined) return this.unleash(call, run);
     const file = path === '' ? 'index.html' : path;
-    if (!parts.has(path) && !this.data.has(path) && !this.files.has(file)) {
+    if (!this.endpoints.includes(path) && !this.files.has(file)) {
       call.text(404, 'There is no such part of the dashboard; the page is at /ui/.');
       return undefined;
     }
@@ -198,7 +201,9 @@ export class Dashboard implements Route {
       call.text(405, 'The dashboard is read with GET.', { Allow: 'GET, HEAD' });
       return undefined;
     }
-    if (this.data.has(path)) return this.data.send(call, path, principal);
+    if (this.data.paths.includes(path)) return this.data.send(call, path, principal);
+    // These describe the whole cluster, and some of them contain names.
+    if (parts.has(path)) requireLevel({ principal, caller: call }, 'read');
     if (path === 'logs') return this.sendLogs(call);
     if (path === 'chaos') return this.chaos.scenarios().then((scenarios) => sendJson(call, 200, scenarios));
     if (path === 'chaos.html' || path === 'replay.html') return this.sendRun(call, path);

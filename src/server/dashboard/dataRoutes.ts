@@ -24,9 +24,9 @@ export class DataRoutes {
 
   constructor(private readonly service: BrowseService) {}
 
-  /** @param path the path below `/ui/` */
-  has(path: string): boolean {
-    return this.routes.has(path);
+  /** The paths below `/ui/`. */
+  get paths(): string[] {
+    return [...this.routes.keys()];
   }
 
   async send(call: HttpCall, path: string, principal: Principal): Promise<void> {
@@ -48,8 +48,11 @@ export class DataRoutes {
   }
 }
 
-function permissionsOf({ level }: Principal, { request }: HttpCall): Permissions {
-  return { mayWrite: request.headers.authorization === undefined || isAtLeast(level, 'write') };
+function permissionsOf({ level, grants }: Principal, { request }: HttpCall): Permissions {
+  return {
+    mayWrite: request.headers.authorization === undefined || isAtLeast(level, 'write'),
+    ...(grants.length > 0 && { mayReadAll: isAtLeast(level, 'read'), grants }),
+  };
 }
 
 function nameSpaceIn(query: URLSearchParams): NameSpace {

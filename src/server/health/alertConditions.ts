@@ -1,4 +1,5 @@
 import { isAtLeast, type AccessLevel } from '../../config/tokensFile.js';
+import { isGrantedAnywhere } from '../../util/grants.js';
 import { isLoopbackOnly } from '../process/listenAddresses.js';
 import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
 import type { AlertConditions } from '../../protocol/sample.js';
@@ -38,7 +39,8 @@ export function hasOpenHooks(setup: ServerSetup): boolean {
 }
 
 export function isOpenToWrites(setup: ServerSetup): boolean {
-  return mayAnybody(setup, 'write');
+  const grants = setup.tokens?.current.everybody.grants ?? [];
+  return mayAnybody(setup, 'write') || (isGrantedAnywhere(grants, 'write') && isOnNetwork(setup));
 }
 
 /** Whether remote callers have this permission without a token. */

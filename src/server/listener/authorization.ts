@@ -1,8 +1,8 @@
-import type { AccessLevel, Principal } from '../../config/tokensFile.js';
+import type { Principal } from '../../config/tokensFile.js';
 import { errorTable, ServiceError } from '../../protocol/errors.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
 import { serializeFault, XmlRpcFault, type XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
-import type { Access } from '../api/access.js';
+import { type Access, refuse, markRefused, type Needs } from '../api/access.js';
 import { isShortCall } from './beyondLimit.js';
 import type { RequestLevels, Route } from '../api/apis.js';
 
@@ -27,10 +27,10 @@ export class Authorization {
     const found = listed.find(({ method }) => method === (call.isRead ? 'GET' : request.method));
     const verdict =
       this.enter(call, target?.claimsPeer?.(call) === true) ??
-      this.access.check(call, found?.needs ?? 'read', found?.name ?? 'this request');
+      this.access.check(call, found?.needs ?? 'prefix read', found?.name ?? 'this request');
     if (verdict instanceof ServiceError) {
       call.begin('gate', 'refused');
-      this.access.refuse(call, verdict.message);
+      refuse(call, verdict);
       return undefined;
     }
     if (found !== undefined || target === undefined || this.access.allows(request.headers, 'peer'))
@@ -48,23 +48,30 @@ export class Authorization {
     const { code } = errorTable.notAllowed;
     const verdict =
       this.enter(call, false) ??
-      access.check(call, isShortCall(call.request) ? 'open' : 'read', 'a call without a short, plain body');
+      access.check(
+        call,
+        isShortCall(call.request) ? 'open' : 'prefix read',
+        'a call without a short, plain body',
+      );
     if (verdict instanceof ServiceError) {
       call.begin('gate', 'refused');
-      access.markRefused(call, verdict.message);
-      call.send(access.statusFor(call), 'text/xml', serializeFault(code, verdict.message));
+      call.send(markRefused(call, verdict), 'text/xml', serializeFault(code, verdict.message));
       return undefined;
     }
     if (call.request.headers.authorization !== undefined) return xmlrpc;
+    const askForToken = (fault: unknown): never => {
+      if (fault instanceof XmlRpcFault && fault.faultCode === code)
+        markRefused(call, fault, fault.faultString);
+      throw fault;
+    };
     return {
       ...xmlrpc,
       dispatch: (methodName, params, context) => {
         try {
-          return xmlrpc.dispatch(methodName, params, context);
+          const result = xmlrpc.dispatch(methodName, params, context);
+          return result instanceof Promise ? result.catch(askForToken) : result;
         } catch (fault) {
-          if (fault instanceof XmlRpcFault && fault.faultCode === code)
-            access.markRefused(call, fault.faultString);
-          throw fault;
+          return askForToken(fault);
         }
       },
     };
@@ -85,7 +92,7 @@ interface ListedRequest {
   readonly name: string;
   readonly method: string;
   readonly pattern: string;
-  readonly needs: AccessLevel;
+  readonly needs: Needs;
 }
 
 const tables = new WeakMap<RequestLevels, readonly ListedRequest[]>();

@@ -97,7 +97,8 @@ export class ProtocolSwitch {
   }
 
   private checkLines(connection: LineConnection): void {
-    if (this.access?.allows(undefined, 'write') === false) connection.refuseRest('notAllowed', NO_LINES);
+    if (this.access?.allows(undefined, 'prefix write') === false)
+      connection.refuseRest('notAllowed', NO_LINES);
   }
 }
 

@@ -1,10 +1,11 @@
 import { keyOf } from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { InputError } from '../../protocol/inputError.js';
+import type { Right } from '../../util/grants.js';
 import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import type { RequestContext } from './context.js';
-import { requireLevel } from './permissions.js';
+import { requireAnyPrefix } from './permissions.js';
 
 /** The part of a replica that the operations on blocks use. */
 interface BlockReplica {
@@ -27,8 +28,9 @@ export class BlockService {
    * The check that begins every operation. A transport may also make it early, before it receives a block.
    * @throws ServiceError
    */
-  admit(right: 'read' | 'write', context: RequestContext): void {
-    requireLevel(context, right);
+  admit(right: Right, context: RequestContext): void {
+    // Blocks have no names, so any prefix of files permits all of them.
+    requireAnyPrefix(context, right, 'files');
     this.replica.node.requireRunning();
   }
 

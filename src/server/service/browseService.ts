@@ -14,7 +14,7 @@ import type { SortedKeys } from '../stateMachine/sortedKeys.js';
 import type { FolderPage, FolderEntry, StoredRecord, FileBlocks } from './browseTypes.js';
 import type { RequestContext } from './context.js';
 import { listFolder } from './folders.js';
-import { requireLevel } from './permissions.js';
+import { readablePrefixes, requireName } from './permissions.js';
 
 const SUMMARY_CHARS = 120;
 /** A listing yields to other work after it has summarized a value of this size. */
@@ -44,10 +44,12 @@ export class BrowseService {
     query: { readonly prefix: string; readonly after: string | undefined; readonly showsDeleted: boolean },
     context: RequestContext,
   ): Promise<FolderPage> {
-    requireLevel(context, 'read');
+    const prefixes = readablePrefixes(context, of, query.prefix);
     const { files } = this.parts.state;
     const hidesDeleted = of === 'files' && !query.showsDeleted;
-    const { names, next } = listFolder(await this.sorted(of), {
+    const sorted = await this.sorted(of);
+    const readable: Pick<SortedKeys, 'after'> = { after: (_prefix, last) => sorted.within(prefixes, last) };
+    const { names, next } = listFolder(readable, {
       ...query,
       isHidden: (name) => hidesDeleted && files.recordOf(name)?.deletion !== undefined,
     });
@@ -90,7 +92,7 @@ export class BrowseService {
   }
 
   record(of: NameSpace, name: string, context: RequestContext): StoredRecord {
-    requireLevel(context, 'read');
+    requireName(context, 'read', of, name);
     const { state } = this.parts;
     return {
       record: recordOf(state, of, name),
@@ -105,7 +107,7 @@ export class BrowseService {
   }
 
   async blocks(name: string, context: RequestContext): Promise<FileBlocks> {
-    requireLevel(context, 'read');
+    requireName(context, 'read', 'files', name);
     const { state, blocks } = this.parts;
     const hashList = state.files.recordOf(name)?.hashList;
     const hashes = keysIn(Array.isArray(hashList) ? hashList.slice(0, BLOCKS_MAX) : hashList);
@@ -116,6 +118,7 @@ export class BrowseService {
         servers: held.flatMap(([server, keys]) => (keys?.includes(hash) === true ? [server] : [])),
       })),
       silent: held.flatMap(([server, keys]) => (keys === undefined ? [server] : [])),
+      asked: held.map(([server]) => server),
       isShared: blocks.isShared,
     };
   }

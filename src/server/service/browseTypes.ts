@@ -1,5 +1,6 @@
 // The JSON that the data browser reads. The page imports this module, so nothing here may depend on Node.js.
 import type { NamedRecord } from '../../protocol/records.js';
+import type { Grant } from '../../util/grants.js';
 
 /** A subfolder, whose name ends with a slash. */
 interface Subfolder {
@@ -37,8 +38,11 @@ export interface StoredRecord {
 
 /** What the viewer's token allows. */
 export interface Permissions {
-  /** Also true without a token, because the browser asks for a token at the first write. */
+  /** For every name. Also true without a token, because the browser asks for a token at the first write. */
   readonly mayWrite: boolean;
+  /** The next two are present if the token has permissions by prefix. */
+  readonly mayReadAll?: boolean;
+  readonly grants?: readonly Grant[];
 }
 
 /** The first blocks of a file, and the servers that store them. */
@@ -48,6 +52,8 @@ export interface FileBlocks {
     /** The servers that store it. If empty, the block is lost or is on a server that does not answer. */
     readonly servers: readonly number[];
   }[];
+  /** The servers that were asked. */
+  readonly asked: readonly number[];
   /** The servers that did not answer. */
   readonly silent: readonly number[];
   /** Whether all servers share one block store, so that a stored block is available to all. */

@@ -5,7 +5,7 @@ import type { Replica } from '../replica/replica.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import { transfer } from '../replica/transfer.js';
 import type { RequestContext } from './context.js';
-import { requireLevel } from './permissions.js';
+import { requireLevel, requireAnyPrefix } from './permissions.js';
 
 /** The status of this server, leadership transfer and fault injection. */
 export class ClusterService {
@@ -30,7 +30,8 @@ export class ClusterService {
   }
 
   status(context: RequestContext): StatusSource {
-    requireLevel(context, 'read');
+    // Clients find the members and the leader through the status, which contains no names of files or keys.
+    requireAnyPrefix(context, 'read');
     return this.replica.status;
   }
 

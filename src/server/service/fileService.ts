@@ -1,17 +1,20 @@
 import type { ServerOptions } from '../../config/options.js';
+import type { Principal } from '../../config/tokensFile.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { type HashList, TIMEOUT_MS } from '../../protocol/command.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
+import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
-import { commandOf, encodeOpenSession } from '../stateMachine/commandText.js';
+import { commandOf } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
-import { requireKnown, requireOpened } from './commands.js';
+import { requireKnown } from './commands.js';
 import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
-import { requireLevel } from './permissions.js';
+import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
 import type { Proposals } from './proposals.js';
+import { loggedRequest, sessionOpening } from './requestScope.js';
 
 /** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
 const CONFIRM_MS = 2_000;
@@ -30,19 +33,24 @@ export class FileService {
   }
 
   /**
-   * A linearizable read of all files.
-   * @param present receives the files and their approximate size
+   * A linearizable read of all files that the caller may read.
+   * @param present receives the files and their approximate size, and the principal if the list was filtered for it
    */
   list<Result>(
     context: RequestContext,
-    present: (files: FileList, bytes: number) => Result,
+    present: (files: FileList, bytes: number, filteredFor?: Principal) => Result,
   ): Promise<Result> {
-    requireLevel(context, 'read');
+    requireAnyPrefix(context, 'read');
     const {
       node,
       state: { files },
     } = this.replica;
-    return waitFor(node.read(), context.caller).then(() => present(files.list(), files.bytes));
+    return waitFor(node.read(), context.caller).then(() => {
+      const { principal } = context;
+      if (permits(principal, 'read', 'files', '')) return present(files.list(), files.bytes);
+      const permitted = files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name));
+      return present(permitted, Math.ceil((files.bytes * permitted.length) / (files.size || 1)), principal);
+    });
   }
 
   /** False unless the version is exactly one above the stored version. */
@@ -53,9 +61,9 @@ export class FileService {
     epoch: number | undefined,
     context: RequestContext,
   ): boolean | Promise<boolean> {
-    requireLevel(context, 'write');
+    requireName(context, 'write', 'files', name);
     const { node } = this.replica;
-    const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, context.request);
+    const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, loggedRequest(context));
     return whenReady(this.proposals.textOf(command, this.checkText), (text) =>
       waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),
     );
@@ -63,14 +71,15 @@ export class FileService {
 
   /** The id of a new session. */
   openSession(context: RequestContext): Promise<string> {
-    requireLevel(context, 'write');
+    requireAnyPrefix(context, 'write');
     const { node, salt } = this.replica;
-    return waitFor(node.propose(encodeOpenSession(salt), 'commit'), context.caller).then(requireOpened);
+    const { command, idIn } = sessionOpening(context, salt);
+    return waitFor(node.propose(command, 'commit'), context.caller).then(idIn);
   }
 
   /** The version that this server has applied. Any server answers, even a crashed one. */
   localVersionOf(name: string, context: RequestContext): number {
-    requireLevel(context, 'read');
+    requireName(context, 'read', 'files', name);
     return this.replica.state.files.versionOf(name);
   }
 
@@ -82,7 +91,7 @@ export class FileService {
 
   /** How many tombstones this cluster has ever purged, and the highest version among them. */
   async forgotten(context: RequestContext): Promise<{ names: number; version: number; cluster: string }> {
-    requireLevel(context, 'read');
+    requireAnyPrefix(context, 'read', 'files');
     const { node, state } = this.replica;
     await waitFor(node.read(), context.caller);
     const { forgotten: names, version } = state.files.forgotten;
@@ -99,7 +108,8 @@ export class FileService {
     since: number,
     context: RequestContext,
   ): Promise<{ index: number; epoch: number; changed: boolean }> {
-    requireLevel(context, 'read');
+    // The answer depends on all files, so it cannot be limited to a prefix.
+    requireName(context, 'read', 'files', '');
     const { caller, timeoutMs = TIMEOUT_MS } = context;
     const { router, state } = this.replica;
     // An index above `lastApplied` is answered at once: it comes from another log, or this server is behind.

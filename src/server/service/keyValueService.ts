@@ -1,5 +1,6 @@
 import { UNRESTRICTED } from '../../config/tokensFile.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
+import type { Right } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
 import type { ClientSessions, NumberedCall } from '../../protocol/clientSessions.js';
 import { ServiceError } from '../../protocol/errors.js';
@@ -14,13 +15,14 @@ import {
 } from '../../protocol/command.js';
 import { transactionOutcomeOf, type Step, type TransactionOutcome } from '../../protocol/records.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
-import { encodeOpenSession, commandOf } from '../stateMachine/commandText.js';
+import { commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { requireKnown, requireOpened } from './commands.js';
+import { requireKnown } from './commands.js';
 import type { RequestContext } from './context.js';
-import { requireLevel } from './permissions.js';
+import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
 import type { Proposals } from './proposals.js';
+import { sessionOpening, loggedRequest } from './requestScope.js';
 
 /** The parts of one server that its key/value operations use. */
 interface KeyValueParts {
@@ -51,7 +53,7 @@ export class KeyValueService {
 
   /** @throws ServiceError, TooLargeError */
   async put(key: string, value: JsonValue, context: RequestContext): Promise<void> {
-    requireLevel(context, 'write');
+    requireName(context, 'write', 'keys', key);
     const left = await this.refuseNewDotKey(key, context);
     const result = await this.write({ type: 'kvPut', key, value }, left);
     if (result !== 'applied') throw new Error(`a put gave ${result}`);
@@ -59,7 +61,9 @@ export class KeyValueService {
 
   /** @throws ServiceError, TooLargeError; InputError when the value under the key cannot be appended to */
   async append(key: string, items: readonly JsonValue[], context: RequestContext): Promise<void> {
-    requireLevel(context, 'write');
+    // A token for files may give the cluster its id, but can neither change the id nor store anything else there.
+    if (!needsForSync(context, 'write', key) || !isOneId(items)) requireName(context, 'write', 'keys', key);
+    else if ((await this.get(key, context)) !== undefined) return;
     const left = await this.refuseNewDotKey(key, context);
     const result = await this.write({ type: 'kvAppend', key, items }, left);
     if (result === 'notAList') throw new InputError('the value under this key is not a list');
@@ -69,7 +73,7 @@ export class KeyValueService {
 
   /** Whether there was such a key. @throws ServiceError */
   async delete(key: string, context: RequestContext): Promise<boolean> {
-    requireLevel(context, 'write');
+    requireName(context, 'write', 'keys', key);
     const result = await this.write({ type: 'kvDelete', key }, context);
     if (result !== 'applied' && result !== 'missing') throw new Error(`a delete gave ${result}`);
     return result === 'applied';
@@ -90,14 +94,27 @@ export class KeyValueService {
     return outcome;
   }
 
-  /** Waits until a leader is known. @throws ServiceError `notLeader` if the leader is another server */
-  requireLeading({ timeoutMs = TIMEOUT_MS, caller }: RequestContext): Promise<unknown> {
-    return waitFor(this.parts.router.requireLeading(timeoutMs), caller);
+  /**
+   * Waits until a leader is known. A follower refuses what the leader would refuse, because clients give up only when
+   * most servers deny a call.
+   * @param subject the key or the listing of the call that will follow
+   * @throws ServiceError `notLeader` if the leader is another server
+   */
+  requireLeading(
+    right: Right,
+    subject: string | KeyQuery | undefined,
+    context: RequestContext,
+  ): Promise<unknown> {
+    if (typeof subject === 'object') readablePrefixes(context, 'keys', subject.prefix);
+    else if (subject !== undefined && !needsForSync(context, right, subject))
+      requireName(context, right, 'keys', subject);
+    return waitFor(this.parts.router.requireLeading(context.timeoutMs ?? TIMEOUT_MS), context.caller);
   }
 
-  /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
-  confirm({ timeoutMs = TIMEOUT_MS, caller, whenElsewhere }: RequestContext): Promise<unknown> {
-    return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
+  /** Resolves when {@link getLocal} of this key is linearizable. @throws ServiceError */
+  confirmKey(key: string, context: RequestContext): Promise<unknown> {
+    requireName(context, 'read', 'keys', key);
+    return this.confirm(context);
   }
 
   /**
@@ -105,19 +122,18 @@ export class KeyValueService {
    * @throws ServiceError
    */
   async get(key: string, context: RequestContext): Promise<JsonValue | undefined> {
-    requireLevel(context, 'read');
-    await this.confirm(context);
+    await (needsForSync(context, 'read', key) ? this.confirm(context) : this.confirmKey(key, context));
     return this.parts.keys.get(key);
   }
 
   /**
-   * A linearizable read of a page of keys.
+   * A linearizable read of a page of the keys that the caller may read.
    * @throws ServiceError
    */
   async list(query: KeyQuery, context: RequestContext): Promise<KeyPage> {
-    requireLevel(context, 'read');
+    const prefixes = readablePrefixes(context, 'keys', query.prefix);
     await this.confirm(context);
-    return this.parts.keys.page(query);
+    return this.parts.keys.page(query, prefixes);
   }
 
   /**
@@ -126,13 +142,14 @@ export class KeyValueService {
    * @throws ServiceError; its outcome is always `notDone`, since an unknown session has no effect
    */
   async openSession(context: RequestContext): Promise<string> {
-    requireLevel(context, 'write');
+    requireAnyPrefix(context, 'write');
     const { timeoutMs = TIMEOUT_MS, caller, whenElsewhere } = context;
     const { router, salt } = this.parts;
-    const { promise, cancel } = router.propose(encodeOpenSession(salt), timeoutMs, whenElsewhere);
+    const { command, idIn } = sessionOpening(context, salt);
+    const { promise, cancel } = router.propose(command, timeoutMs, whenElsewhere);
     caller.onHangUp(cancel);
     try {
-      return requireOpened((await promise).result);
+      return idIn((await promise).result);
     } catch (error) {
       throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;
     }
@@ -140,16 +157,21 @@ export class KeyValueService {
 
   /** The value that this server has applied, which may be stale. @throws ServiceError when it is down */
   getLocal(key: string, context: RequestContext): JsonValue | undefined {
-    requireLevel(context, 'read');
+    requireName(context, 'read', 'keys', key);
     this.parts.requireRunning();
     return this.parts.keys.get(key);
   }
 
   /** A page of the keys that this server has applied, which may be stale. @throws ServiceError when it is down */
   listLocal(query: KeyQuery, context: RequestContext): KeyPage {
-    requireLevel(context, 'read');
+    const prefixes = readablePrefixes(context, 'keys', query.prefix);
     this.parts.requireRunning();
-    return this.parts.keys.page(query);
+    return this.parts.keys.page(query, prefixes);
+  }
+
+  /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
+  private confirm({ timeoutMs = TIMEOUT_MS, caller, whenElsewhere }: RequestContext): Promise<unknown> {
+    return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
   }
 
   /**
@@ -168,10 +190,9 @@ export class KeyValueService {
     return { ...context, timeoutMs: Math.max(1, (context.timeoutMs ?? TIMEOUT_MS) - usedMs) };
   }
 
-  private async write(
-    change: KeyValueChange,
-    { timeoutMs = TIMEOUT_MS, caller, request, whenElsewhere }: RequestContext,
-  ): Promise<CommandResult> {
+  private async write(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+    const { timeoutMs = TIMEOUT_MS, caller, whenElsewhere } = context;
+    const request = loggedRequest(context);
     const endsAt = performance.now() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.round(endsAt - performance.now()));
     let abandon = (): void => undefined;
@@ -221,6 +242,10 @@ export class KeyValueService {
     const { sessions, ownDigits, lastApplied } = this.parts;
     return sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
   }
+}
+
+function isOneId([id, ...more]: readonly JsonValue[]): boolean {
+  return typeof id === 'string' && /^[\w-]{1,64}$/.test(id) && more.length === 0;
 }
 
 function isDotKey(key: string): boolean {

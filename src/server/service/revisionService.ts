@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isAtLeast } from '../../config/tokensFile.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
@@ -15,7 +16,7 @@ import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
 import type { KeyValueService } from './keyValueService.js';
-import { requireLevel } from './permissions.js';
+import { requireAnyPrefix, requireName } from './permissions.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -43,7 +44,9 @@ export class RevisionService {
     { files, keys }: Readonly<Record<NameSpace, readonly string[]>>,
     context: RequestContext,
   ): Promise<Records> {
-    requireLevel(context, 'read');
+    requireAnyPrefix(context, 'read');
+    for (const name of files) requireName(context, 'read', 'files', name);
+    for (const name of keys) requireName(context, 'read', 'keys', name);
     await this.reader.confirm(context);
     const { state } = this;
     const bytes =
@@ -63,7 +66,7 @@ export class RevisionService {
 
   /** The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change. */
   getChanges(query: ChangeQuery, waitMs: number, context: RequestContext): Promise<ChangePage> {
-    requireLevel(context, 'read');
+    requireName(context, 'read', query.of, query.prefix);
     return this.reader.page(query, waitMs, context);
   }
 
@@ -73,7 +76,8 @@ export class RevisionService {
     epoch: number | undefined,
     context: RequestContext,
   ): Promise<TransactionOutcome> {
-    requireLevel(context, 'write');
+    requireAnyPrefix(context, 'write');
+    if (!isAtLeast(context.principal.level, 'write')) for (const step of steps) requireStep(context, step);
     if (this.reader.isEnabled && !this.outpacesExpiry(steps))
       return this.writer.transact(steps, epoch, context);
     const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
@@ -89,7 +93,7 @@ export class RevisionService {
 
   /** The revision of an existing key in this server's state; undefined below feature level 2. */
   revisionOfKey(key: string, context: RequestContext): number | undefined {
-    requireLevel(context, 'read');
+    requireName(context, 'read', 'keys', key);
     const { keys, revisions } = this.state;
     return revisions.isEnabled ? revisions.of(keys.recordOf(key) ?? {}) : undefined;
   }
@@ -132,4 +136,11 @@ export function buildRevisionService(
     expiry.reconsider();
   });
   return { revisions: new RevisionService(state, reader, writer, reserve, expiry), waiters, expiry };
+}
+
+/** A step that is only a condition reads its name. Any further member makes it a write. @throws PermissionError */
+function requireStep(context: RequestContext, step: Step): void {
+  const right = Object.keys(step).length > ('ifRevision' in step ? 2 : 1) ? 'write' : 'read';
+  if ('file' in step) requireName(context, right, 'files', step.file);
+  else requireName(context, right, 'keys', step.key);
 }

@@ -124,8 +124,8 @@ export class KeyValue implements StatePart<KeyRecord> {
     return this.keys.keys();
   }
 
-  page(query: KeyQuery): KeyPage {
-    return this.keys.sorted.page(query);
+  page(query: KeyQuery, prefixes?: readonly string[]): KeyPage {
+    return this.keys.sorted.page(query, prefixes);
   }
 
   /** All keys with their values as they are at this moment. */

@@ -25,15 +25,21 @@ export class SortedKeys {
     this.names.delete(sortable(key));
   }
 
-  page({ prefix, after, limit }: KeyQuery): KeyPage {
+  /** @param prefixes the parts of the query's prefix to list, which must not overlap */
+  page({ prefix, after, limit }: KeyQuery, prefixes: readonly string[] = [prefix]): KeyPage {
     const keys: string[] = [];
     let chars = 0;
-    for (const key of this.after(prefix, after)) {
+    for (const key of this.within(prefixes, after)) {
       if (keys.length >= limit || chars >= PAGE_CHARS) return { keys, next: keys.at(-1) ?? null };
       keys.push(key);
       chars += key.length;
     }
     return { keys, next: null };
+  }
+
+  /** {@link after} for several prefixes that do not overlap. */
+  *within(prefixes: readonly string[], last: string | undefined): Generator<string, void, undefined> {
+    for (const prefix of prefixes.map(sortable).sort()) yield* this.after(original(prefix), last);
   }
 
   /** The names with this prefix that sort after `last`, or all of them. The set must not change meanwhile. */

@@ -25,10 +25,10 @@ const CACHED = 'private, max-age=31536000, immutable';
  */
 export class BlocksHttp implements Route {
   readonly needs = {
-    'GET /blocks/*': 'read',
-    'POST /blocks/stored': 'read',
-    'PUT /blocks/*': 'write',
-    'PUT /blocks/batch': 'write',
+    'GET /blocks/*': 'prefix read',
+    'POST /blocks/stored': 'prefix read',
+    'PUT /blocks/*': 'prefix write',
+    'PUT /blocks/batch': 'prefix write',
   } as const;
 
   constructor(

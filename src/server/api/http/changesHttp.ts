@@ -10,7 +10,7 @@ const TIMEOUT_MS = 30_000;
 
 /** `GET /changes?since=INDEX`: a long poll for changes to files (docs/blocks.md). */
 export class ChangesHttp implements Route {
-  readonly needs = { 'GET /changes': 'read' } as const;
+  readonly needs = { 'GET /changes': 'prefix read' } as const;
 
   constructor(private readonly files: FileService) {}
 

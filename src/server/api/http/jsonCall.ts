@@ -15,6 +15,8 @@ import { jsonPieces } from '../../../wire/slices/writeJson.js';
 import { BlockTooLargeError } from '../../blocks/blockStore.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { notJson, requestIdFromHeader, checkTimeout } from '../../service/commands.js';
+import { PermissionError } from '../../service/permissions.js';
+import { refuse } from '../access.js';
 
 const JSON_TYPE = 'application/json';
 const BYTE_ORDER_MARK = '\ufeff';
@@ -71,7 +73,8 @@ const STATUSES: Partial<Record<ErrorKind, number>> = {
 
 /** Answers a failed call on keys or records with its status and one line of text. */
 export function answerFailure(call: HttpCall, error: unknown): void {
-  if (error instanceof TooLargeError) call.text(413, error.message);
+  if (error instanceof PermissionError) refuse(call, error);
+  else if (error instanceof TooLargeError) call.text(413, error.message);
   else if (error instanceof InputError) call.text(400, error.message);
   else if (error instanceof ServiceError) call.text(STATUSES[error.kind] ?? 503, error.message);
   else {
@@ -129,7 +132,8 @@ export function requestIdOf({ request }: HttpCall): RequestId | undefined {
 /** Sends the HTTP error response for a block store error or a service error. */
 export function answerError(call: HttpCall, error: unknown): void {
   const kind = error instanceof ServiceError ? error.kind : blockErrorOf(error);
-  if (error instanceof InputError) call.text(400, error.message);
+  if (error instanceof PermissionError) refuse(call, error);
+  else if (error instanceof InputError) call.text(400, error.message);
   else if (error instanceof BlockTooLargeError) call.text(413, error.message);
   else if (kind !== undefined) {
     const { message } = error as Error;

@@ -39,11 +39,11 @@ interface Change {
  */
 export class KeyValueHttp implements Route {
   readonly needs = {
-    'GET /keys': 'read',
-    'GET /keys/*': 'read',
-    'POST /keys/*': 'write',
-    'DELETE /keys/*': 'write',
-    'POST /sessions': 'write',
+    'GET /keys': 'prefix read',
+    'GET /keys/*': 'prefix read',
+    'POST /keys/*': 'prefix write',
+    'DELETE /keys/*': 'prefix write',
+    'POST /sessions': 'prefix write',
   } as const;
   private readonly shared = new SharedJson();
 
@@ -85,7 +85,7 @@ export class KeyValueHttp implements Route {
   private async get(call: HttpCall, principal: Principal): Promise<void> {
     const { key, query } = targetOf(call);
     const context = contextOf(call, principal, query);
-    if (!isLocal(query)) await this.service.confirm(context);
+    if (!isLocal(query)) await this.service.confirmKey(key, context);
     const value = this.service.getLocal(key, context);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {

@@ -28,7 +28,7 @@ function jsonPage(value: object): Page {
 
 /** Supervisors and load balancers have no token. HAProxy sends its health checks with OPTIONS by default. */
 export const pageLevels: RequestLevels = {
-  'GET /': 'read',
+  'GET /': 'prefix read',
   'GET /livez': 'open',
   'GET /readyz': 'open',
   'GET /leader': 'open',

@@ -49,7 +49,11 @@ const endpoints: ReadonlyMap<string, Endpoint> = new Map<string, Endpoint>([
 
 /** Records, the change feed and transactions as JSON over HTTP. Available on every server. */
 export class RevisionHttp implements Route {
-  readonly needs = { 'POST /records': 'read', 'POST /feed': 'read', 'POST /transactions': 'write' } as const;
+  readonly needs = {
+    'POST /records': 'prefix read',
+    'POST /feed': 'prefix read',
+    'POST /transactions': 'prefix write',
+  } as const;
 
   constructor(
     private readonly calls: RevisionCalls,

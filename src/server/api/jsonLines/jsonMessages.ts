@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type AccessLevel, UNRESTRICTED } from '../../../config/tokensFile.js';
+import { UNRESTRICTED } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import { bytesOf } from '../../../wire/http/body.js';
@@ -11,7 +11,7 @@ import type { Sliced } from '../../../wire/slices/sliced.js';
 import { type JsonValue, type KeyPage, type RequestId, TIMEOUT_MS } from '../../../protocol/command.js';
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
-import type { Access } from '../access.js';
+import { type Access, type Needs, refuse } from '../access.js';
 import { readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import {
   checkKey,
@@ -55,13 +55,13 @@ interface JsonMessagesParts {
 }
 
 /** The permission that each type of message requires. */
-export const messageLevels: Readonly<Record<Message['type'], AccessLevel>> = {
-  get: 'read',
-  list: 'read',
-  put: 'write',
-  append: 'write',
-  delete: 'write',
-  openSession: 'write',
+export const messageLevels: Readonly<Record<Message['type'], Needs>> = {
+  get: 'prefix read',
+  list: 'prefix read',
+  put: 'prefix write',
+  append: 'prefix write',
+  delete: 'prefix write',
+  openSession: 'prefix write',
 };
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -78,7 +78,7 @@ class NoMessageError extends InputError {
  * Values may be any JSON. A server that is not the leader redirects to the leader.
  */
 export class JsonMessages implements Route {
-  readonly needs = { 'POST /messages': 'read' } as const;
+  readonly needs = { 'POST /messages': 'prefix read' } as const;
   readonly lineBytesMax: number;
   private readonly shared = new SharedJson();
 
@@ -97,9 +97,9 @@ export class JsonMessages implements Route {
     }
     readJson(call, this.parts.bodyBytesMax, (text) => {
       const read = messageOf(text, () => requestIdOf(call));
-      void this.reply(read, call, 'messages').then(async ({ status, reply }) => {
-        if (reply.code === 'fail' && reply.payload.error === errorTable.notAllowed.word) {
-          this.parts.access?.refuse(call, reply.payload.message);
+      void this.reply(read, call, 'messages').then(async ({ status, reply, refusal }) => {
+        if (refusal !== undefined) {
+          refuse(call, refusal);
           return;
         }
         const json = await this.jsonOf(reply, call);
@@ -131,20 +131,23 @@ export class JsonMessages implements Route {
     read: Sliced<Message>,
     call: ClientCall,
     surface: 'messages' | 'lines',
-  ): Promise<{ status: 200 | 400; reply: JsonReply }> {
+  ): Promise<{ status: 200 | 400; reply: JsonReply; refusal: ServiceError | undefined }> {
     const attempted = inSlices(attempt(read));
     const { message, error } = attempted instanceof Promise ? await attempted : attempted;
     call.begin(surface, message?.type ?? 'none');
+    let refusal: ServiceError | undefined;
     const reply =
       message === undefined
         ? failureOf(call, error, undefined)
-        : await this.perform(message, call).catch(
-            (reason: unknown) =>
+        : await this.perform(message, call).catch((reason: unknown) => {
+            if (reason instanceof ServiceError && reason.kind === 'notAllowed') refusal = reason;
+            return (
               redirectOf(reason, this.parts.members) ??
-              failureOf(call, reason, message.type === 'get' ? message.key : undefined),
-          );
+              failureOf(call, reason, message.type === 'get' ? message.key : undefined)
+            );
+          });
     call.answered(outcomeOf(reply));
-    return { status: error instanceof NoMessageError ? 400 : 200, reply };
+    return { status: error instanceof NoMessageError ? 400 : 200, reply, refusal };
   }
 
   private async perform(message: Message, caller: ClientCall): Promise<JsonReply> {
@@ -153,7 +156,12 @@ export class JsonMessages implements Route {
       access?.check(caller, messageLevels[message.type], `the message ${message.type}`) ?? UNRESTRICTED;
     if (principal instanceof ServiceError) throw principal;
     const endsAt = performance.now() + message.timeoutMs;
-    await service.requireLeading({ principal, caller, timeoutMs: message.timeoutMs });
+    const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
+    await service.requireLeading('request' in message ? 'write' : 'read', subject, {
+      principal,
+      caller,
+      timeoutMs: message.timeoutMs,
+    });
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
     const request = 'request' in message ? message.request : undefined;
     const context = { principal, caller, timeoutMs, request, whenElsewhere: 'redirect' } as const;

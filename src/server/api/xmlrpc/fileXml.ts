@@ -1,3 +1,4 @@
+import type { Principal } from '../../../config/tokensFile.js';
 import { SLICE_CHARS } from '../../../wire/slices/sliced.js';
 import type { HashList } from '../../../protocol/command.js';
 import type { FileList, FileRecord } from '../../stateMachine/fileMetadata.js';
@@ -66,6 +67,17 @@ export class FileMapXml {
     }
     this.pieces[position] = { records: made.map(([, record]) => record), bytes };
   }
+}
+
+/** Writes file maps with two caches: one for the whole map, and one for the limited token that has listed last. */
+export function fileMapWriter(): (files: FileList, bytes: number, filteredFor?: Principal) => PrebuiltXml {
+  const whole = new FileMapXml();
+  let last: { readonly principal: Principal; readonly xml: FileMapXml } | undefined;
+  return (files, bytes, principal) => {
+    if (principal === undefined) return whole.write(files, bytes);
+    if (last?.principal !== principal) last = { principal, xml: new FileMapXml() };
+    return last.xml.write(files, bytes);
+  };
 }
 
 /** Yields parts of about `SLICE_CHARS`, because a single file can be long. */

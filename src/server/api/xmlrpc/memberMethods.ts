@@ -24,7 +24,7 @@ export function memberMethods(service: MemberService): Method[] {
   return [
     method(
       'surfstore.members',
-      'read',
+      'prefix read',
       [{ ...flag('checkBlocks'), isOptional: true }],
       'struct',
       'The members of the cluster according to the log of this server, and the index of that configuration. With ' +

@@ -1,4 +1,4 @@
-import type { AccessLevel, Principal } from '../../../config/tokensFile.js';
+import type { Principal } from '../../../config/tokensFile.js';
 import type { RequestId } from '../../../protocol/command.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { counted } from '../../../util/format.js';
@@ -16,6 +16,7 @@ import {
 } from '../../../wire/xmlrpc/index.js';
 import type { Members } from '../../peers/members.js';
 import type { RequestContext } from '../../service/context.js';
+import type { Needs } from '../access.js';
 
 /** The types of XML-RPC, by the names used in `system.methodSignature`. */
 export type TypeName = 'string' | 'int' | 'boolean' | 'base64' | 'array' | 'struct';
@@ -37,7 +38,7 @@ export interface Method {
   /** Canonical name with its prefix, such as `surfstore.updatefile`. */
   readonly name: string;
   /** The permission required to call it. */
-  readonly needs: AccessLevel;
+  readonly needs: Needs;
   readonly parameters: readonly Parameter<unknown>[];
   readonly returns: TypeName;
   readonly help: string;
@@ -56,7 +57,7 @@ type ArgumentsOf<P extends readonly Parameter<unknown>[]> = {
 /** Describes a method; `run` gets its arguments checked and in order. */
 export function method<const P extends readonly Parameter<unknown>[]>(
   name: string,
-  needs: AccessLevel,
+  needs: Needs,
   parameters: P,
   returns: TypeName,
   help: string,

@@ -19,7 +19,7 @@ export function revisionMethods(calls: RevisionCalls): Method[] {
   return [
     method(
       'surfstore.getrecords',
-      'read',
+      'prefix read',
       [struct('names')],
       'struct',
       'Takes {files, keys}, lists of names, and gives {revision, files, keys} with a record for each name, all of one ' +
@@ -39,7 +39,7 @@ export function revisionMethods(calls: RevisionCalls): Method[] {
     ),
     method(
       'surfstore.getchanges',
-      'read',
+      'prefix read',
       [struct('query')],
       'struct',
       'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
@@ -53,7 +53,7 @@ export function revisionMethods(calls: RevisionCalls): Method[] {
     ),
     method(
       'surfstore.transact',
-      'write',
+      'prefix write',
       [struct('transaction')],
       'struct',
       'Takes {steps, epoch, request}, and performs all steps or none. A step has file or key, may have the condition ' +

@@ -5,7 +5,7 @@ import type { FileService } from '../../service/fileService.js';
 import type { Services } from '../../service/services.js';
 import type { Members } from '../../peers/members.js';
 import { struct, statusStruct, traceStruct } from './statusXml.js';
-import { FileMapXml } from './fileXml.js';
+import { fileMapWriter } from './fileXml.js';
 import { method, type Method, type Parameter } from './method.js';
 import {
   anyFileName,
@@ -49,13 +49,12 @@ export function surfstoreMethods(
 }
 
 function metadataMethods(files: FileService, cluster: ClusterService): Method[] {
-  const fileMap = new FileMapXml();
-  const toXml = fileMap.write.bind(fileMap);
+  const toXml = fileMapWriter();
   return [
     method('surfstore.ping', 'open', [], 'boolean', 'True: the server is there, crashed or not.', () => true),
     method(
       'surfstore.getfileinfomap',
-      'read',
+      'prefix read',
       [],
       'struct',
       'All files: name -> [version, hashlist]. On the leader only; waits until a majority of the servers has ' +
@@ -64,7 +63,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
     ),
     method(
       'surfstore.updatefile',
-      'write',
+      'prefix write',
       [fileName('filename'), version('version'), hashList('hashlist'), requestId('request'), epoch('epoch')],
       'boolean',
       'Sets the hash list of a file. True when applied; false when version is not exactly one above the stored ' +
@@ -77,7 +76,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
     ),
     method(
       'surfstore.openSession',
-      'write',
+      'prefix write',
       [],
       'string',
       'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
@@ -86,7 +85,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
     ),
     method(
       'surfstore.tester_getversion',
-      'read',
+      'prefix read',
       [anyFileName('filename')],
       'int',
       'The committed version of a file on this very server, 0 for a file never written. Answers when crashed too.',
@@ -94,7 +93,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
     ),
     method(
       'surfstore.status',
-      'read',
+      'prefix read',
       [],
       'struct',
       'Role, term, indexes and peers of this server. Integers; -1 means not known. Answers when crashed too.',
@@ -126,7 +125,7 @@ function forgettingMethods(files: FileService): Method[] {
     ),
     method(
       'surfstore.getforgotten',
-      'read',
+      'prefix read',
       [],
       'struct',
       'How many names were ever forgotten (names), the highest version that one of them had (version), and the id of ' +
@@ -213,7 +212,7 @@ function blockMethods(blocks: BlockService): Method[] {
   return [
     method(
       'surfstore.putblock',
-      'write',
+      'prefix write',
       [bytes('block')],
       'boolean',
       'Stores a block, under the SHA-256 of its bytes in lower case hex, on a majority of the servers, or on as many as are up.',
@@ -221,7 +220,7 @@ function blockMethods(blocks: BlockService): Method[] {
     ),
     method(
       'surfstore.getblock',
-      'read',
+      'prefix read',
       [blockHash('hash')],
       'base64',
       'The block with this SHA-256, whichever server has it.',
@@ -233,7 +232,7 @@ function blockMethods(blocks: BlockService): Method[] {
     ),
     method(
       'surfstore.hasblocks',
-      'read',
+      'prefix read',
       [arrayOfBlockHashes('hashlist')],
       'array',
       'Those of the hashes whose block a server stores, in the order and the form given: hex or base64.',

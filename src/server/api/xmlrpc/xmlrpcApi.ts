@@ -14,7 +14,7 @@ import {
   XmlRpcFault,
   type XmlRpcValue,
 } from '../../../wire/xmlrpc/index.js';
-import type { Access } from '../access.js';
+import { type Access, levelOf } from '../access.js';
 import { type FaultTranslator, type Method, invalidParams, method, requiredOf, usage } from './method.js';
 import { anyArray, text } from './validate.js';
 
@@ -57,7 +57,7 @@ export class XmlRpcApi implements MethodDirectory {
     const found = this.byKey.get(keyOf(name));
     call.begin('xmlrpc', found?.name ?? UNKNOWN);
     if (found !== undefined) return this.invoke(found, params, call);
-    const verdict = this.access?.check(call, 'read', 'this call');
+    const verdict = this.access?.check(call, 'prefix read', 'this call');
     throw this.faults.translate(verdict instanceof ServiceError ? verdict : notFound(name));
   };
 
@@ -127,14 +127,14 @@ interface MethodDirectory {
 /** The methods built on the dispatch table: the `system.*` methods, and `updatefiles` for batched updates. */
 function introspectionMethods(directory: () => MethodDirectory): Method[] {
   return [
-    method('system.listMethods', 'read', [], 'array', 'The canonical names of all methods.', () =>
+    method('system.listMethods', 'prefix read', [], 'array', 'The canonical names of all methods.', () =>
       directory()
         .methods.map(({ name }) => name)
         .sort(),
     ),
     method(
       'system.methodSignature',
-      'read',
+      'prefix read',
       [text('name')],
       'array',
       'The signatures of a method: each an array of the type returned and the types of the parameters.',
@@ -148,13 +148,13 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
         ]);
       },
     ),
-    method('system.methodHelp', 'read', [text('name')], 'string', 'What a method does.', ([name]) => {
+    method('system.methodHelp', 'prefix read', [text('name')], 'string', 'What a method does.', ([name]) => {
       const found = directory().find(name);
       return `${usage(found)} -> ${found.returns}\n${found.help}`;
     }),
     method(
       'system.getCapabilities',
-      'read',
+      'prefix read',
       [],
       'struct',
       'The specifications that this server follows.',
@@ -162,7 +162,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
     ),
     method(
       MULTICALL,
-      'read',
+      'prefix read',
       [anyArray('calls')],
       'array',
       `Makes up to ${MULTICALL_MAX} calls, one after another. Takes structs {methodName, params}; gives for each ` +
@@ -172,7 +172,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
     ),
     method(
       'surfstore.updatefiles',
-      'write',
+      'prefix write',
       [anyArray('updates')],
       'array',
       `Makes up to ${MULTICALL_MAX} calls of ${UPDATE} at the same time, in no order. Takes the parameters of each as an ` +
@@ -216,7 +216,8 @@ async function multicall(
       reply.requireRoom();
       const result = await directory.call(name, params, context);
       // Only a read may be refused after it was made.
-      if (!(await inSlices(reply.add(result))) && directory.find(name).needs === 'read') reply.requireRoom();
+      if (!(await inSlices(reply.add(result))) && levelOf(directory.find(name).needs) === 'read')
+        reply.requireRoom();
       results.push([result]);
     } catch (error) {
       results.push(structOf(directory.faultOf(error)));

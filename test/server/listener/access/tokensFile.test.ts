@@ -38,8 +38,8 @@ describe('files of secrets', () => {
     it('gives each token its level and name, and the first of level peer to send', () => {
       const text = `# Ours\n\npeer *\n PEER\t${ONE}  # new\npeer ${TWO} the old  one`;
       const tokens = parseTokens(text, 'tokens');
-      expect(tokens.holderOf(ONE)).to.deep.equal({ level: 'peer', name: 'line 4' });
-      expect(tokens.holderOf(TWO)).to.deep.equal({ level: 'peer', name: 'the old one' });
+      expect(tokens.holderOf(ONE)).to.deep.include({ level: 'peer', grants: [], name: 'line 4' });
+      expect(tokens.holderOf(TWO)).to.deep.include({ level: 'peer', grants: [], name: 'the old one' });
       expect(tokens.peerToken).to.equal(ONE);
       for (const other of ['', '*', ONE.toUpperCase(), ONE.slice(1)])
         expect(tokens.holderOf(other)).to.equal(undefined);

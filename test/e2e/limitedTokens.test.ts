@@ -1,0 +1,109 @@
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import {
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
+import { endProgramsWithTheirTest, root, surfstore } from '../../lab/cluster/program.js';
+import { newToken } from '../../lab/cluster/secrets.js';
+import { until } from '../../lab/cluster/waiting.js';
+import { runScript } from './shell.js';
+
+describe('commands with a token that is limited to a prefix', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+  const [peer, laptop, desktop, reader] = [newToken(), newToken(), newToken(), newToken()];
+  let tokens: string;
+  let cluster: Cluster;
+  const as = (token: string) => ({
+    env: { SURFSTORE_TOKEN: token, SURFSTORE_CLUSTER: cluster.addresses[0] ?? '' },
+  });
+
+  before(async () => {
+    tokens = temporaryFile(
+      'tokens',
+      `peer ${peer}\nwrite:files=app-a/,write:keys=app-a/ ${laptop} laptop\nwrite:files=app-a/ ${desktop} desktop\nread:files=app-b/ ${reader}\n`,
+    );
+    cluster = await Cluster.start(1, { flags: ['--tokens', tokens], startMs: LONG_TIMEOUT_MS });
+    await cluster.leader(LONG_TIMEOUT_MS);
+    expect(await runScript('echo secret | surfstore put - app-b/secret', as(peer))).to.include({ status: 0 });
+  });
+  after(stopEverything);
+  endProgramsWithTheirTest();
+
+  it('download with a read-only token, also as the first client of a cluster', async () => {
+    const { stdout, stderr } = await runScript('surfstore sync . --tree; cat app-b/secret', {
+      ...as(reader),
+      cwd: temporaryFolder(),
+    });
+    expect(stdout, stderr).to.match(/secret\n$/);
+  });
+
+  it('delete nothing from a folder that was synced before its token was limited', async () => {
+    const folder = temporaryFolder();
+    expect(await runScript(`surfstore sync ${folder} --tree`, as(peer))).to.include({ status: 0 });
+    const { status, stderr } = await runScript(`surfstore sync ${folder} --tree`, as(laptop));
+    expect(status, stderr).not.to.equal(0);
+    expect(readFileSync(join(folder, 'app-b/secret'), 'utf8')).to.equal('secret\n');
+  });
+
+  it('keep two folders in sync, with their attributes', async () => {
+    const [one = '', other = ''] = [laptop, desktop].map((token) => {
+      const folder = temporaryFolder();
+      surfstore(['sync', folder, '--tree', '--watch', '--prefix', 'app-a/'], as(token));
+      return folder;
+    });
+    for (const [from, to, name] of [
+      [one, other, 'there'],
+      [other, one, 'back'],
+    ] as const) {
+      writeFileSync(join(from, name), name, { mode: 0o750 });
+      const path = join(to, name);
+      await until(
+        `${name} arrives`,
+        () => existsSync(path) && (statSync(path).mode & 0o777) === 0o750,
+        LONG_TIMEOUT_MS,
+      );
+      expect(readFileSync(path, 'utf8')).to.equal(name);
+    }
+    expect(readdirSync(one)).to.have.members(['.surfstore', 'there', 'back']);
+  });
+
+  it('lock, watch, put, cat and list inside the prefix', async () => {
+    const watch = surfstore(['watch', 'app-a/', '--keys'], as(laptop));
+    const { status, stdout, stderr } = await runScript(
+      'set -e; echo hello | surfstore put - app-a/f; surfstore lock app-a/lock -- "${main[@]}" cat app-a/f; surfstore kv put app-a/k v; surfstore files',
+      as(laptop),
+    );
+    expect(status, stderr).to.equal(0);
+    expect(stdout).to.include('hello\n').and.not.include('app-b');
+    await until('the watch prints the key', () => watch.stdout.includes('app-a/k'), LONG_TIMEOUT_MS);
+  });
+
+  for (const [command, permission] of [
+    ['cat app-b/secret', 'read:files=app-b/'],
+    ['lock app-b/lock -- true', 'keys=app-b/'],
+    ['watch --keys', 'read:keys=*'],
+    ['sync . --tree --prefix app-b/', 'read:files=app-b/'],
+  ] as const)
+    it(`name the missing permission: ${command}`, async () => {
+      const { status, stderr } = await runScript(`surfstore ${command}`, {
+        ...as(laptop),
+        cwd: temporaryFolder(),
+      });
+      expect(status).not.to.equal(0);
+      expect(stderr).to.include(permission);
+    });
+
+  it('cannot be served by release 0.4, which refuses the tokens file', async () => {
+    const old = await Cluster.prepare(1, ['--tokens', tokens], {
+      main: join(root, 'test/compat/617f28c/surfstore.mjs'),
+    });
+    const server = old.launch(0);
+    expect(await server.closed).not.to.equal(0);
+    expect(server.stderr).to.include('tokens:2: a line is "LEVEL TOKEN NAME"');
+  });
+});
