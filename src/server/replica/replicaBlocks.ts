@@ -69,8 +69,8 @@ export async function openReplicaBlocks(
   own.onFull = room.suspect;
   const contact = new ClusterContact(replica, setup.options.dataDir !== undefined);
   const events: BlockEvents = {
-    stored: metrics.stored,
-    read: metrics.read,
+    stored: metrics.stored.bind(metrics),
+    read: metrics.read.bind(metrics),
     repaired: (hash, to) => {
       metrics.repaired(hash, to);
       log.info({ hash, to }, 'read repair: restored a missing copy of a block');

@@ -146,7 +146,9 @@ export class CollectionService {
       graceMs,
       isAbandoned,
       needed: () => this.neededBlocks(context),
-      raiseEpoch: async () => void (await this.raise(this.replica.state.epoch.current + 1, context)),
+      raiseEpoch: async () => {
+        await this.raise(this.replica.state.epoch.current + 1, context);
+      },
     });
   }
 

@@ -228,6 +228,7 @@ describe('dashboard: what is served under /ui/', () => {
         { hash: lost, servers: [] },
         { hash, servers: [0] },
       ],
+      asked: [0, 1],
       silent: [1],
       isShared: false,
     });

@@ -1,12 +1,12 @@
 // A valid call of every method, request and message that a limited token may use, for any name.
 import { keyOf } from '../../../../src/protocol/blocks.js';
-import { serializeMethodCall, type XmlRpcValue } from '../../../../src/wire/xmlrpc/index.js';
+import { serializeMethodCall } from '../../../../src/wire/xmlrpc/index.js';
 import { toXmlRpc, type Json } from '../../../compat/release.js';
 
 export type Request = readonly [line: string, body?: string, ...headers: string[]];
 
 export function rpc(method: string, ...params: readonly Json[]): Request {
-  return ['POST /RPC2', serializeMethodCall(method, params.map(toXmlRpc) as XmlRpcValue[])];
+  return ['POST /RPC2', serializeMethodCall(method, params.map(toXmlRpc))];
 }
 
 export function post(path: string, body: object, ...headers: string[]): Request {
