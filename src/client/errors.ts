@@ -224,6 +224,8 @@ function remedyFor(kind: ErrorKind): Remedy {
     case 'epochMoved':
     case 'levelTooLow':
     case 'cursorRefused':
+    case 'compacted':
+    case 'leaseNotFound':
     case 'blockUnavailable':
     case 'notHandedOver':
     case 'notChanged':

@@ -5,7 +5,7 @@
  * The feature level of this binary: the newest commands and records that it understands. A cluster uses the features of
  * a level only after a `raiseLevel` entry has enabled it. Binaries that report no level have level 0.
  */
-export const LEVEL = 2;
+export const LEVEL = 3;
 
 /** The feature level of `configuration` entries, and so of membership changes. */
 export const MEMBERSHIP_LEVEL = 2;
@@ -83,7 +83,10 @@ export type ChangeResult = (typeof changeResults)[number];
 /** The session that a command has opened, by its id. */
 type OpenedSession = `opened:${string}`;
 
-/** The revision of a transaction that took effect, or the position of the first step whose condition failed. */
+/**
+ * The revision of a transaction that took effect, or the position of the first step whose condition failed. For the
+ * removal of a prefix or a lease, `applied` has the number of keys instead.
+ */
 export type TransactionResult = `applied:${number}` | `conflict:${number}`;
 
 /** The result of a command that may have a request id. A session stores it, and returns it for a retry. */

@@ -38,6 +38,8 @@ export const errorTable = {
   levelTooLow: { word: 'levelTooLow', code: 26, outcome: 'notDone' },
   cursorRefused: { word: 'cursorRefused', code: 27, outcome: 'notDone' },
   notChanged: { word: 'notChanged', code: 28, outcome: 'notDone' },
+  compacted: { word: 'compacted', code: 29, outcome: 'notDone' },
+  leaseNotFound: { word: 'leaseNotFound', code: 30, outcome: 'notDone' },
 } as const satisfies Record<string, { word: string; code: number; outcome: FailureOutcome }>;
 
 export type ErrorKind = keyof typeof errorTable;

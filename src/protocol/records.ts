@@ -32,6 +32,14 @@ export interface KeyRecord extends NamedChange {
   readonly value: JsonValue;
   /** The time to live that the key was written with, not the time that is left. */
   readonly ttl_ms?: number;
+  /** From feature level 3: the revision that created the key. */
+  readonly created?: number;
+  /** From feature level 3: the number of writes since the key was created, starting at 1. */
+  readonly version?: number;
+  /** The id of the lease that the key is attached to. */
+  readonly lease?: string;
+  /** Present if the value is bytes that are not valid UTF-8; `value` is then their Base64. */
+  readonly encoding?: 'base64';
 }
 
 /** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
@@ -78,6 +86,8 @@ export interface FileStep extends BaseStep {
   readonly hashlist?: HashList;
   /** A second condition: the write produces this version. */
   readonly version?: number;
+  /** Writes, as a new version, what the file was at this revision. If it did not exist then, it is deleted. */
+  readonly restore?: number;
 }
 
 /** A step of a transaction, on a key. A step has at most one action; without an action it only checks its condition. */
@@ -87,6 +97,10 @@ export interface KeyStep extends BaseStep {
   readonly value?: JsonValue;
   /** The time to live of the written value. */
   readonly ttl_ms?: number;
+  /** Attaches the written value to this lease, instead of giving it a time to live. */
+  readonly lease?: string;
+  /** Says that `value` is the Base64 of bytes. Bytes that are valid UTF-8 are stored as a string. */
+  readonly encoding?: 'base64';
   /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
   readonly renew?: true;
 }

@@ -7,7 +7,7 @@ import { tooMuchUnread } from '../wire/http/message.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
-import { RevisionCalls } from './api/revisionCalls.js';
+import { jsonOperations } from './api/jsonOperations.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { peerMethods } from './api/xmlrpc/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
@@ -72,12 +72,12 @@ export async function assembleApis(
     checkRestart,
   });
   const messages = new JsonMessages({ service: services.keys, members, bodyBytesMax, access });
-  const revisionCalls = new RevisionCalls(services.revisions, options.names);
+  const operations = jsonOperations(services, options.names);
   const forPeers = peerMethods(replica, services.proposals, dashboard, peers.reached);
   const xmlrpc = new XmlRpcApi(
     [
       ...surfstoreMethods(services, members, options, forPeers),
-      ...revisionMethods(revisionCalls),
+      ...revisionMethods(operations),
       ...memberMethods(services.members),
     ],
     new FaultTranslator(members),
@@ -97,7 +97,7 @@ export async function assembleApis(
     ),
     routes: [
       new KeyValueHttp(services.keys, services.revisions, bodyBytesMax),
-      new RevisionHttp(revisionCalls, bodyBytesMax),
+      new RevisionHttp(operations, bodyBytesMax),
       messages,
       new CollectionHttp(services.collection),
       new BlocksHttp(services.blocks, node.cutLinks),

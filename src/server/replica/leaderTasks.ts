@@ -7,8 +7,8 @@ const CHECK_MS = 1_000;
 const DATE_EVERY_MS = 60 * 60 * 1000;
 
 /**
- * Starts the leader's periodic tasks: raising the feature level and timestamping tombstones. Returns a function that
- * stops them.
+ * Starts the leader's periodic tasks: raising the feature level, and dating tombstones and the history. Every server
+ * also releases the memory of compacted changes. Returns a function that stops the tasks.
  */
 export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => void {
   const { level, files } = state;
@@ -17,8 +17,22 @@ export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => vo
     datedAt = performance.now();
     await node.propose(encodeCommand({ type: 'dateDeletions', atMs: Date.now() }), 'commit').promise;
   };
+  let isDatingHistory = false;
+  const dateHistory = async (): Promise<void> => {
+    isDatingHistory = true;
+    try {
+      await node.propose(encodeCommand({ type: 'dateHistory', atMs: Date.now() }), 'commit').promise;
+    } catch {
+      // The changes get a later time.
+    }
+    isDatingHistory = false;
+  };
   const timer = setInterval(() => {
     raiseIfDue();
+    const histories = [files.history, state.keys.history];
+    for (const history of histories) history.free();
+    if (node.isLeader && !isDatingHistory && histories.some((history) => history.needsDate(Date.now())))
+      void dateHistory();
     const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_EVERY_MS;
     // If this fails, the tombstones get a later timestamp and are merely kept for longer.
     if (isDue && node.isLeader && level.current >= 1) date().catch(() => undefined);

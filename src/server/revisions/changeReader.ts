@@ -3,11 +3,13 @@ import { asNotDone, type LeaderRouter } from '../../node/leaderRouter.js';
 import type { PendingCall, Caller } from '../../node/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
+import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type ChangePage, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import { InputError } from '../../protocol/inputError.js';
 import { changePage, needOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -90,6 +92,18 @@ export class ChangeReader {
   }
 
   /**
+   * Resolves once this server has applied the feature level of history and leases.
+   * @throws ServiceError, always with the outcome `notDone`
+   */
+  async reachHistoryLevel(limits: ReadLimits): Promise<void> {
+    const { state, router } = this.parts;
+    const scope = this.scopeOf(limits);
+    // Before the leader appends this command, which has no effect, it raises the level or explains why it cannot.
+    await this.proposeAtLevel({ type: 'renewLeases', ids: [] }, HISTORY_LEVEL, scope);
+    if (state.level.current < HISTORY_LEVEL) await scope.run(router.read(scope.leftMs));
+  }
+
+  /**
    * The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change.
    * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
    */
@@ -117,6 +131,7 @@ export class ChangeReader {
       }
       this.parts.admit?.(limits.caller, page.records.length);
       if (page.records.length > 0 || page.more) return page;
+      if (query.at !== undefined && query.isEveryChange !== true) return page;
       // Even an empty page is news to a reader that does not know yet that its copy is complete.
       if (cursor === undefined || !isAtEnd(cursor, query)) return page;
       ({ cursor } = page);
@@ -141,20 +156,31 @@ export class ChangeReader {
     await scope.run(router.read(scope.leftMs));
   }
 
-  private async beginTimeline(scope: CallScope): Promise<void> {
-    const { router, generateId } = this.parts;
+  private beginTimeline(scope: CallScope): Promise<void> {
+    return this.proposeAtLevel(
+      { type: 'beginTimeline', id: this.parts.generateId() },
+      REVISIONS_LEVEL,
+      scope,
+    );
+  }
+
+  private async proposeAtLevel(command: Command, level: number, scope: CallScope): Promise<void> {
+    const { router, state } = this.parts;
     try {
-      const command = encodeCommand({ type: 'beginTimeline', id: generateId() });
-      const { result } = await scope.run(router.propose(command, scope.leftMs));
-      // The command is also refused while a timeline is open, so the level decides.
-      if (result === 'refused' && !this.isEnabled) await scope.run(router.read(scope.leftMs));
-      if (result === 'refused' && !this.isEnabled) throw levelTooLow('the cluster has not reached it');
+      const { result } = await scope.run(router.propose(encodeCommand(command), scope.leftMs));
+      // `beginTimeline` is also refused while a timeline is open, so the level decides.
+      if (result === 'refused' && state.level.current < level) await scope.run(router.read(scope.leftMs));
+      if (result === 'refused' && state.level.current < level)
+        throw levelTooLow(level, 'the cluster has not reached it');
     } catch (error) {
       // An older leader rejects the forwarded command as invalid.
       if (error instanceof InputError)
-        throw levelTooLow('the leader runs an older version; start this version on every server');
+        throw levelTooLow(level, 'the leader runs an older version; start this version on every server');
       throw error instanceof ServiceError && error.outcome === 'unknown'
-        ? asNotDone(error, 'revisions are not available yet')
+        ? asNotDone(
+            error,
+            `${level === REVISIONS_LEVEL ? 'revisions' : 'history and leases'} are not available yet`,
+          )
         : error;
     }
   }
@@ -170,8 +196,8 @@ export class ChangeReader {
   }
 }
 
-function levelTooLow(reason: string): ServiceError {
-  return new ServiceError('levelTooLow', `this call needs feature level ${REVISIONS_LEVEL}, and ${reason}`);
+function levelTooLow(level: number, reason: string): ServiceError {
+  return new ServiceError('levelTooLow', `this call needs feature level ${level}, and ${reason}`);
 }
 
 /** Translates the errors of a cursor. */

@@ -2,8 +2,8 @@ import type { Clock } from '../../node/clock.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { CommandResult } from '../../protocol/command.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
-import type { KeyValue } from '../stateMachine/keyValue.js';
 import { SortedSet } from '../stateMachine/sortedSet.js';
+import type { Expiry } from '../stateMachine/storedValue.js';
 
 /**
  * The size of the keys in one entry, in UTF-16 code units. Even with a maximum-length key added and every character
@@ -17,11 +17,21 @@ const ENTRIES_AT_ONCE = 256;
 /** The delay after an entry was refused or lost. */
 const RETRY_MS = 100;
 
+/** The keys that have a time to live, or the leases. */
+interface Expiring {
+  readonly expiring: { get(key: string): Expiry | undefined; keys(): Iterable<string> };
+  onExpiryChanged: ((key?: string) => void) | undefined;
+}
+
+/** Names, each with the revision of the renewal that has run out. */
+export type Due = (readonly [string, number])[];
+
 /** When a key expires, by this server's monotonic clock. */
 interface Deadline {
   readonly key: string;
   readonly renewedAt: number;
   readonly atMs: number;
+  readonly isExtended?: true;
 }
 
 /**
@@ -38,9 +48,9 @@ export class ExpiryTimer {
   private isClosed = false;
 
   constructor(
-    private readonly keys: Pick<KeyValue, 'expiring' | 'onExpiryChanged'>,
+    private readonly keys: Expiring,
     private readonly node: Pick<RaftNode<CommandResult>, 'isLeader' | 'propose'>,
-    private readonly clock: Clock,
+    protected readonly clock: Clock,
   ) {
     keys.onExpiryChanged = (key) => this.changed(key);
     this.changed(undefined);
@@ -65,6 +75,26 @@ export class ExpiryTimer {
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
+  }
+
+  /** Leaves each name at least this much time, but extends a name only once for each renewal. */
+  protected extend(leastMsFor: (ttlMs: number) => number): void {
+    const nowMs = this.clock.now();
+    for (const [key, deadline] of this.deadlines) {
+      const atMs = nowMs + leastMsFor(this.keys.expiring.get(key)?.ttlMs ?? 0);
+      if (deadline.isExtended === true || deadline.atMs >= atMs) continue;
+      const extended = { ...deadline, atMs, isExtended: true } as const;
+      this.order.delete(deadline);
+      this.order.add(extended);
+      this.deadlines.set(key, extended);
+    }
+  }
+
+  /** Proposes the removals that are due. */
+  protected proposeDue(): Promise<unknown>[] {
+    return this.dueEntries().map(
+      async (keys) => this.node.propose(encodeCommand({ type: 'expireKeys', keys }), 'commit').promise,
+    );
   }
 
   private changed(key: string | undefined): void {
@@ -103,9 +133,7 @@ export class ExpiryTimer {
 
   private async expire(): Promise<void> {
     this.isProposing = true;
-    const proposals = (this.node.isLeader ? this.dueEntries() : []).map(
-      async (keys) => this.node.propose(encodeCommand({ type: 'expireKeys', keys }), 'commit').promise,
-    );
+    const proposals = this.node.isLeader ? this.proposeDue() : [];
     const outcomes = proposals.length === 0 ? [] : await Promise.allSettled(proposals);
     this.isProposing = false;
     // After a refusal, this server is overloaded or no longer leads. The next leader has its own deadlines.
@@ -113,9 +141,9 @@ export class ExpiryTimer {
   }
 
   /** The keys of each entry, earliest deadline first. */
-  private dueEntries(): (readonly [string, number])[][] {
+  protected dueEntries(): Due[] {
     const nowMs = this.clock.now();
-    const entries: (readonly [string, number])[][] = [];
+    const entries: Due[] = [];
     let chars = Infinity;
     for (const { key, renewedAt, atMs } of this.order.from({ key: '', renewedAt: 0, atMs: -Infinity })) {
       if (atMs > nowMs) break;

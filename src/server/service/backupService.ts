@@ -4,6 +4,7 @@ import type { SnapshotReader } from '../../node/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
+import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { partsOfText } from '../../wire/slices/sliced.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
@@ -51,10 +52,12 @@ export class BackupService {
     const { node, router, state } = this.replica;
     await waitFor(router.read(timeoutMs), caller);
     node.requireRunning();
-    if (state.level.current > levelMax)
+    if (state.backupLevel > levelMax) {
+      const reason = state.backupLevel < HISTORY_LEVEL ? '' : 'the store holds leases or binary values, so ';
       throw new InputError(
-        `this backup needs feature level ${state.level.current}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
+        `${reason}this backup needs feature level ${state.backupLevel}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
       );
+    }
     if (this.inFlight >= IN_FLIGHT_MAX)
       throw new ServiceError(
         'overloaded',
@@ -62,7 +65,7 @@ export class BackupService {
       );
     send(() => {
       // Both are taken synchronously, so that the header describes exactly this state.
-      const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS)];
+      const [header, reader] = [this.header(), state.frozenView(CHUNK_CHARS, levelMax)];
       this.inFlight += 1;
       const release = (): void => {
         this.inFlight -= 1;

@@ -46,6 +46,19 @@ export function requireOpened(result: CommandResult): string {
   return sessionId;
 }
 
+/** The number of keys that the removal of a prefix or a lease has deleted. */
+export function removedCountIn(result: CommandResult): number {
+  if (!result.startsWith('applied:')) throw new Error(`a removal of keys gave ${result}`);
+  return Number(result.slice('applied:'.length));
+}
+
+export function leaseNotFound(id: string): ServiceError {
+  return new ServiceError(
+    'leaseNotFound',
+    `there is no lease ${id}; it has expired or was revoked, so grant a new lease`,
+  );
+}
+
 /** Longest key, in bytes of UTF-8. */
 const KEY_BYTES_MAX = 4096;
 

@@ -1,4 +1,5 @@
 import { UNRESTRICTED } from '../../config/tokensFile.js';
+import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
 import type { Right } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
@@ -18,7 +19,7 @@ import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
 import type { KeyQuery } from '../stateMachine/sortedKeys.js';
-import { requireKnown } from './commands.js';
+import { requireKnown, leaseNotFound } from './commands.js';
 import type { RequestContext } from './context.js';
 import { requireName, readablePrefixes, requireAnyPrefix, needsForSync } from './permissions.js';
 import type { Proposals } from './proposals.js';
@@ -90,7 +91,7 @@ export class KeyValueService {
       if ('value' in step && isDotKey(step.key)) left = await this.refuseNewDotKey(step.key, left);
     const result = await this.write({ type: 'transact', steps, epoch }, left);
     const outcome = transactionOutcomeOf(result);
-    if (outcome === undefined) throw new Error(`a transaction gave ${result}`);
+    if (outcome === undefined) throw obstacleOf(result, steps);
     return outcome;
   }
 
@@ -170,7 +171,7 @@ export class KeyValueService {
   }
 
   /** Resolves when a read of this server's state is linearizable. @throws ServiceError */
-  private confirm({ timeoutMs = TIMEOUT_MS, caller, whenElsewhere }: RequestContext): Promise<unknown> {
+  confirm({ timeoutMs = TIMEOUT_MS, caller, whenElsewhere }: RequestContext): Promise<unknown> {
     return waitFor(this.parts.router.read(timeoutMs, whenElsewhere), caller);
   }
 
@@ -190,7 +191,8 @@ export class KeyValueService {
     return { ...context, timeoutMs: Math.max(1, (context.timeoutMs ?? TIMEOUT_MS) - usedMs) };
   }
 
-  private async write(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+  /** Makes a change take effect once. For services that have checked its permissions. @throws ServiceError */
+  async write(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
     const { timeoutMs = TIMEOUT_MS, caller, whenElsewhere } = context;
     const request = loggedRequest(context);
     const endsAt = performance.now() + timeoutMs;
@@ -242,6 +244,23 @@ export class KeyValueService {
     const { sessions, ownDigits, lastApplied } = this.parts;
     return sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
   }
+}
+
+/** The error for a transaction whose conditions held, but which could not be performed. */
+function obstacleOf(result: CommandResult, steps: readonly Step[]): Error {
+  if (result === 'missing') return leaseNotFound(leasesIn(steps).slice(0, 3).join(' or '));
+  if (result === 'tooLarge')
+    return new TooLargeError(`a lease can have at most ${REMOVED_KEYS_MAX} keys; grant another lease`);
+  if (result !== 'refused') return new Error(`a transaction gave ${result}`);
+  return new ServiceError(
+    'compacted',
+    'a revision to restore is not in the history of files, and nothing was done; surfstore log lists the versions of a file',
+  );
+}
+
+/** The leases that the steps attach keys to. */
+export function leasesIn(steps: readonly Step[]): string[] {
+  return [...new Set(steps.flatMap((step) => ('lease' in step ? step.lease : [])))];
 }
 
 function isOneId([id, ...more]: readonly JsonValue[]): boolean {

@@ -61,6 +61,18 @@ export function permits({ level, grants }: Principal, right: Right, of: NameSpac
   return isAtLeast(level, right) || isGranted(grants, right, of, name);
 }
 
+export function permitsAll(principal: Principal, right: Right, keys: Iterable<string>): boolean {
+  if (permits(principal, right, 'keys', '')) return true;
+  for (const key of keys) if (!isGranted(principal.grants, right, 'keys', key)) return false;
+  return true;
+}
+
+/** For the keys of a lease. The refusal does not name them, because the caller has not. @throws PermissionError */
+export function requireLease({ principal }: RequestContext, right: Right, keys: Iterable<string>): void {
+  if (!permitsAll(principal, right, keys))
+    throw new PermissionError(`this call needs the permission to ${right} all keys of the lease`, principal);
+}
+
 /** Describes the token that this principal would need for a level. */
 export function levelText(level: AccessLevel, { grants }: Principal): string {
   const isTooNarrow = (level === 'read' || level === 'write') && isGrantedAnywhere(grants, level);

@@ -1,9 +1,19 @@
-// Validates the arguments of `getrecords`, `getchanges` and `transact`, in their JSON form.
+// Validates the arguments of the calls on records, history and leases, in their JSON form.
+import { isUtf8 } from 'node:buffer';
 import type { ServerOptions } from '../../config/options.js';
+import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step } from '../../protocol/records.js';
+import {
+  STEPS_MAX,
+  TTL_MS_MAX,
+  TTL_MS_MIN,
+  type Step,
+  type KeyStep,
+  type NameSpace,
+} from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
+import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isRevision } from '../stateMachine/revisions.js';
 import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transaction.js';
 import { checkBound, checkKey, checkPageLimit, checkRange, checkValue } from './commands.js';
@@ -14,7 +24,7 @@ export type Members = Readonly<Record<string, unknown>>;
 /** Longer than the cursor of a listing that has stopped at the longest name. */
 const CURSOR_CHARS_MAX = 64 * 1024;
 const STEPS_PER_SLICE = 100;
-const ACTIONS = ['hashlist', 'value', 'delete', 'renew'];
+const ACTIONS = ['hashlist', 'value', 'delete', 'renew', 'restore'];
 
 /**
  * Rejects unknown members, because a misspelled condition or prefix must not be ignored.
@@ -40,13 +50,24 @@ export function checkNames({ files, keys }: Members): { files: string[]; keys: s
 }
 
 /** The query of `getchanges`; null counts as omitted. @throws InputError */
-export function checkChangeQuery({ of, prefix, name = null, cursor: given, limit }: Members): ChangeQuery {
-  if (of !== 'files' && of !== 'keys') throw new InputError('of must be "files" or "keys"');
+export function checkChangeQuery({
+  of,
+  prefix,
+  name = null,
+  cursor: given,
+  limit,
+  at,
+  every_change,
+}: Members): ChangeQuery {
+  if (typeof (every_change ?? false) !== 'boolean')
+    throw new InputError('every_change must be true or false');
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
     throw new InputError('cursor must be the cursor of the previous page; omit it to begin a listing');
   const query = {
-    of,
+    of: checkSpace(of),
+    at: optional(at, checkMoment),
+    isEveryChange: every_change === true,
     prefix: checkBound('prefix', prefix ?? ''),
     cursor,
     limit: checkPageLimit(limit),
@@ -99,13 +120,86 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
   if (value !== undefined) checkValue(value);
   if (version !== undefined) checkRange('version', version, 1, Number.MAX_SAFE_INTEGER);
   if (ttlMs !== undefined) checkRange('ttl_ms', ttlMs, TTL_MS_MIN, TTL_MS_MAX);
-  const isText = ifRevision !== undefined && !isRevision(ifRevision);
-  return (isText ? { ...step, ifRevision: revisionIn(ifRevision) } : step) as unknown as Step;
+  if (step['lease'] !== undefined) {
+    if (value === undefined || ttlMs !== undefined)
+      throw new InputError('lease needs value, and excludes ttl_ms');
+    checkLeaseId(step['lease']);
+  }
+  let checked = step['encoding'] === undefined ? step : withBytes(step);
+  if (step['restore'] !== undefined)
+    checked = { ...checked, restore: revisionIn(step['restore'], 'restore must be a revision of the file') };
+  if (ifRevision !== undefined && !isRevision(ifRevision))
+    checked = {
+      ...checked,
+      ifRevision: revisionIn(
+        ifRevision,
+        'ifRevision must be the revision of a record, or 0 for a name that must not exist',
+      ),
+    };
+  return checked as unknown as Step;
 }
 
-function revisionIn(text: unknown): number {
-  const revision = typeof text === 'string' && /^\d+$/.test(text) ? Number(text) : undefined;
-  if (!isRevision(revision))
-    throw new InputError('ifRevision must be the revision of a record, or 0 for a name that must not exist');
+function withBytes({ encoding, value, ...others }: Members): Members {
+  const bytes = encoding === 'base64' && typeof value === 'string' ? Buffer.from(value, 'base64') : undefined;
+  if (bytes === undefined || bytes.toString('base64') !== value)
+    throw new InputError(
+      'encoding must be "base64", and value must then be Base64 with padding and without line breaks',
+    );
+  return { ...others, ...valueOfBytes(bytes) };
+}
+
+/** The members of a step that store these bytes. Text is always stored as a string, so equal bytes are equal values. */
+export function valueOfBytes(bytes: Buffer): Pick<KeyStep, 'value' | 'encoding'> {
+  return isUtf8(bytes)
+    ? { value: bytes.toString() }
+    : { value: bytes.toString('base64'), encoding: 'base64' };
+}
+
+/** A revision may be a decimal string, because XML-RPC has no long integers. */
+function revisionIn(given: unknown, problem: string): number {
+  const revision = typeof given === 'string' && /^\d+$/.test(given) ? Number(given) : given;
+  if (!isRevision(revision)) throw new InputError(problem);
   return revision;
+}
+
+/** Null counts as omitted. */
+export function optional<T>(given: unknown, check: (given: unknown) => T): T | undefined {
+  return given === undefined || given === null ? undefined : check(given);
+}
+
+/** @throws InputError */
+export function checkSpace(of: unknown): NameSpace {
+  if (of !== 'files' && of !== 'keys') throw new InputError('of must be "files" or "keys"');
+  return of;
+}
+
+/** A time needs its zone, because the server does not know that of the client. @throws InputError */
+export function checkMoment(at: unknown): Moment {
+  const [time = '', day = ''] =
+    typeof at === 'string'
+      ? (/^(\d{4}-\d\d-\d\d)T\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d)$/.exec(at) ?? [])
+      : [];
+  // `Date` reads February 30 as a day in March.
+  if (!Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day)) return time;
+  return revisionIn(at, 'at must be a revision, or a time with its zone such as "2026-12-01T15:00:00Z"');
+}
+
+/** @throws InputError */
+export function checkVersionQuery({ of, name, before, limit }: Members): VersionQuery {
+  return {
+    of: checkSpace(of),
+    name: checkBound('name', name),
+    before: revisionIn(
+      before ?? Number.MAX_SAFE_INTEGER,
+      'before must be the last revision of the previous page',
+    ),
+    limit: checkPageLimit(limit),
+  };
+}
+
+/** @throws InputError */
+export function checkLeaseId(id: unknown): string {
+  if (!isLeaseId(id))
+    throw new InputError('the id of a lease must be the string of digits that its grant has returned');
+  return id;
 }

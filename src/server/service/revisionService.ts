@@ -5,6 +5,7 @@ import type { Caller } from '../../node/pendingRequests.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
+import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
 import type { ChangePage, Records, Step, TransactionOutcome, NameSpace } from '../../protocol/records.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
@@ -13,10 +14,13 @@ import { ChangeReader } from '../revisions/changeReader.js';
 import { ChangeWaiters } from '../revisions/changeWaiters.js';
 import { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
+import { revisionOfMoment, versionAt } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
+import { needsHistoryLevel } from '../stateMachine/transaction.js';
+import { removedCountIn } from './commands.js';
 import type { RequestContext } from './context.js';
-import type { KeyValueService } from './keyValueService.js';
-import { requireAnyPrefix, requireName } from './permissions.js';
+import { type KeyValueService, leasesIn } from './keyValueService.js';
+import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -35,13 +39,14 @@ export class RevisionService {
   constructor(
     private readonly state: ServiceState,
     private readonly reader: ChangeReader,
-    private readonly writer: Pick<KeyValueService, 'transact'>,
+    private readonly writer: Pick<KeyValueService, 'transact' | 'write'>,
     private readonly reserve: ReserveMemory,
     private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
 
   async getRecords(
     { files, keys }: Readonly<Record<NameSpace, readonly string[]>>,
+    at: Moment | undefined,
     context: RequestContext,
   ): Promise<Records> {
     requireAnyPrefix(context, 'read');
@@ -49,14 +54,11 @@ export class RevisionService {
     for (const name of keys) requireName(context, 'read', 'keys', name);
     await this.reader.confirm(context);
     const { state } = this;
+    if (at !== undefined) return this.pastRecords({ files, keys }, at, context);
     const bytes =
       files.reduce((sum, name) => sum + state.files.bytesAt(name), 0) +
       keys.reduce((sum, name) => sum + state.keys.bytesAt(name), 0);
-    if (bytes > RECORDS_BYTES_MAX && files.length + keys.length > 1)
-      throw new TooLargeError(
-        `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
-      );
-    this.reserve(context.caller, (files.length + keys.length) * RECORD_OBJECT_BYTES);
+    this.admit(files.length + keys.length, bytes, context);
     return {
       revision: state.revisions.current,
       files: files.map((name) => recordOf(state, 'files', name)) as Records['files'],
@@ -78,6 +80,7 @@ export class RevisionService {
   ): Promise<TransactionOutcome> {
     requireAnyPrefix(context, 'write');
     if (!isAtLeast(context.principal.level, 'write')) for (const step of steps) requireStep(context, step);
+    if (steps.some(needsHistoryLevel)) return this.transactAtHistoryLevel(steps, epoch, context);
     if (this.reader.isEnabled && !this.outpacesExpiry(steps))
       return this.writer.transact(steps, epoch, context);
     const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
@@ -91,11 +94,82 @@ export class RevisionService {
     return this.writer.transact(steps, epoch, { ...context, timeoutMs });
   }
 
+  /** Atomically deletes the keys with a prefix, and returns their number. */
+  async deletePrefix(prefix: string, context: RequestContext): Promise<number> {
+    requireName(context, 'write', 'keys', prefix);
+    const result = await this.writer.write(
+      { type: 'kvDeletePrefix', prefix },
+      await this.requireHistoryLevel(context),
+    );
+    if (result === 'tooLarge')
+      throw new TooLargeError(
+        `more than ${REMOVED_KEYS_MAX} keys have this prefix, and none was deleted; delete longer prefixes first`,
+      );
+    return removedCountIn(result);
+  }
+
+  /**
+   * Must precede every write that servers below feature level 3 would not understand.
+   * @returns the context with the remaining time
+   */
+  async requireHistoryLevel(context: RequestContext): Promise<RequestContext> {
+    if (this.state.level.current >= HISTORY_LEVEL) return context;
+    const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
+    await this.reader.reachHistoryLevel(context);
+    return { ...context, timeoutMs: Math.max(1, Math.round(endsAt - performance.now())) };
+  }
+
   /** The revision of an existing key in this server's state; undefined below feature level 2. */
   revisionOfKey(key: string, context: RequestContext): number | undefined {
     requireName(context, 'read', 'keys', key);
     const { keys, revisions } = this.state;
     return revisions.isEnabled ? revisions.of(keys.recordOf(key) ?? {}) : undefined;
+  }
+
+  private pastRecords(
+    names: Readonly<Record<NameSpace, readonly string[]>>,
+    at: Moment,
+    context: RequestContext,
+  ): Records {
+    const { state } = this;
+    const spaces = ['files', 'keys'] as const;
+    const revision = revisionOfMoment(
+      state,
+      spaces.filter((of) => names[of].length > 0),
+      at,
+    );
+    const [files = [], keys = []] = spaces.map((of) =>
+      names[of].map((name) => versionAt(state, of, name, revision)),
+    );
+    this.admit(
+      files.length + keys.length,
+      [...files, ...keys].reduce((sum, { bytes }) => sum + bytes, 0),
+      context,
+    );
+    return {
+      revision,
+      files: files.map(({ record }) => record()),
+      keys: keys.map(({ record }) => record()),
+    } as Records;
+  }
+
+  private admit(records: number, bytes: number, context: RequestContext): void {
+    if (bytes > RECORDS_BYTES_MAX && records > 1)
+      throw new TooLargeError(
+        `these records take ${bytes} bytes; at most ${RECORDS_BYTES_MAX} are allowed; ask for fewer names`,
+      );
+    this.reserve(context.caller, records * RECORD_OBJECT_BYTES);
+  }
+
+  private async transactAtHistoryLevel(
+    steps: readonly Step[],
+    epoch: number | undefined,
+    context: RequestContext,
+  ): Promise<TransactionOutcome> {
+    const leases = permits(context.principal, 'write', 'keys', '') ? [] : leasesIn(steps);
+    if (leases.length > 0) await this.reader.confirm(context);
+    for (const id of leases) requireLease(context, 'write', this.state.keys.leasedTo(id));
+    return this.writer.transact(steps, epoch, await this.requireHistoryLevel(context));
   }
 
   /** A lock writes a single key, and so never waits. */
@@ -107,7 +181,7 @@ export class RevisionService {
 /** Builds the service with its waiting calls and the expiry timer, and makes these two follow the replica. */
 export function buildRevisionService(
   replica: Pick<Replica, 'node' | 'router' | 'state' | 'onChange' | 'status'>,
-  writer: Pick<KeyValueService, 'transact'>,
+  writer: Pick<KeyValueService, 'transact' | 'write'>,
   reserve: ReserveMemory,
 ): { readonly revisions: RevisionService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
   const { node, router, state } = replica;

@@ -1,15 +1,19 @@
 import type { ServerOptions } from '../../config/options.js';
+import { systemClock } from '../../node/clock.js';
 import { ClientSessions } from '../../protocol/clientSessions.js';
 import type { NodeId } from '../../raft/types.js';
 import { type Replica, randomSessionDigits } from '../replica/replica.js';
 import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
+import { LeaseTimer } from '../revisions/leaseTimer.js';
 import { BackupService } from './backupService.js';
 import { BlockService } from './blockService.js';
 import { BrowseService } from './browseService.js';
 import { ClusterService } from './clusterService.js';
 import { CollectionService } from './collectionService.js';
 import { FileService } from './fileService.js';
+import { HistoryService } from './historyService.js';
 import { KeyValueService } from './keyValueService.js';
+import { LeaseService } from './leaseService.js';
 import { MemberService, type MemberParts } from './memberService.js';
 import { Proposals } from './proposals.js';
 import { type RevisionService, type ReserveMemory, buildRevisionService } from './revisionService.js';
@@ -19,6 +23,8 @@ export interface Services {
   readonly files: FileService;
   readonly keys: KeyValueService;
   readonly revisions: RevisionService;
+  readonly history: HistoryService;
+  readonly leases: LeaseService;
   readonly browser: BrowseService;
   readonly blocks: BlockService;
   readonly collection: CollectionService;
@@ -55,6 +61,8 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     requireRunning: () => node.requireRunning(),
   });
   const { revisions, waiters, expiry } = buildRevisionService(replica, keys, parts.reserve);
+  const leaseTimer = new LeaseTimer(state, node, systemClock);
+  replica.onChange(() => leaseTimer.reconsider());
   const collecting = {
     node,
     state,
@@ -64,6 +72,8 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     files: new FileService(replica, proposals, waiters, options.names),
     keys,
     revisions,
+    history: new HistoryService(replica, revisions, keys),
+    leases: new LeaseService(replica, revisions, keys, leaseTimer),
     browser: new BrowseService({ state, blocks, expiry }),
     blocks: new BlockService(replica, blocks, own),
     collection: new CollectionService(collecting, own, backfill, parts.onCollected),
@@ -72,6 +82,9 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     members: new MemberService(replica, parts, options),
     proposals,
     waitingReaders: () => waiters.size,
-    close: () => expiry.close(),
+    close: () => {
+      expiry.close();
+      leaseTimer.close();
+    },
   };
 }

@@ -1,11 +1,18 @@
 // Reads by revision: the records of given names, and the pages of a listing that continues as a change feed.
+import type { Moment } from '../../protocol/history.js';
 import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
 import type { IndexNeed } from './changeIndex.js';
 import { CursorError, readCursor, writeCursor, type Cursor } from './cursor.js';
+import {
+  revisionOfMoment,
+  requireReadable,
+  everyChangeAfter,
+  versionAt,
+  type Version,
+  PAGE_BYTES,
+} from './pastReads.js';
 import type { ServiceState } from './serviceState.js';
-
-/** A page ends at about this size, but holds at least one record of a listing, or one whole revision of a feed. */
-const PAGE_BYTES = 1024 * 1024;
+import { mergedNames } from './sortedKeys.js';
 
 /** A page also ends after this many changes under other prefixes, which bounds its work. It may then be empty. */
 const SKIPPED_MAX = 10_000;
@@ -22,17 +29,19 @@ export interface ChangeQuery {
   readonly cursor?: string | undefined;
   /** The maximum number of records, unless a single revision has more. At least 1. */
   readonly limit: number;
+  /** Lists the names as they were at this moment. The pages then end, unless they continue with every change. */
+  readonly at?: Moment | undefined;
+  /** Lists the names at one revision, and then reports every change, instead of only the newest state of each name. */
+  readonly isEveryChange?: boolean | undefined;
 }
 
 /** The current record of a name. A name that does not exist has revision 0. */
 export function recordOf({ files, keys, revisions }: ServiceState, of: NameSpace, name: string): NamedRecord {
   const file = of === 'files' ? files.recordOf(name) : undefined;
-  if (file !== undefined)
-    return { name, revision: revisions.of(file), version: file.version, hashlist: file.hashList };
+  if (file !== undefined) return files.named(name, file, revisions.of(file));
   const key = of === 'keys' ? keys.recordOf(name) : undefined;
   if (key === undefined) return { name, revision: 0, removed: true };
-  const record = { name, revision: revisions.of(key), value: keys.get(name) ?? null };
-  return key.expiry === undefined ? record : { ...record, ttl_ms: key.expiry.ttlMs };
+  return keys.named(name, key, revisions.of(key));
 }
 
 /**
@@ -48,6 +57,7 @@ export function changePage(state: ServiceState, query: ChangeQuery): ChangePage 
   const cursor = query.cursor === undefined ? undefined : usableCursor(state, query.cursor, query);
   const { timeline, current: revision } = state.revisions;
   if (timeline === undefined) return undefined;
+  if (readsHistory(query)) return historyPage(state, query, cursor, timeline);
   const page = new PageBuilder(state, query);
   const began = cursor?.since ?? revision;
   const isListing = cursor === undefined || cursor.after !== undefined;
@@ -57,12 +67,46 @@ export function changePage(state: ServiceState, query: ChangeQuery): ChangePage 
   return { records: page.records, revision, cursor: next, more: stoppedAt !== undefined };
 }
 
+function readsHistory({ at, isEveryChange }: ChangeQuery): boolean {
+  return at !== undefined || isEveryChange === true;
+}
+
+/** @throws ServiceError if the history does not have what the reader needs next */
+function historyPage(
+  state: ServiceState,
+  query: ChangeQuery,
+  cursor: Cursor | undefined,
+  timeline: string,
+): ChangePage {
+  const { of, isEveryChange = false } = query;
+  const { current } = state.revisions;
+  const since = cursor?.since ?? revisionOfMoment(state, [of], query.at ?? current);
+  const isListing = cursor === undefined || cursor.after !== undefined;
+  const { isKept, retention } = state[of].history;
+  if (isListing || !isKept || since < retention.horizon) requireReadable(state, of, since);
+  const page = new PageBuilder(state, query);
+  const after = isListing ? page.addPastNames(since, cursor?.after) : undefined;
+  // The listing ends on a page of its own, so that the reader can tell it from the changes.
+  const follows = isEveryChange && !isListing;
+  const revision = follows ? (page.addEveryChange(since) ?? current) : since;
+  const next = writeCursor({ timeline, seen: current, since: revision, after }, query);
+  return {
+    records: page.records,
+    revision,
+    cursor: next,
+    more: follows ? revision < current : after !== undefined,
+  };
+}
+
 /** What to pass to `ChangeIndex.prepare`, so that {@link changePage} is fast. @throws CursorError */
 export function needOf(state: ServiceState, query: ChangeQuery): IndexNeed {
   const needsOrder = query.isExact !== true;
   if (query.cursor === undefined) return { since: state.revisions.current, isListing: needsOrder };
   const { since, after } = usableCursor(state, query.cursor, query);
-  return { since, isListing: needsOrder && after !== undefined };
+  return {
+    since: readsHistory(query) ? state.revisions.current : since,
+    isListing: needsOrder && after !== undefined,
+  };
 }
 
 function usableCursor({ revisions, changes }: ServiceState, text: string, query: ChangeQuery): Cursor {
@@ -73,7 +117,7 @@ function usableCursor({ revisions, changes }: ServiceState, text: string, query:
       'otherHistory',
       'the cursor is from another history, such as the cluster before a restore; drop the copy and list again',
     );
-  if (cursor.since < changes[query.of].horizon)
+  if (!readsHistory(query) && cursor.since < changes[query.of].horizon)
     throw new CursorError(
       'tooOld',
       'the cursor is too old to report every removal; drop the copy and list again',
@@ -107,12 +151,56 @@ class PageBuilder {
 
   /** Continues the feed. Returns the last revision that was covered if the page is full, or undefined at the end. */
   addChanges(since: number): number | undefined {
+    const { of } = this.query;
+    return this.addRevisions(since, this.state.changes[of].changesAfter(since), ({ name, revision }) =>
+      this.add({ ...recordOf(this.state, of, name), revision }),
+    );
+  }
+
+  /** Like {@link addChanges}, from the history. */
+  addEveryChange(since: number): number | undefined {
+    return this.addRevisions(since, everyChangeAfter(this.state, this.query.of, since), ({ written }) =>
+      this.addVersion(written()),
+    );
+  }
+
+  /** Like {@link addNames}, at a past revision. Returns the last name that was visited if the page is full. */
+  addPastNames(revision: number, after: string | undefined): string | undefined {
+    const { state } = this;
     const { of, prefix, isExact = false } = this.query;
+    const names = isExact
+      ? [prefix]
+      : mergedNames(
+          state.changes[of].namesAfter(prefix, after),
+          state[of].history.removedNames.after(prefix, after),
+        );
+    let [last, skipped] = [after, 0];
+    for (const name of names) {
+      if (!this.fits(1) || skipped === SKIPPED_MAX) return last;
+      const version = versionAt(state, of, name, revision);
+      if (version.exists) this.addVersion(version);
+      else skipped += 1;
+      last = name;
+    }
+    return undefined;
+  }
+
+  private addVersion({ record, bytes }: Version): void {
+    this.records.push(record());
+    this.bytes += bytes;
+  }
+
+  private addRevisions<C extends NamedChange>(
+    since: number,
+    changes: Iterable<C>,
+    add: (change: C) => void,
+  ): number | undefined {
+    const { prefix, isExact = false } = this.query;
     let [covered, skipped] = [since, 0];
-    for (const { revision, names } of byRevision(this.state.changes[of].changesAfter(since))) {
-      const wanted = names.filter((name) => (isExact ? name === prefix : name.startsWith(prefix)));
+    for (const { revision, names } of byRevision(changes)) {
+      const wanted = names.filter(({ name }) => (isExact ? name === prefix : name.startsWith(prefix)));
       if (skipped >= SKIPPED_MAX || (wanted.length > 0 && !this.fits(wanted.length))) return covered;
-      for (const name of wanted) this.add({ ...recordOf(this.state, of, name), revision });
+      wanted.forEach(add);
       skipped += names.length - wanted.length;
       covered = revision;
     }
@@ -131,16 +219,17 @@ class PageBuilder {
 }
 
 /** Groups consecutive changes with the same revision. */
-function* byRevision(
-  changes: Iterable<NamedChange>,
-): Generator<{ readonly revision: number; readonly names: readonly string[] }, void, undefined> {
-  let group: { revision: number; names: string[] } | undefined;
-  for (const { name, revision } of changes) {
+function* byRevision<C extends NamedChange>(
+  changes: Iterable<C>,
+): Generator<{ readonly revision: number; readonly names: readonly C[] }, void, undefined> {
+  let group: { revision: number; names: C[] } | undefined;
+  for (const change of changes) {
+    const { revision } = change;
     if (group?.revision !== revision) {
       if (group !== undefined) yield group;
       group = { revision, names: [] };
     }
-    group.names.push(name);
+    group.names.push(change);
   }
   if (group !== undefined) yield group;
 }

@@ -3,81 +3,30 @@
 import {
   NO_SALT,
   openedSession,
-  type ChangeResult,
   type CommandResult,
   type HashList,
   type JsonValue,
-  type RequestId,
   type RequestResult,
 } from '../../protocol/command.js';
+import { HISTORY_LEVEL, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import { REVISIONS_LEVEL, type Step } from '../../protocol/records.js';
-import type { CollectionEpoch } from './collectionEpoch.js';
-import type { FileMetadata } from './fileMetadata.js';
+import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
+import { historyCommands } from './historyCommands.js';
 import type { KeyValue } from './keyValue.js';
-import type { ClusterLevel } from './level.js';
-import { isRevision, type Revisions } from './revisions.js';
-import type { Sessions } from './sessions.js';
+import { leaseCommands } from './leaseCommands.js';
+import { isRevision } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
-import { applySteps, areSteps, changesFile, growthOfSteps, isWrite, writtenStep } from './transaction.js';
+import {
+  applySteps,
+  areSteps,
+  changesFile,
+  growthOfSteps,
+  isWrite,
+  writtenStep,
+  needsHistoryLevel,
+} from './transaction.js';
 
-/** The parts of the replicated state. */
-interface CommandTarget {
-  readonly files: FileMetadata;
-  readonly keys: KeyValue;
-  readonly sessions: Sessions;
-  readonly epoch: CollectionEpoch;
-  readonly level: ClusterLevel;
-  readonly revisions: Revisions;
-  filesChanged(): void;
-}
-
-/** Everything that the server knows about one type of command. */
-interface Definition<C extends { readonly type: string }, Result = ChangeResult> {
-  readonly type: C['type'];
-  /** The feature level that the cluster must have reached; below it the command is refused. @default 0 */
-  readonly needsLevel?: number;
-  /**
-   * Returns a new object with the properties that go into the log: `type` first, and no request id. Their order must
-   * never change, because a retry is recognized by its text.
-   */
-  readonly write: (command: C) => C;
-  /**
-   * Whether parsed JSON has the required properties, so that the functions below cannot throw. An invalid entry has no
-   * effect.
-   */
-  readonly isValid: (members: Readonly<Record<string, unknown>>) => boolean;
-  /** A short label for the dashboard and the Raft visualization. */
-  readonly label: (command: C) => string;
-  /** Applies the entry at this index. Must be deterministic: it may depend only on its arguments. */
-  readonly apply: (state: CommandTarget, command: C, index: number) => Result;
-  /** By how many bytes the state would grow if the command were applied now. */
-  readonly growth: (state: CommandTarget, command: C) => number;
-  /**
-   * Whether the command is accepted on a nearly full disk, given a growth of 0 or less. True for deletes and the
-   * commands that they need. @default never
-   */
-  readonly freesSpace?: (growth: number, command: C) => boolean;
-  /** The member that may be megabytes long. It is measured in slices before the command is applied. */
-  readonly longValue?: (command: C) => JsonValue;
-  /**
-   * What the leader validates when another server forwards the command. If this is absent or returns undefined, the
-   * command cannot be forwarded.
-   */
-  readonly forwarded?: (command: C) => ClientInput | undefined;
-}
-
-interface ClientInput {
-  readonly keys: readonly string[];
-  readonly values: readonly JsonValue[];
-  readonly steps?: readonly Step[];
-}
-
-/** A change with a request id takes effect once, however often the log contains it. */
-interface Change {
-  readonly request?: RequestId;
-}
-
-interface UpdateFile extends Change {
+interface UpdateFile extends Deduplicated {
   readonly type: 'updateFile';
   readonly name: string;
   readonly version: number;
@@ -108,7 +57,7 @@ const updateFile: Definition<UpdateFile> = {
   longValue: ({ hashList }) => hashList,
 };
 
-interface PutKey extends Change {
+interface PutKey extends Deduplicated {
   readonly type: 'kvPut';
   readonly key: string;
   readonly value: JsonValue;
@@ -126,7 +75,7 @@ const putKey: Definition<PutKey> = {
 };
 
 /** Adds items at the end of the list under a key. */
-interface AppendToKey extends Change {
+interface AppendToKey extends Deduplicated {
   readonly type: 'kvAppend';
   readonly key: string;
   readonly items: readonly JsonValue[];
@@ -145,7 +94,7 @@ const appendToKey: Definition<AppendToKey> = {
 };
 
 /** Removes a key and its value. */
-interface DeleteKey extends Change {
+interface DeleteKey extends Deduplicated {
   readonly type: 'kvDelete';
   readonly key: string;
 }
@@ -159,6 +108,30 @@ const deleteKey: Definition<DeleteKey> = {
   growth: ({ keys }, { key }) => -keys.bytesAt(key),
   freesSpace: () => true,
   forwarded: ({ key }) => ({ keys: [key], values: [] }),
+};
+
+/** Removes all keys with a prefix under one revision, or none if they are too many. The result has their number. */
+interface DeletePrefix extends Deduplicated {
+  readonly type: 'kvDeletePrefix';
+  readonly prefix: string;
+}
+
+const deletePrefix: Definition<DeletePrefix, RequestResult> = {
+  type: 'kvDeletePrefix',
+  needsLevel: HISTORY_LEVEL,
+  write: ({ type, prefix }) => ({ type, prefix }),
+  isValid: ({ prefix }) => typeof prefix === 'string',
+  label: ({ prefix }) => `-${prefix}*`,
+  apply: ({ keys }, { prefix }) => {
+    const names = keys.withPrefix(prefix, REMOVED_KEYS_MAX);
+    if (names === undefined) return 'tooLarge';
+    for (const key of names) keys.delete({ key });
+    return `applied:${names.length}`;
+  },
+  growth: ({ keys }, { prefix }) =>
+    (keys.withPrefix(prefix, REMOVED_KEYS_MAX) ?? []).reduce((sum, key) => sum - keys.bytesAt(key), 0),
+  freesSpace: () => true,
+  forwarded: nothingToValidate,
 };
 
 /**
@@ -184,7 +157,7 @@ const openSession: Definition<OpenSession, CommandResult> = {
   apply: ({ sessions }, { salt }, index) => openedSession(sessions.open(index, salt)),
   growth: () => 0,
   freesSpace: () => true,
-  forwarded: () => ({ keys: [], values: [] }),
+  forwarded: nothingToValidate,
 };
 
 /**
@@ -205,7 +178,7 @@ const raiseEpoch: Definition<RaiseEpoch> = {
   apply: (state, { epoch }) => state.epoch.raise(epoch),
   growth: () => 0,
   freesSpace: () => true,
-  forwarded: () => ({ keys: [], values: [] }),
+  forwarded: nothingToValidate,
 };
 
 /** Raises the feature level. From here on the log and snapshots may use that level's commands and records. */
@@ -214,18 +187,28 @@ interface RaiseLevel {
   readonly level: number;
   /** For a restored cluster, from level 2 on: the minimum revision of this entry. */
   readonly atLeast?: number;
+  /** For a new cluster, from level 3 on: the budget of each history. */
+  readonly historyBytes?: number;
   readonly request?: never;
 }
 
 const raiseLevel: Definition<RaiseLevel> = {
   type: 'raiseLevel',
-  write: ({ type, level, atLeast }) => (atLeast === undefined ? { type, level } : { type, level, atLeast }),
-  isValid: ({ request, level, atLeast }) =>
-    request === undefined && Number.isSafeInteger(level) && (atLeast === undefined || isRevision(atLeast)),
+  write: ({ type, level, atLeast, historyBytes }) => ({
+    type,
+    level,
+    ...(atLeast !== undefined && { atLeast }),
+    ...(historyBytes !== undefined && { historyBytes }),
+  }),
+  isValid: ({ request, level, atLeast = 0, historyBytes = 0 }) =>
+    request === undefined && Number.isSafeInteger(level) && isRevision(atLeast) && isRevision(historyBytes),
   label: ({ level }) => `level ${level}`,
-  apply: (state, { level, atLeast }) => {
+  apply: (state, { level, atLeast, historyBytes }) => {
     const result = state.level.raise(level);
     if (result === 'applied' && level >= REVISIONS_LEVEL) state.revisions.enable(atLeast);
+    if (result === 'applied' && level >= HISTORY_LEVEL)
+      for (const { history } of [state.files, state.keys])
+        history.keep(state.revisions.current, historyBytes);
     return result;
   },
   growth: () => 0,
@@ -280,7 +263,7 @@ const forgetFiles: Definition<ForgetFiles> = {
 };
 
 /** Performs all steps under one revision, or none if a condition fails. */
-interface Transact extends Change {
+interface Transact extends Deduplicated {
   readonly type: 'transact';
   readonly steps: readonly Step[];
   /** As in {@link UpdateFile}. */
@@ -299,6 +282,7 @@ const transact: Definition<Transact, RequestResult> = {
   label: ({ steps }) => `transact ${steps.length}`,
   apply: (state, { steps, epoch }) => {
     if (epoch !== undefined && epoch !== state.epoch.current) return 'epochMoved';
+    if (state.level.current < HISTORY_LEVEL && steps.some(needsHistoryLevel)) return 'none';
     const changesFiles = steps.some((step) => changesFile(state, step));
     const result = applySteps(state, steps);
     if (changesFiles && result.startsWith('applied')) state.filesChanged();
@@ -348,7 +332,7 @@ interface BeginTimeline {
   readonly type: 'beginTimeline';
   /** Random, from the proposing process. */
   readonly id: string;
-  /** For a restored cluster: the minimum revision of this entry. All earlier timelines are dropped. */
+  /** For a restored cluster: the minimum revision of this entry. All earlier timelines and changes are dropped. */
   readonly atLeast?: number;
   readonly request?: never;
 }
@@ -360,7 +344,11 @@ const beginTimeline: Definition<BeginTimeline> = {
   isValid: ({ request, id, atLeast }) =>
     request === undefined && typeof id === 'string' && (atLeast === undefined || isRevision(atLeast)),
   label: () => 'timeline',
-  apply: ({ revisions }, { id, atLeast }) => revisions.beginTimeline(id, atLeast),
+  apply: ({ revisions, files, keys }, { id, atLeast }) => {
+    const result = revisions.beginTimeline(id, atLeast);
+    if (atLeast !== undefined) for (const { history } of [files, keys]) history.compact(revisions.current);
+    return result;
+  },
   growth: () => 0,
   freesSpace: () => true,
   forwarded: ({ id, atLeast }) => (atLeast === undefined ? { keys: [id], values: [] } : undefined),
@@ -379,6 +367,9 @@ const definitions = [
   transact,
   expireKeys,
   beginTimeline,
+  deletePrefix,
+  ...historyCommands,
+  ...leaseCommands,
 ] as const;
 
 /** A command in the log. */

@@ -1,5 +1,8 @@
 import type { ChangeResult, HashList } from '../../protocol/command.js';
 import type { ChangeTracker, Revised } from './changeIndex.js';
+import type { FileRecord as NamedFile } from '../../protocol/records.js';
+import { History, type Versioned } from './history.js';
+import { type HistoryRecord, historyRecords, HistoryLoader } from './historyRecords.js';
 import { isRevision } from './revisions.js';
 import { bytesOfRecord, bytesOfValue, SizedMap } from './sizes.js';
 import { type PartLoader, SnapshotError, type StatePart, chained, recordsFrom } from './stateMachine.js';
@@ -79,10 +82,12 @@ export type FileView = Iterable<NamedRecord>;
  * Snapshot records are `[name, version, hashList]`, followed by the tombstone's timestamp if it has one. A record with
  * a revision of its own is `[name, version, hashList, timestamp or null, revision]`.
  */
-export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
+export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | HistoryRecord> {
   /** Called with the name of each file that is written, and without one when a snapshot replaces all files. */
   onChange: ((name?: string) => void) | undefined;
   private files = new SizedMap<FileRecord>(bytesOfFile);
+  /** Replaced when a snapshot is installed. */
+  history = new History(versioned(this.files));
   /**
    * A cached list of all files, built on first use. An update replaces one element, after copying the list if a reader
    * holds it: rebuilding a list of 100,000 files takes 10 ms, and copying it less than 1 ms.
@@ -135,6 +140,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
         ? liveFile(version, hashList, revision)
         : new DeletedFile(version, hashList, deletion, revision);
     this.track(name, true);
+    if (this.history.isKept) this.history.add(name, revision ?? 0, this.files.get(name), true);
     this.files.set(name, record);
     this.updateList(name, record);
     this.onChange?.(name);
@@ -198,6 +204,8 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
       if (!this.wasDeletedBy(name, deletedByMs)) continue;
       const version = Math.max(this.lost.version, this.versionOf(name));
       this.lost = { forgotten: this.lost.forgotten + 1, version };
+      // A purge is not recorded as a change, so the history must not reach back to the file's deletion.
+      if (this.history.isKept) this.history.compact((this.files.get(name)?.revision ?? 0) + 1);
       this.track(name, false);
       this.files.delete(name);
       this.listed = undefined;
@@ -213,6 +221,11 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
   /** The record of a file; undefined when it was never written. */
   recordOf(name: string): FileRecord | undefined {
     return this.files.get(name);
+  }
+
+  /** A current or past record as clients get it. */
+  named(name: string, { version, hashList }: FileRecord, revision: number): NamedFile {
+    return { name, revision, version, hashlist: hashList };
   }
 
   /** All names, in order of the first update. Changes during the iteration may or may not be visible. */
@@ -238,6 +251,28 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     return this.files.freeze();
   }
 
+  /**
+   * {@link view}, followed by the versions that changes from this revision on have replaced. Both are frozen at the same
+   * moment, because a version moves from the map to the history when it is replaced, and back when it is restored.
+   */
+  viewWithHistory(revision = 0): FileView {
+    const [current, changes] = [this.view(), this.history.frozen(revision)];
+    return (function* (): Generator<NamedRecord, void, undefined> {
+      yield* current;
+      for (const { name, previous } of changes) if (previous !== undefined) yield [name, previous];
+    })();
+  }
+
+  /** @param emptyAt see {@link historyRecords} */
+  pastRecords(emptyAt?: number): Iterator<unknown> {
+    return historyRecords(
+      'files',
+      this.history,
+      ({ version, hashList: v, revision: r }) => (r === undefined ? { version, v } : { version, v, r }),
+      emptyAt,
+    );
+  }
+
   records(): Iterator<unknown> {
     // Captured now, because these tombstones may be timestamped while the records are being read.
     const { undated } = this;
@@ -251,17 +286,20 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten> {
     ]);
   }
 
-  load(): PartLoader<readonly unknown[] | Forgotten> {
+  load(): PartLoader<readonly unknown[] | Forgotten | HistoryRecord> {
     const dates = new Map<number | undefined, DeletionDate>();
     let lost = NOTHING_FORGOTTEN;
     const files = new SizedMap<FileRecord>(bytesOfFile);
+    const past = new HistoryLoader(versioned(files), pastFileIn);
     return {
       add: (record) => {
-        if ('forgotten' in record) lost = forgottenIn(record);
+        if ('history' in record) past.add(record);
+        else if ('forgotten' in record) lost = forgottenIn(record);
         else addRecord(files, dates, record);
       },
       install: () => {
         this.files = files;
+        this.history = past.history;
         this.listed = undefined;
         this.undated = dates.get(undefined);
         this.lost = lost;
@@ -278,6 +316,20 @@ function liveFile(version: number, hashList: HashList, revision: number | undefi
 
 function bytesOfFile(name: string, { hashList }: FileRecord): number {
   return bytesOfRecord(name, bytesOfValue(hashList));
+}
+
+function versioned(files: SizedMap<FileRecord>): Versioned<FileRecord> {
+  return { current: (name) => files.get(name), bytesOf: bytesOfFile };
+}
+
+function pastFileIn(
+  _name: string,
+  { version, v, r }: Readonly<Record<string, unknown>>,
+): FileRecord | undefined {
+  if (v === undefined) return undefined;
+  if (v === null || !isRevision(version) || (r !== undefined && !isRevision(r)))
+    throw new SnapshotError('a record of the snapshot is not a valid version of a file');
+  return liveFile(version, v as HashList, r);
 }
 
 function forgottenIn({ forgotten, version }: Forgotten): Forgotten {

@@ -33,8 +33,8 @@ export class ClusterLevel implements StatePart<LevelRecord> {
     return 'applied';
   }
 
-  records(): Iterator<unknown> {
-    const records: LevelRecord[] = this.level === 0 ? [] : [{ level: this.level }];
+  records(level = this.level): Iterator<unknown> {
+    const records: LevelRecord[] = level === 0 ? [] : [{ level }];
     return records.values();
   }
 

@@ -1,17 +1,21 @@
+import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { readConfiguration } from '../../raft/membership/configuration.js';
 import type { Entry } from '../../raft/types.js';
 import { completed, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
+import type { HistoryRecord } from './historyRecords.js';
+import { Leases, type LeaseRecord } from './leases.js';
 import { ChunkReader, recordsOf, chained, NewerVersionError } from './stateMachine.js';
 import type { SnapshotLoader, SnapshotReader, StateMachine } from '../../node/stateMachine.js';
-import type { CommandResult, JsonValue } from '../../protocol/command.js';
-import type { NameSpace } from '../../protocol/records.js';
+import { type CommandResult, type JsonValue, LEVEL } from '../../protocol/command.js';
+import { type NameSpace, REVISIONS_LEVEL } from '../../protocol/records.js';
 import { ChangeIndex, type RemovalRecord } from './changeIndex.js';
 import { CollectionEpoch, type EpochRecord } from './collectionEpoch.js';
 import { definitionOf } from './commandTable.js';
 import { isNewerCommand } from './commandText.js';
 import { DecodedCommands } from './decodedCommands.js';
 import { FileMetadata, type Forgotten } from './fileMetadata.js';
-import { KeyValue, type KeyRecord } from './keyValue.js';
+import type { KeyRecord } from './keyRecords.js';
+import { KeyValue } from './keyValue.js';
 import { ClusterLevel, type LevelRecord } from './level.js';
 import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
@@ -27,12 +31,13 @@ export interface StateLimits {
 }
 
 /**
- * The replicated state: files and keys with their revisions, client sessions, the block garbage collection epoch, the
- * feature level, and a checksum of all results.
+ * The replicated state: files and keys with their revisions and history, leases, client sessions, the block garbage
+ * collection epoch, the feature level, and a checksum of all results.
  */
 export class ServiceState implements StateMachine<CommandResult> {
   readonly files: FileMetadata;
   readonly keys: KeyValue;
+  readonly leases: Leases;
   readonly revisions: Revisions;
   readonly changes: Readonly<Record<NameSpace, ChangeIndex>>;
   readonly sessions: Sessions;
@@ -53,7 +58,10 @@ export class ServiceState implements StateMachine<CommandResult> {
       new ChangeIndex(space, () => this[space], this.revisions, removedBytesMax);
     this.changes = { files: indexOf('files'), keys: indexOf('keys') };
     this.files = new FileMetadata(this.changes.files);
-    this.keys = new KeyValue(this.changes.keys);
+    this.keys = new KeyValue(this.changes.keys, () =>
+      this.level.current >= HISTORY_LEVEL ? this.revisions : undefined,
+    );
+    this.leases = new Leases(this.keys, this.revisions);
     this.sessions = new Sessions(sessionsMax);
   }
 
@@ -66,14 +74,25 @@ export class ServiceState implements StateMachine<CommandResult> {
     return this.filesAt;
   }
 
-  /** The memory used by files and keys, computed identically on all servers. Sessions have a separate limit. */
+  /** The memory used by files, keys and leases, computed identically on all servers. */
   get bytes(): number {
-    return this.files.bytes + this.keys.bytes;
+    return this.files.bytes + this.keys.bytes + this.leases.bytes;
   }
 
   /** The size of the removed names, which is limited separately. */
   get removedBytes(): number {
     return this.changes.files.removedBytes + this.changes.keys.removedBytes;
+  }
+
+  /** The size of both histories, which have their own budgets. */
+  get historyBytes(): number {
+    return this.files.history.bytes + this.keys.history.bytes;
+  }
+
+  /** The lowest feature level whose backups can hold this state. */
+  get backupLevel(): number {
+    const needsHistoryLevel = this.leases.expiring.size > 0 || this.keys.hasBinaryValues;
+    return Math.min(this.level.current, needsHistoryLevel ? HISTORY_LEVEL : REVISIONS_LEVEL);
   }
 
   /** Decodes a long command in slices, so that {@link growthBy} and {@link apply} are fast later. Changes no state. */
@@ -91,6 +110,10 @@ export class ServiceState implements StateMachine<CommandResult> {
     this.applied = entry.index;
     this.revisions.enterTerm(entry.term);
     const result = this.effectOf(entry);
+    if (this.level.current >= HISTORY_LEVEL) {
+      this.files.history.settle(this.revisions.current);
+      this.keys.history.settle(this.revisions.current);
+    }
     this.results.add(entry.index, result);
     return result;
   }
@@ -114,13 +137,20 @@ export class ServiceState implements StateMachine<CommandResult> {
   }
 
   snapshot(chunkChars: number): SnapshotReader {
-    return this.frozenView(chunkChars);
+    return this.chunks(chunkChars, this.level.current);
   }
 
-  /** The chunks of a snapshot. Backups call this directly, so that the disk limit does not count them as snapshots. */
-  frozenView(chunkChars: number): SnapshotReader {
+  /**
+   * The chunks of a backup, which has the settings of the history but no past versions.
+   * @param levelMax at least {@link backupLevel}
+   */
+  frozenView(chunkChars: number, levelMax = LEVEL): SnapshotReader {
+    return this.chunks(chunkChars, Math.min(levelMax, this.level.current), this.revisions.current);
+  }
+
+  private chunks(chunkChars: number, level: number, emptyAt?: number): SnapshotReader {
     const records = chained([
-      this.level.records(),
+      this.level.records(level),
       ...(this.level.current === 0 ? [] : [this.results.records()]),
       this.files.records(),
       this.keys.records(),
@@ -129,6 +159,9 @@ export class ServiceState implements StateMachine<CommandResult> {
       this.revisions.records(),
       this.changes.files.records(),
       this.changes.keys.records(),
+      ...(level < HISTORY_LEVEL
+        ? []
+        : [this.leases.records(), this.files.pastRecords(emptyAt), this.keys.pastRecords(emptyAt)]),
     ]);
     return new ChunkReader(records, chunkChars);
   }
@@ -136,6 +169,7 @@ export class ServiceState implements StateMachine<CommandResult> {
   load(): SnapshotLoader {
     const files = this.files.load();
     const keys = this.keys.load();
+    const leases = this.leases.load();
     const sessions = this.sessions.load();
     const epoch = this.epoch.load();
     const level = this.level.load();
@@ -144,6 +178,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     const removed = { files: this.changes.files.load(), keys: this.changes.keys.load() };
     const addRemoved = (record: RemovalRecord): void =>
       (record.removed === 'files' ? removed.files : removed.keys).add(record);
+    const addPast = (record: HistoryRecord): void => (record.history === 'files' ? files : keys).add(record);
     function* addInSlices(chunk: string): Sliced<void> {
       for (const record of yield* recordsOf(chunk)) {
         if (chunk.length > SLICE_CHARS && typeof record === 'object' && record !== null)
@@ -157,6 +192,8 @@ export class ServiceState implements StateMachine<CommandResult> {
         else if (hasOneOf(record, 'forgotten')) files.add(record as Forgotten);
         else if (hasOneOf(record, 'revisions')) revisions.add(record as RevisionsRecord);
         else if (hasOneOf(record, 'removed')) addRemoved(record as RemovalRecord);
+        else if (hasOneOf(record, 'history')) addPast(record as HistoryRecord);
+        else if (hasOneOf(record, 'leaseId')) leases.add(record as LeaseRecord);
         else throw new NewerVersionError('a record of the snapshot');
       }
     }
@@ -166,6 +203,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       install: (lastApplied) => {
         files.install();
         keys.install();
+        leases.install();
         sessions.install();
         epoch.install();
         level.install();

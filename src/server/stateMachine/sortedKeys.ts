@@ -76,3 +76,17 @@ function original(key: string): string {
 function shifted(unit: string, by: number): string {
   return String.fromCharCode(unit.charCodeAt(0) + by);
 }
+
+/** The union of two sequences of names that are in order. */
+export function* mergedNames(
+  some: Iterable<string>,
+  others: Iterator<string, void>,
+): Generator<string, void, undefined> {
+  let other = others.next();
+  for (const name of some) {
+    for (; other.done !== true && sortable(other.value) <= sortable(name); other = others.next())
+      if (other.value !== name) yield other.value;
+    yield name;
+  }
+  for (; other.done !== true; other = others.next()) yield other.value;
+}

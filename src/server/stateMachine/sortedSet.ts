@@ -48,7 +48,7 @@ export class SortedSet<Item extends object | string> {
 }
 
 /** The first index below `end` from which the condition holds; `end` when there is none. */
-function firstOf(end: number, holds: (index: number) => boolean): number {
+export function firstOf(end: number, holds: (index: number) => boolean): number {
   let [low, high] = [0, end];
   while (low < high) {
     const middle = (low + high) >>> 1;

@@ -1,22 +1,25 @@
 // The steps of a transaction: their validation, their conditions and their actions.
-import type { HashList, TransactionResult } from '../../protocol/command.js';
+import type { HashList, RequestResult, ChangeResult } from '../../protocol/command.js';
+import { isLeaseId, REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import type { FileStep, Step } from '../../protocol/records.js';
-import type { FileMetadata } from './fileMetadata.js';
+import { type FileMetadata, isTombstone } from './fileMetadata.js';
 import type { KeyValue } from './keyValue.js';
+import type { Leases } from './leases.js';
 import { isRevision, type Revisions } from './revisions.js';
 import { bytesOfRecord, bytesOfValue } from './sizes.js';
 
 interface Store {
   readonly files: FileMetadata;
   readonly keys: KeyValue;
+  readonly leases: Leases;
   readonly revisions: Revisions;
 }
 
 const TOMBSTONE: HashList = ['0'];
 
 /** The members of each kind of step, in their order in the log. */
-export const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete'];
-export const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew'];
+export const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete', 'restore'];
+export const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew', 'lease', 'encoding'];
 
 /** The step as it is written to the log, so that equal steps have equal texts. */
 export function writtenStep(step: Step): Step {
@@ -38,13 +41,17 @@ function isStep(step: unknown): step is Step {
   if (typeof step !== 'object' || step === null) return false;
   const members = step as Readonly<Record<string, unknown>>;
   const { file, key, ifRevision, hashlist, version, value, ttl_ms: ttlMs, delete: isDelete, renew } = members;
+  const { restore, lease, encoding } = members;
   const allowed = 'file' in members ? FILE_MEMBERS : KEY_MEMBERS;
   return (
     Object.keys(members).every((name) => allowed.includes(name)) &&
     typeof (file ?? key) === 'string' &&
-    [hashlist, value, isDelete, renew].filter((action) => action !== undefined).length <= 1 &&
+    [hashlist, value, isDelete, renew, restore].filter((action) => action !== undefined).length <= 1 &&
     (ifRevision === undefined || isRevision(ifRevision)) &&
     hashlist !== null &&
+    (restore === undefined || isRevision(restore)) &&
+    (lease === undefined || (isLeaseId(lease) && value !== undefined && ttlMs === undefined)) &&
+    (encoding === undefined || (encoding === 'base64' && typeof value === 'string')) &&
     (version === undefined || (hashlist !== undefined && Number.isSafeInteger(version))) &&
     (ttlMs === undefined || (value !== undefined && Number.isSafeInteger(ttlMs) && Number(ttlMs) > 0)) &&
     (isDelete === undefined || isDelete === true) &&
@@ -52,10 +59,20 @@ function isStep(step: unknown): step is Step {
   );
 }
 
-/** Checks all conditions, and then performs all actions under one revision. */
-export function applySteps(store: Store, steps: readonly Step[]): TransactionResult {
+/** Whether the step has a member that servers below feature level 3 do not know. */
+export function needsHistoryLevel(step: Step): boolean {
+  return 'restore' in step || 'lease' in step || 'encoding' in step;
+}
+
+/**
+ * Checks all conditions, and then performs all actions under one revision. Nothing is done either if a version to
+ * restore is not kept (`refused`), or if a lease does not exist (`missing`) or would get too many keys (`tooLarge`).
+ */
+export function applySteps(store: Store, steps: readonly Step[]): RequestResult {
   const failed = steps.findIndex((step) => !holds(store, step));
   if (failed >= 0) return `conflict:${failed}`;
+  const obstacle = steps.some(needsHistoryLevel) ? obstacleTo(store, steps) : undefined;
+  if (obstacle !== undefined) return obstacle;
   for (const step of steps) perform(store, step);
   return `applied:${store.revisions.current}`;
 }
@@ -67,7 +84,7 @@ export function growthOfSteps(store: Store, steps: readonly Step[]): number {
 
 /** Whether the step stores a hash list or a value, as opposed to deleting, renewing or checking. */
 export function isWrite(step: Step): boolean {
-  return ('file' in step ? step.hashlist : step.value) !== undefined;
+  return ('file' in step ? (step.hashlist ?? step.restore) : step.value) !== undefined;
 }
 
 /** Whether the step would change a file if it were performed now. */
@@ -84,11 +101,35 @@ function holds({ files, keys, revisions }: Store, step: Step): boolean {
   return record !== undefined && revisions.of(record) === step.ifRevision;
 }
 
+function obstacleTo(
+  { files, keys, leases, revisions }: Store,
+  steps: readonly Step[],
+): ChangeResult | undefined {
+  const sizes = new Map<string, number>();
+  for (const step of steps) {
+    if ('file' in step) {
+      const { file, restore } = step;
+      if (
+        restore !== undefined &&
+        (restore >= revisions.current || !files.history.knows(file, restore, revisions))
+      )
+        return 'refused';
+    } else if (step.lease !== undefined) {
+      if (!leases.has(step.lease)) return 'missing';
+      const attached = keys.leasedTo(step.lease);
+      const size = (sizes.get(step.lease) ?? attached.size) + (attached.has(step.key) ? 0 : 1);
+      if (size > REMOVED_KEYS_MAX) return 'tooLarge';
+      sizes.set(step.lease, size);
+    }
+  }
+  return undefined;
+}
+
 function perform({ files, keys }: Store, step: Step): void {
   if ('file' in step) {
     const [name, hashList] = [step.file, hashListAfter(files, step)];
     if (hashList !== undefined) files.update({ name, version: files.versionOf(name) + 1, hashList });
-  } else if (step.value !== undefined) keys.put({ key: step.key, value: step.value }, step.ttl_ms);
+  } else if (step.value !== undefined) keys.put({ key: step.key, value: step.value }, step.ttl_ms, step);
   else if (step.delete === true) keys.delete(step);
   else if (step.renew === true) keys.renew(step.key);
 }
@@ -105,6 +146,10 @@ function growthOf({ files, keys }: Store, step: Step): number {
 
 /** The hash list that the step writes; undefined if it leaves the file unchanged. */
 function hashListAfter(files: FileMetadata, step: FileStep): HashList | undefined {
+  if (step.restore !== undefined) {
+    const restored = files.history.at(step.file, step.restore)?.hashList ?? TOMBSTONE;
+    return isTombstone(restored) && !isLive(files, step.file) ? undefined : restored;
+  }
   return step.delete === true && isLive(files, step.file) ? TOMBSTONE : step.hashlist;
 }
 

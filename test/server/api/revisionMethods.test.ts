@@ -1,12 +1,11 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { hashListFromXml } from '../../../src/server/api/xmlrpc/fileXml.js';
 import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { openReplies } from '../../../src/wire/http/limits.js';
 import { serializeValue, type ParsedValue, type XmlRpcValue } from '../../../src/wire/xmlrpc/index.js';
 import { enableRevisions } from '../stateMachine/revisedStates.js';
-import { nobody, parsedValues, Service } from './service.js';
+import { parsedValues, Service } from './service.js';
 
 /** Plain objects as structs, at any depth. */
 function toXml(value: unknown): ParsedValue {
@@ -111,7 +110,7 @@ describe('api: records, changes and transactions', () => {
   });
 
   it('accepts as JSON every hash list that updatefile can store', async () => {
-    const { revisions } = await revised();
+    const service = await revised();
     const storable = parsedValues.map((value) => {
       try {
         return JSON.parse(JSON.stringify(hashListFromXml(value))) as unknown;
@@ -123,9 +122,7 @@ describe('api: records, changes and transactions', () => {
       fc.asyncProperty(storable, async (hashlist) => {
         // The generator also makes the doubles NaN and Infinity, which the parser never returns.
         fc.pre(!/"double":"-?(?:NaN|Infinity)"/.test(JSON.stringify(hashlist)));
-        expect(
-          await revisions.transact({ steps: [{ file: 'f', hashlist }] }, UNRESTRICTED, nobody),
-        ).to.include({
+        expect(await service.json('transact', { steps: [{ file: 'f', hashlist }] })).to.include({
           applied: true,
         });
       }),
@@ -180,7 +177,7 @@ describe('api: records, changes and transactions', () => {
     it(`refuses the step ${JSON.stringify(step).slice(0, 70)}, also when a peer forwards it, and changes nothing`, async () => {
       const service = await revised({ names: 'bmp' });
       const steps = [{ key: 'first', value: 1 }, step];
-      const message = await service.revisions.transact({ steps }, UNRESTRICTED, nobody).then(String, String);
+      const message = await service.json('transact', { steps }).then(String, String);
       expect(message)
         .to.match(/^InputError: step 1: /)
         .and.include(text);
@@ -221,10 +218,10 @@ describe('api: records, changes and transactions', () => {
   });
 
   it('refuses to answer getrecords with more than 16 MiB', async () => {
-    const { revisions } = await revised();
-    await revisions.transact({ steps: [{ key: 'k', value: 'x'.repeat(20_000) }] }, UNRESTRICTED, nobody);
+    const service = await revised();
+    await service.json('transact', { steps: [{ key: 'k', value: 'x'.repeat(20_000) }] });
     const asking = (count: number) =>
-      revisions.getRecords({ keys: Array.from({ length: count }, () => 'k') }, UNRESTRICTED, nobody);
+      service.json('getrecords', { keys: Array.from({ length: count }, () => 'k') });
     expect((await asking(800)).keys).to.have.lengthOf(800);
     expect(await asking(900).then(String, String)).to.match(/^TooLargeError: .* ask for fewer names/);
   });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { RevisionCalls } from '../../../src/server/api/revisionCalls.js';
+import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
+import { type JsonOperation, jsonOperations, runOperation } from '../../../src/server/api/jsonOperations.js';
 import { ClusterBlocks } from '../../../src/server/blocks/clusterBlocks.js';
 import { CollectedStore } from '../../../src/server/blocks/collectedStore.js';
 import { FaultTranslator } from '../../../src/server/api/xmlrpc/method.js';
@@ -172,7 +173,7 @@ export class Service {
   readonly state: ServiceState;
   readonly node: RaftNode<CommandResult>;
   readonly surface: XmlRpcApi;
-  readonly revisions: RevisionCalls;
+  readonly operations: readonly JsonOperation[];
 
   constructor(options: ServiceOptions = {}) {
     const { servers: size = 3, bodyBytesMax = 100_000, blockStoreBytesMax = 1_000_000 } = options;
@@ -217,11 +218,11 @@ export class Service {
     services.close();
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
     const forPeers = peerMethods(replica, services.proposals, dashboard, { tell: () => '{}' });
-    this.revisions = new RevisionCalls(services.revisions, names);
+    this.operations = jsonOperations(services, names);
     this.surface = new XmlRpcApi(
       [
         ...surfstoreMethods(services, replica.status.members, serverOptions, forPeers),
-        ...revisionMethods(this.revisions),
+        ...revisionMethods(this.operations),
         ...memberMethods(services.members),
       ],
       new FaultTranslator(replica.status.members),
@@ -247,6 +248,13 @@ export class Service {
 
   async call(name: string, ...params: ParsedValue[]): Promise<XmlRpcValue> {
     return this.surface.call(name, params, nobody);
+  }
+
+  /** Calls an operation in its JSON form. */
+  async json<Result = object>(name: string, given: Record<string, unknown>): Promise<Result> {
+    const operation = this.operations.find((each) => each.name === name);
+    if (operation === undefined) throw new Error(`there is no operation ${name}`);
+    return (await runOperation(operation, given, UNRESTRICTED, nobody)) as Result;
   }
 
   /** The fault that a call ends with. */

@@ -68,6 +68,8 @@ const STATUSES: Partial<Record<ErrorKind, number>> = {
   sessionExpired: 409,
   epochMoved: 409,
   cursorRefused: 410,
+  compacted: 410,
+  leaseNotFound: 410,
   requestReused: 422,
 };
 

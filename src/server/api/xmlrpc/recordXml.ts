@@ -21,10 +21,16 @@ export function recordsToXml(records: readonly NamedRecord[]): XmlRpcValue {
 function recordToXml(record: NamedRecord): XmlRpcValue {
   const { name, revision } = record;
   const members: Record<string, unknown> = { ...record, revision: String(revision) };
-  if (indexOfForbidden(name) !== -1) members['name'] = Buffer.from(name);
+  members['name'] = nameToXml(name);
+  if ('created' in record) members['created'] = String(record.created);
   if ('hashlist' in record) members['hashlist'] = hashesToXml(record.hashlist);
   if ('value' in record) members['value'] = valueToXml(record.value);
   return new Map(Object.entries(members as Record<string, XmlRpcValue>));
+}
+
+/** A key may have characters that XML cannot carry. It is then sent as base64. */
+export function nameToXml(name: string): XmlRpcValue {
+  return indexOfForbidden(name) === -1 ? name : Buffer.from(name);
 }
 
 function hashesToXml(hashList: HashList): XmlRpcValue {

@@ -1,70 +1,33 @@
-// `getrecords`, `getchanges` and `transact` over XML-RPC: converts arguments to their JSON form, and results back.
+// The calls on records, history and leases over XML-RPC: converts arguments to their JSON form, and results back.
 import { InputError } from '../../../protocol/inputError.js';
-import { STEPS_MAX } from '../../../protocol/records.js';
+import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import { notJson } from '../../service/commands.js';
-import type { RevisionCalls } from '../revisionCalls.js';
+import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
-import { recordsToXml } from './recordXml.js';
+import { recordsToXml, nameToXml } from './recordXml.js';
 import type { Members } from '../../service/revisionInput.js';
 import { nameText, struct } from './validate.js';
 
-const COMMON = 'On any server, from feature level 2 on; waits for a majority for timeout_ms (10000) at most.';
+const COMMON = 'On any server; waits for a majority for timeout_ms (10000) at most.';
+const RECORD_LISTS = ['files', 'keys', 'records', 'versions'];
 
-export function revisionMethods(calls: RevisionCalls): Method[] {
-  return [
+export function revisionMethods(operations: readonly JsonOperation[]): Method[] {
+  return operations.map((operation) =>
     method(
-      'surfstore.getrecords',
-      'prefix read',
-      [struct('names')],
+      `surfstore.${operation.name}`,
+      operation.needs,
+      [struct(operation.parameter)],
       'struct',
-      'Takes {files, keys}, lists of names, and gives {revision, files, keys} with a record for each name, all of one ' +
-        `moment. A revision is a decimal string, and the value of a key is JSON text. ${COMMON}`,
-      async ([names], { principal, caller }) => {
-        const { revision, files, keys } = await calls.getRecords(
-          await inSlices(membersOf(names)),
-          principal,
-          caller,
-        );
-        return structOf({
-          revision: String(revision),
-          files: recordsToXml(files),
-          keys: recordsToXml(keys),
-        });
-      },
+      `${operation.help} ${COMMON}`,
+      async ([given], { principal, caller }) =>
+        xmlOf(await runOperation(operation, await inSlices(membersOf(given)), principal, caller)),
     ),
-    method(
-      'surfstore.getchanges',
-      'prefix read',
-      [struct('query')],
-      'struct',
-      'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +
-        'more}. Without a cursor it lists the prefix; with the last cursor it continues, and then gives what has ' +
-        `changed. Whenever more is false, the records so far equal the store at that revision. ${COMMON}`,
-      async ([query], { principal, caller }) => {
-        const page = await calls.getChanges(await inSlices(membersOf(query)), principal, caller);
-        const records = recordsToXml(page.records);
-        return structOf({ ...page, records, revision: String(page.revision) });
-      },
-    ),
-    method(
-      'surfstore.transact',
-      'prefix write',
-      [struct('transaction')],
-      'struct',
-      'Takes {steps, epoch, request}, and performs all steps or none. A step has file or key, may have the condition ' +
-        'ifRevision, and has at most one action: hashlist, value (JSON text, perhaps with ttl_ms), delete or renew. ' +
-        `Gives {applied, revision}, or {applied, failed} with the position of the failed step. ${COMMON}`,
-      async ([transaction], { principal, caller }) => {
-        const outcome = await calls.transact(await inSlices(membersOf(transaction)), principal, caller);
-        return structOf(outcome.applied ? { ...outcome, revision: String(outcome.revision) } : outcome);
-      },
-    ),
-  ];
+  );
 }
 
 /** The JSON form of an argument or of a step. Whatever has the wrong type is left for the validation to reject. */
@@ -77,6 +40,8 @@ function* membersOf(given: ReadonlyMap<string, ParsedValue>): Sliced<Members> {
 function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   if (name === 'value') return yield* valueIn(value);
   if (value === null) return value;
+  // A long retention time exceeds the integers of XML-RPC.
+  if (name === 'files_for_ms' && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
   if (name === 'hashlist') return hashListFromXml(value);
   if (name === 'file' || name === 'key' || name === 'prefix' || name === 'name') return nameText(name, value);
   if (name === 'request' && value instanceof Map) return Object.fromEntries(value);
@@ -102,6 +67,14 @@ function* valueIn(given: ParsedValue): Sliced<unknown> {
   }
 }
 
-function structOf(members: Readonly<Record<string, XmlRpcValue>>): XmlRpcValue {
-  return new Map(Object.entries(members));
+/** A result, or its member of this name. Numbers that may exceed 32 bits become decimal strings. */
+function xmlOf(value: unknown, name = ''): XmlRpcValue {
+  if (name === 'revision' || name === 'oldest' || name === 'files_for_ms') return String(value);
+  if (typeof value === 'string') return nameToXml(value);
+  if (typeof value !== 'object' || value === null) return value as XmlRpcValue;
+  if (!Array.isArray(value))
+    return new Map(Object.entries(value).map(([member, each]) => [member, xmlOf(each, member)]));
+  return RECORD_LISTS.includes(name) && typeof value[0] === 'object'
+    ? recordsToXml(value as NamedRecord[])
+    : value.map((item) => xmlOf(item));
 }

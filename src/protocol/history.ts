@@ -1,0 +1,82 @@
+// The arguments and results of the calls on history and leases, in their JSON form.
+import type { NamedRecord } from './records.js';
+
+/** The feature level of history, leases, binary values and the deletion of a prefix. */
+export const HISTORY_LEVEL = 3;
+
+/** The budget that a new durable cluster has for the history of files, and again for that of keys. */
+export const HISTORY_BYTES = 16 * 1024 * 1024;
+export const HISTORY_BYTES_MAX = 1024 * 1024 * 1024;
+
+/** The most keys that one entry may remove, and so the most keys of a lease. */
+export const REMOVED_KEYS_MAX = 100_000;
+
+/** A moment in the past: a revision, or a time in ISO 8601 with its zone, such as `2026-12-01T15:00:00Z`. */
+export type Moment = number | string;
+
+/** A page of the versions of one name, newest first. A removed key appears as a record with `removed`. */
+export interface VersionPage<R extends NamedRecord = NamedRecord> {
+  /** `time` is about a second after the write, in ISO 8601. It is absent until then, and for a write before `oldest`. */
+  readonly versions: readonly (R & { readonly time?: string })[];
+  /** Whether older versions follow. Pass the last revision of this page as `before` to get them. */
+  readonly more: boolean;
+  /** The oldest revision at which every name can be read. */
+  readonly oldest: number;
+}
+
+/** The history of files, or of keys. */
+export interface HistoryUsage {
+  /** The budget; 0 if no history is kept. */
+  readonly bytes_max: number;
+  readonly bytes: number;
+  readonly changes: number;
+  /** The oldest revision at which every name can be read. */
+  readonly oldest: number;
+  /** The oldest time that can be read, in ISO 8601. */
+  readonly oldest_time?: string;
+}
+
+/** How much history a cluster keeps. */
+export interface HistoryStatus {
+  readonly revision: number;
+  readonly files: HistoryUsage;
+  readonly keys: HistoryUsage;
+  /** The retention time: garbage collection keeps the versions of files for this long after they were replaced. */
+  readonly files_for_ms: number;
+}
+
+/** New settings for the history. An omitted setting keeps its value, and a budget of 0 discards that history. */
+export interface HistorySettings {
+  readonly files_bytes?: number | undefined;
+  readonly keys_bytes?: number | undefined;
+  readonly files_for_ms?: number | undefined;
+}
+
+/** A lease that was granted or renewed. */
+export interface GrantedLease {
+  /** A number of up to 63 bits, as text. */
+  readonly id: string;
+  readonly ttl_ms: number;
+}
+
+/** A lease in a listing. */
+export interface LeaseInfo extends GrantedLease {
+  /** The time until the lease expires, by the count of the server that answers. */
+  readonly left_ms: number;
+  readonly key_count: number;
+  /** Present if the lease was asked for by its id. */
+  readonly keys?: readonly string[];
+}
+
+/** A page of leases, in the order of their ids as text. */
+export interface LeasePage {
+  readonly leases: readonly LeaseInfo[];
+  /** Whether more follow. Pass the last id of this page as `after` to get them. */
+  readonly more: boolean;
+}
+
+export function isLeaseId(id: unknown): id is string {
+  return (
+    typeof id === 'string' && /^[1-9]\d{0,18}$/.test(id) && (id.length < 19 || id <= '9223372036854775807')
+  );
+}

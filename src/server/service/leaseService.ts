@@ -1,0 +1,119 @@
+import { hash, randomBytes } from 'node:crypto';
+import type { RequestId } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
+import type { Replica } from '../replica/replica.js';
+import { LeaseRenewals } from '../revisions/leaseRenewals.js';
+import type { LeaseTimer } from '../revisions/leaseTimer.js';
+import { leaseNotFound, removedCountIn } from './commands.js';
+import type { RequestContext } from './context.js';
+import type { KeyValueService } from './keyValueService.js';
+import { requireAnyPrefix, requireLease, permits, permitsAll } from './permissions.js';
+import { loggedRequest } from './requestScope.js';
+import type { RevisionService } from './revisionService.js';
+
+/** A page ends after the keys of its leases have reached this number, because each is checked for a limited token. */
+const CHECKED_KEYS_MAX = 100_000;
+
+/** Leases, on any server. A limited token reaches a lease if it has the permission for all keys of that lease. */
+export class LeaseService {
+  private readonly renewals: LeaseRenewals;
+
+  constructor(
+    private readonly replica: Pick<Replica, 'state' | 'router'>,
+    private readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>,
+    private readonly writer: Pick<KeyValueService, 'write' | 'confirm'>,
+    private readonly timer: Pick<LeaseTimer, 'leftMsOf'>,
+  ) {
+    this.renewals = new LeaseRenewals(replica.router, replica.state.leases);
+  }
+
+  async grant(ttlMs: number, context: RequestContext): Promise<GrantedLease> {
+    requireAnyPrefix(context, 'write', 'keys');
+    const id = leaseIdFor(loggedRequest(context));
+    const result = await this.writer.write(
+      { type: 'grantLease', id, ttlMs },
+      await this.revisions.requireHistoryLevel(context),
+    );
+    if (result !== 'applied')
+      throw new ServiceError('requestReused', 'this request id has already granted a lease');
+    return { id, ttl_ms: ttlMs };
+  }
+
+  /** Checks no keys, so that no other token can block the owner by attaching a key. */
+  async renew(id: string, context: RequestContext): Promise<GrantedLease> {
+    requireAnyPrefix(context, 'write', 'keys');
+    const ttlMs = (await this.exists(id, context)) ? await this.renewals.renew(id) : undefined;
+    if (ttlMs === undefined) throw leaseNotFound(id);
+    return { id, ttl_ms: ttlMs };
+  }
+
+  /** Removes the lease and its keys, and returns the number of those keys. */
+  async revoke(id: string, context: RequestContext): Promise<number> {
+    requireAnyPrefix(context, 'write', 'keys');
+    const { state } = this.replica;
+    await this.writer.confirm(context);
+    requireLease(context, 'write', state.keys.leasedTo(id));
+    // The lease may be gone because an earlier attempt has revoked it; only the log knows.
+    const result =
+      state.level.current < HISTORY_LEVEL
+        ? 'missing'
+        : await this.writer.write({ type: 'revokeLease', id }, context);
+    if (result === 'missing') throw leaseNotFound(id);
+    return removedCountIn(result);
+  }
+
+  /** One lease with its keys. */
+  async get(id: string, context: RequestContext): Promise<LeaseInfo> {
+    requireAnyPrefix(context, 'read', 'keys');
+    await this.writer.confirm(context);
+    const keys = this.replica.state.keys.leasedTo(id);
+    requireLease(context, 'read', keys);
+    return { ...this.infoOf(id), keys: [...keys].sort() };
+  }
+
+  /** A limited token sees no lease without keys, because whoever knows the id of such a lease can take it over. */
+  async list(after: string | undefined, limit: number, context: RequestContext): Promise<LeasePage> {
+    requireAnyPrefix(context, 'read', 'keys');
+    await this.writer.confirm(context);
+    const { state } = this.replica;
+    const seesAll = permits(context.principal, 'read', 'keys', '');
+    const leases: LeaseInfo[] = [];
+    let checked = 0;
+    for (const id of state.leases.idsAfter(after)) {
+      if (leases.length === limit || checked >= CHECKED_KEYS_MAX) return { leases, more: true };
+      const keys = state.keys.leasedTo(id);
+      if (!seesAll && (keys.size === 0 || !permitsAll(context.principal, 'read', keys))) continue;
+      leases.push(this.infoOf(id));
+      if (!seesAll) checked += keys.size;
+    }
+    return { leases, more: false };
+  }
+
+  private async exists(id: string, context: RequestContext): Promise<boolean> {
+    const { leases } = this.replica.state;
+    if (!leases.has(id)) await this.writer.confirm(context);
+    return leases.has(id);
+  }
+
+  private infoOf(id: string): LeaseInfo {
+    const { leases, keys } = this.replica.state;
+    const ttlMs = leases.expiring.get(id)?.ttlMs;
+    if (ttlMs === undefined) throw leaseNotFound(id);
+    return {
+      id,
+      ttl_ms: ttlMs,
+      left_ms: this.timer.leftMsOf(id) ?? ttlMs,
+      key_count: keys.leasedTo(id).size,
+    };
+  }
+}
+
+/** A retry must have the same text in the log as its first attempt, so the id follows from the request id. */
+function leaseIdFor(request: RequestId | undefined): string {
+  const bytes =
+    request === undefined
+      ? randomBytes(8)
+      : hash('sha256', `${request.sequence} ${request.clientId}`, 'buffer');
+  return String((bytes.readBigUInt64BE() >> 1n) | 1n);
+}

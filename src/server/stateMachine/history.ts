@@ -1,0 +1,293 @@
+import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
+import type { NamedChange } from '../../protocol/records.js';
+import type { Revised } from './changeIndex.js';
+import type { Revisions } from './revisions.js';
+import { bytesOfRecord } from './sizes.js';
+import { SortedKeys } from './sortedKeys.js';
+import { firstOf } from './sortedSet.js';
+
+/** The memory of a change and of its date, besides the record that the change has replaced. */
+const CHANGE_BYTES = 96;
+/** A few milliseconds of work. */
+const FREED_PER_SLICE = 10_000;
+
+/** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
+export interface Change<Stored> extends NamedChange {
+  /** Undefined if the name did not exist. */
+  readonly previous: Stored | undefined;
+  /** Whether `previous` is a list that the next version has only extended, so that it takes no space of its own. */
+  readonly isShared: boolean;
+  readonly bytes: number;
+  /** The adjacent changes of the same name. */
+  earlier: Change<Stored> | undefined;
+  later: Change<Stored> | undefined;
+}
+
+/** The changes up to this revision were made by this time of the leader's clock, in milliseconds since 1970. */
+export type DateMark = readonly [revision: number, atMs: number];
+
+/** The replicated state of a history besides its changes and dates. */
+export interface Retention {
+  /** The budget; 0 while no history is kept. */
+  readonly bytesMax: number;
+  /** How long garbage collection keeps a replaced version. */
+  readonly forMs: number;
+  /** The compaction revision. All changes from this revision on are kept. */
+  readonly compacted: number;
+  /** All changes after this revision are kept. It is lower than `compacted` if nothing has changed in between. */
+  readonly horizon: number;
+  /** Whether the budget, and not a command, has last raised the compaction revision. */
+  readonly isFull: boolean;
+  readonly isUndated: boolean;
+  /** Until the log is dated `untilMs`, the history may grow to twice its budget in order to keep `revision` readable. */
+  readonly hold: { readonly revision: number; readonly untilMs: number } | null;
+}
+
+const NO_RETENTION: Retention = {
+  bytesMax: 0,
+  forMs: 0,
+  compacted: 0,
+  horizon: 0,
+  isFull: false,
+  isUndated: false,
+  hold: null,
+};
+
+/** What a history needs to know of the files, or of the keys. */
+export interface Versioned<Stored> {
+  readonly current: (name: string) => Stored | undefined;
+  readonly bytesOf: (name: string, record: Stored) => number;
+}
+
+/**
+ * The recent changes of the files, or of the keys: a queue in the order of revisions, with a chain for each name. A
+ * read at a past revision is the current state with the later changes undone.
+ */
+export class History<Stored extends Revised> {
+  /** The names that have changes but no longer exist, which a listing of the past needs. */
+  readonly removedNames = new SortedKeys();
+  private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
+  /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
+  private queue: (Change<Stored> | undefined)[] = [];
+  private head = 0;
+  private freed = 0;
+  private total = 0;
+  private readonly newest = new Map<string, Change<Stored>>();
+
+  constructor(
+    private readonly table: Versioned<Stored>,
+    retention = NO_RETENTION,
+    private marks: DateMark[] = [],
+  ) {
+    this.state = { ...retention };
+  }
+
+  get retention(): Retention {
+    return this.state;
+  }
+
+  get isKept(): boolean {
+    return this.state.bytesMax > 0;
+  }
+
+  get bytes(): number {
+    return this.total;
+  }
+
+  get size(): number {
+    return this.queue.length - this.head;
+  }
+
+  /** The dates from the compaction revision on, oldest first. */
+  get dates(): readonly DateMark[] {
+    return this.marks.slice(this.firstMarkFrom(this.state.compacted));
+  }
+
+  /** Records a change. @param exists false for a removal */
+  add(name: string, revision: number, previous: Stored | undefined, exists: boolean, isShared = false): void {
+    const earlier = this.newest.get(name);
+    const bytes = this.bytesToReplace(name, isShared ? undefined : previous);
+    const change: Change<Stored> = { name, revision, previous, isShared, bytes, earlier, later: undefined };
+    if (earlier !== undefined) earlier.later = change;
+    if (!exists) this.removedNames.add(name);
+    else if (previous === undefined && earlier !== undefined) this.removedNames.delete(name);
+    this.newest.set(name, change);
+    this.queue.push(change);
+    this.total += bytes;
+  }
+
+  /** The growth of the history by a change that replaces this record. */
+  bytesToReplace(name: string, previous: Stored | undefined): number {
+    return (
+      CHANGE_BYTES + (previous === undefined ? bytesOfRecord(name, 0) : this.table.bytesOf(name, previous))
+    );
+  }
+
+  /** Called after each entry. Drops the oldest revisions until the budget is met, but never the newest one. */
+  settle(revision: number): void {
+    const { state, queue, head } = this;
+    const newest = queue.at(-1)?.revision;
+    if (newest === revision) state.isUndated = true;
+    while (this.total > state.bytesMax) {
+      const oldest = queue[this.head]?.revision;
+      if (oldest === undefined || oldest === newest) break;
+      if (state.hold !== null && oldest >= state.hold.revision && this.total <= 2 * state.bytesMax) break;
+      this.dropBefore(oldest + 1);
+      state.isFull = true;
+    }
+    if (this.freed < this.head) this.free(Math.min(this.head - head, REMOVED_KEYS_MAX));
+  }
+
+  /** Changes the settings at this revision. A history that is turned on begins there. */
+  keep(revision: number, bytesMax = this.state.bytesMax, forMs = this.state.forMs): void {
+    const { state } = this;
+    const restarts = state.bytesMax === 0 || bytesMax === 0;
+    if (bytesMax > state.bytesMax) state.isFull = false;
+    Object.assign(state, { bytesMax, forMs });
+    if (!restarts) return;
+    this.compact(revision);
+    state.horizon = revision;
+  }
+
+  /** Raises the compaction revision. The changes of that revision itself stay. */
+  compact(revision: number): void {
+    const { state } = this;
+    if (revision <= state.compacted) return;
+    this.dropBefore(revision);
+    state.isFull = false;
+    // Without a date at or after the compaction revision, no time could be read.
+    state.isUndated = this.isKept && (state.isUndated || this.timeOf(revision) === undefined);
+    if (state.hold !== null && state.hold.revision < revision) state.hold = null;
+  }
+
+  /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
+  hold(revision: number, untilMs: number): boolean {
+    const { state } = this;
+    if (!this.isKept || revision < state.compacted) return false;
+    const other = state.hold ?? { revision, untilMs };
+    state.hold = { revision: Math.min(revision, other.revision), untilMs: Math.max(untilMs, other.untilMs) };
+    return true;
+  }
+
+  /** Whether {@link date} with this time would change anything. */
+  needsDate(nowMs: number): boolean {
+    return this.state.isUndated || (this.state.hold?.untilMs ?? Infinity) <= nowMs;
+  }
+
+  date(revision: number, atMs: number): void {
+    const { state, marks } = this;
+    if (state.hold !== null && state.hold.untilMs <= atMs) state.hold = null;
+    if (!state.isUndated) return;
+    state.isUndated = false;
+    const outdated = this.firstMarkFrom(state.compacted);
+    // The dates stay sorted when a clock is set back, and a clock that was far ahead does no lasting harm.
+    while ((marks.at(-1)?.[1] ?? -Infinity) > atMs) marks.pop();
+    if (2 * outdated > marks.length) marks.splice(0, outdated);
+    marks.push([revision, atMs]);
+  }
+
+  /** The time by which this revision was written, if it is known. */
+  timeOf(revision: number): number | undefined {
+    return revision < this.state.compacted ? undefined : this.marks[this.firstMarkFrom(revision)]?.[1];
+  }
+
+  /** The newest readable revision that is known to have been written by this time. */
+  revisionAt(timeMs: number): number | undefined {
+    const { marks } = this;
+    const revision = marks[firstOf(marks.length, (at) => (marks[at]?.[1] ?? 0) > timeMs) - 1]?.[0];
+    return revision !== undefined && revision >= this.state.compacted ? revision : undefined;
+  }
+
+  /** The record of a name at a revision. Below the compaction revision, this is the oldest record that is known. */
+  at(name: string, revision: number): Stored | undefined {
+    let record = this.table.current(name);
+    for (const change of this.changesOf(name)) {
+      if (change.revision <= revision) break;
+      record = change.previous;
+    }
+    return record;
+  }
+
+  /** Below the compaction revision, a name can be read only at the very revision of a version that is still kept. */
+  knows(name: string, revision: number, revisions: Pick<Revisions, 'of'>): boolean {
+    if (this.isKept && revision >= this.state.compacted) return true;
+    const record = this.at(name, revision);
+    return record !== undefined && revisions.of(record) === revision;
+  }
+
+  /** The record that a change wrote; undefined for a removal. */
+  writtenBy({ name, later }: Change<Stored>): Stored | undefined {
+    return later === undefined ? this.table.current(name) : later.previous;
+  }
+
+  /** Newest first. */
+  *changesOf(name: string): Generator<Change<Stored>, void, undefined> {
+    const { compacted } = this.state;
+    for (
+      let each = this.newest.get(name);
+      each !== undefined && each.revision >= compacted;
+      each = each.earlier
+    )
+      yield each;
+  }
+
+  /** The changes from this revision on, oldest first. No entry may be applied during the iteration. */
+  *changesFrom(revision: number): Generator<Change<Stored>, void, undefined> {
+    const { queue } = this;
+    for (let at = this.positionOf(revision), each = queue[at]; each !== undefined; each = queue[(at += 1)])
+      yield each;
+  }
+
+  /** Like {@link changesFrom}, for a reader that yields to other work. It must not follow the links of a change. */
+  frozen(revision = 0): Change<Stored>[] {
+    return this.queue.slice(this.positionOf(revision)) as Change<Stored>[];
+  }
+
+  /** Releases a slice of the compacted changes, which no reader can see any more. */
+  free(atLeast = 0): void {
+    const { queue } = this;
+    for (
+      const end = Math.min(this.head, this.freed + Math.max(atLeast, FREED_PER_SLICE));
+      this.freed < end;
+      this.freed += 1
+    ) {
+      const change = queue[this.freed];
+      if (change !== undefined) this.unlink(change);
+      queue[this.freed] = undefined;
+    }
+    if (2 * this.freed > queue.length)
+      [this.queue, this.head, this.freed] = [queue.slice(this.freed), this.head - this.freed, 0];
+  }
+
+  private unlink(change: Change<Stored>): void {
+    const { name, later } = change;
+    change.later = undefined;
+    if (later !== undefined) later.earlier = undefined;
+    else {
+      this.newest.delete(name);
+      this.removedNames.delete(name);
+    }
+  }
+
+  private dropBefore(revision: number): void {
+    const { queue } = this;
+    for (
+      let each = queue[this.head];
+      each !== undefined && each.revision < revision;
+      each = queue[(this.head += 1)]
+    ) {
+      this.total -= each.bytes;
+      this.state.horizon = each.revision;
+    }
+    this.state.compacted = revision;
+  }
+
+  private positionOf(revision: number): number {
+    const { queue, head } = this;
+    return head + firstOf(this.size, (at) => (queue[head + at]?.revision ?? 0) >= revision);
+  }
+
+  private firstMarkFrom(revision: number): number {
+    return firstOf(this.marks.length, (at) => (this.marks[at]?.[0] ?? 0) >= revision);
+  }
+}

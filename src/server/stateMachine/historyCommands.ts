@@ -1,0 +1,100 @@
+// The commands that control how much history is kept.
+import { HISTORY_LEVEL, type HistorySettings } from '../../protocol/history.js';
+import type { NameSpace } from '../../protocol/records.js';
+import { type Deduplicated, type Definition, nothingToValidate } from './definition.js';
+import { isRevision } from './revisions.js';
+
+/** None of these commands changes the size of the state, and a nearly full disk accepts them all. */
+const common = { needsLevel: HISTORY_LEVEL, growth: () => 0, freesSpace: () => true };
+
+function isSpace(of: unknown): boolean {
+  return of === 'files' || of === 'keys';
+}
+
+/** Sets the budgets and the retention time. */
+interface KeepHistory extends HistorySettings, Deduplicated {
+  readonly type: 'keepHistory';
+}
+
+const keepHistory: Definition<KeepHistory> = {
+  ...common,
+  type: 'keepHistory',
+  write: ({ type, files_bytes, keys_bytes, files_for_ms }) => ({
+    type,
+    ...(files_bytes !== undefined && { files_bytes }),
+    ...(keys_bytes !== undefined && { keys_bytes }),
+    ...(files_for_ms !== undefined && { files_for_ms }),
+  }),
+  isValid: ({ files_bytes = 0, keys_bytes = 0, files_for_ms = 0 }) =>
+    [files_bytes, keys_bytes, files_for_ms].every(isRevision),
+  label: () => 'history',
+  apply: ({ files, keys, revisions }, settings) => {
+    files.history.keep(revisions.current, settings.files_bytes, settings.files_for_ms);
+    keys.history.keep(revisions.current, settings.keys_bytes);
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+};
+
+/** Raises a compaction revision, at most to the revision of this entry. */
+interface Compact {
+  readonly type: 'compact';
+  readonly of: NameSpace;
+  readonly revision: number;
+  readonly request?: never;
+}
+
+const compact: Definition<Compact> = {
+  ...common,
+  type: 'compact',
+  write: ({ type, of, revision }) => ({ type, of, revision }),
+  isValid: ({ request, of, revision }) => request === undefined && isSpace(of) && isRevision(revision),
+  label: ({ of }) => `compact ${of}`,
+  apply: (state, { of, revision }) => {
+    state[of].history.compact(Math.min(revision, state.revisions.current));
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+};
+
+/** Keeps the writes of a revert from evicting the revision that it reads. Refused if that revision is compacted. */
+interface HoldHistory {
+  readonly type: 'holdHistory';
+  readonly of: NameSpace;
+  readonly revision: number;
+  readonly untilMs: number;
+  readonly request?: never;
+}
+
+const holdHistory: Definition<HoldHistory> = {
+  ...common,
+  type: 'holdHistory',
+  write: ({ type, of, revision, untilMs }) => ({ type, of, revision, untilMs }),
+  isValid: ({ request, of, revision, untilMs }) =>
+    request === undefined && isSpace(of) && isRevision(revision) && isRevision(untilMs),
+  label: ({ of }) => `hold ${of}`,
+  apply: (state, { of, revision, untilMs }) =>
+    state[of].history.hold(revision, untilMs) ? 'applied' : 'refused',
+  forwarded: nothingToValidate,
+};
+
+/** Dates the changes so far with the leader's time, in milliseconds since 1970, and ends a hold that has expired. */
+interface DateHistory {
+  readonly type: 'dateHistory';
+  readonly atMs: number;
+  readonly request?: never;
+}
+
+const dateHistory: Definition<DateHistory> = {
+  ...common,
+  type: 'dateHistory',
+  write: ({ type, atMs }) => ({ type, atMs }),
+  isValid: ({ request, atMs }) => request === undefined && isRevision(atMs),
+  label: () => 'time',
+  apply: ({ files, keys, revisions }, { atMs }) => {
+    for (const { history } of [files, keys]) history.date(revisions.current, atMs);
+    return 'applied';
+  },
+};
+
+export const historyCommands = [keepHistory, compact, holdHistory, dateHistory] as const;

@@ -1,0 +1,95 @@
+// A history in a snapshot: its retention, its dates and its changes, oldest first, after the current records.
+import type { NameSpace } from '../../protocol/records.js';
+import type { Revised } from './changeIndex.js';
+import { History, type DateMark, type Versioned, type Retention } from './history.js';
+import { isRevision } from './revisions.js';
+import { SnapshotError } from './stateMachine.js';
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** A change has `name`, `changed` and the members of the record that it replaced. */
+export type HistoryRecord = Fields & { readonly history: NameSpace };
+
+/** How the replaced records of files, or of keys, are stored. */
+export interface VersionCodec<Stored> {
+  write(record: Stored, isShared: boolean): Fields;
+  /** Undefined if the change has replaced nothing. Changes arrive in order. @throws SnapshotError */
+  read(name: string, fields: Fields): Stored | undefined;
+}
+
+/** @param emptyAt for a backup, which keeps only the settings: its revision */
+export function historyRecords<Stored extends Revised>(
+  of: NameSpace,
+  history: History<Stored>,
+  write: VersionCodec<Stored>['write'],
+  emptyAt?: number,
+): Iterator<HistoryRecord> {
+  const isEmpty = emptyAt !== undefined;
+  const retention = {
+    ...history.retention,
+    ...(isEmpty && { compacted: emptyAt, horizon: emptyAt, hold: null }),
+  };
+  const [dates, changes] = isEmpty ? [[], []] : [history.dates, history.frozen()];
+  return (function* (): Generator<HistoryRecord, void, undefined> {
+    yield { history: of, retention };
+    for (const date of dates) yield { history: of, date };
+    for (const { name, revision, previous, isShared } of changes)
+      yield { history: of, name, changed: revision, ...(previous && write(previous, isShared)) };
+  })();
+}
+
+/** Builds a history from its records. */
+export class HistoryLoader<Stored extends Revised> {
+  history: History<Stored>;
+  private readonly dates: DateMark[] = [];
+  /** The revision of the last change; undefined before the record of the retention. */
+  private revision: number | undefined;
+
+  /** @param table the records of the same snapshot */
+  constructor(
+    private readonly table: Versioned<Stored>,
+    private readonly read: VersionCodec<Stored>['read'],
+  ) {
+    this.history = new History(table);
+  }
+
+  /** @throws SnapshotError */
+  add(record: HistoryRecord): void {
+    const { retention, date, name, changed } = record;
+    const { table, revision } = this;
+    if (revision === undefined && isRetention(retention)) {
+      this.history = new History(table, retention, this.dates);
+      this.revision = retention.compacted;
+    } else if (revision !== undefined && isDate(date)) this.dates.push(date);
+    else if (typeof name === 'string' && isRevision(changed) && changed >= (revision ?? Infinity)) {
+      this.history.add(
+        name,
+        changed,
+        this.read(name, record),
+        table.current(name) !== undefined,
+        'shared' in record,
+      );
+      this.revision = changed;
+    } else
+      throw new SnapshotError(
+        'a record of the snapshot is not a valid part of the history, or is out of order',
+      );
+  }
+}
+
+function isDate(value: unknown): value is DateMark {
+  return Array.isArray(value) && value.length === 2 && value.every(isRevision);
+}
+
+function isRetention(value: unknown): value is Retention {
+  const { bytesMax, forMs, compacted, horizon, isFull, isUndated, hold } = (value ??
+    {}) as Partial<Retention>;
+  const numbers = [
+    bytesMax,
+    forMs,
+    compacted,
+    horizon,
+    ...(hold === null ? [] : [hold?.revision, hold?.untilMs]),
+  ];
+  return numbers.every(isRevision) && typeof isFull === 'boolean' && typeof isUndated === 'boolean';
+}

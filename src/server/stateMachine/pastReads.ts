@@ -1,0 +1,191 @@
+// Reads of the history: the records at a past revision, the versions of a name, and the feed of every change.
+import { ServiceError } from '../../protocol/errors.js';
+import type { HistoryStatus, HistoryUsage, Moment, VersionPage } from '../../protocol/history.js';
+import { InputError } from '../../protocol/inputError.js';
+import type { NameSpace, NamedRecord, NamedChange } from '../../protocol/records.js';
+import type { Sliced } from '../../wire/slices/sliced.js';
+import type { Revised } from './changeIndex.js';
+import type { History } from './history.js';
+import type { Revisions } from './revisions.js';
+import type { ServiceState } from './serviceState.js';
+
+/** A read needs more history than is kept. The message says what can be read. */
+export function notKept(state: ServiceState, of: NameSpace, what: string): ServiceError {
+  const { history } = state[of];
+  if (!history.isKept)
+    return new ServiceError(
+      'compacted',
+      `this cluster keeps no history of ${of}; turn it on for future changes with: surfstore history keep --${of} 16MiB`,
+    );
+  const { oldest, oldest_time: time } = usageOf(state, of);
+  return new ServiceError(
+    'compacted',
+    `${what} is not in the history of ${of}; the oldest revision available is ${oldest}${time === undefined ? '' : `, and the oldest time ${time}`}`,
+  );
+}
+
+export function historyStatusOf(state: ServiceState): HistoryStatus {
+  return {
+    revision: state.revisions.current,
+    files: usageOf(state, 'files'),
+    keys: usageOf(state, 'keys'),
+    files_for_ms: state.files.history.retention.forMs,
+  };
+}
+
+function usageOf(state: ServiceState, of: NameSpace): HistoryUsage {
+  const { history } = state[of];
+  const oldest = history.isKept ? history.retention.compacted : state.revisions.current;
+  const timeMs = history.timeOf(oldest);
+  return {
+    bytes_max: history.retention.bytesMax,
+    bytes: history.bytes,
+    changes: history.size,
+    oldest,
+    ...(timeMs !== undefined && { oldest_time: new Date(timeMs).toISOString() }),
+  };
+}
+
+/** @throws ServiceError for a time before the history; InputError for a revision in the future */
+export function revisionOfMoment(state: ServiceState, spaces: readonly NameSpace[], moment: Moment): number {
+  const { current } = state.revisions;
+  if (typeof moment === 'number') {
+    if (moment > current)
+      throw new InputError(`revision ${moment} does not exist yet; the newest is ${current}`);
+    return moment;
+  }
+  // A name space is dated only when it has changed, so the later revision is right for both.
+  return Math.max(
+    0,
+    ...spaces.map((of) => {
+      const revision = state[of].history.revisionAt(Date.parse(moment));
+      if (revision === undefined) throw notKept(state, of, moment);
+      return revision;
+    }),
+  );
+}
+
+/** @throws ServiceError unless every name can be read at this revision */
+export function requireReadable(state: ServiceState, of: NameSpace, revision: number): void {
+  const { isKept, retention } = state[of].history;
+  if (!isKept || revision < retention.compacted) throw notKept(state, of, `revision ${revision}`);
+}
+
+/** A stored version, with its size. Building the record copies a list, so a page first checks the size. */
+export interface Version {
+  readonly exists: boolean;
+  readonly bytes: number;
+  readonly record: () => NamedRecord;
+}
+
+/** The files or the keys. The functions here pass a table only records from its own history. */
+interface Table {
+  readonly history: History<Revised>;
+  named(name: string, stored: Revised, revision: number): NamedRecord;
+}
+
+function tableOf(state: ServiceState, of: NameSpace): Table {
+  return state[of] as unknown as Table;
+}
+
+function versionOf(
+  state: ServiceState,
+  of: NameSpace,
+  name: string,
+  stored: Revised | undefined,
+  removedAt = 0,
+): Version {
+  const table = tableOf(state, of);
+  return {
+    exists: stored !== undefined,
+    bytes: table.history.bytesToReplace(name, stored),
+    record: () =>
+      stored === undefined
+        ? { name, revision: removedAt, removed: true }
+        : table.named(name, stored, state.revisions.of(stored)),
+  };
+}
+
+/** @throws ServiceError if the history does not reach back to this revision */
+export function versionAt(state: ServiceState, of: NameSpace, name: string, revision: number): Version {
+  const { history } = tableOf(state, of);
+  if (!history.knows(name, revision, state.revisions)) throw notKept(state, of, `revision ${revision}`);
+  return versionOf(state, of, name, history.at(name, revision));
+}
+
+/** Every change after a revision, in order, with the version that it wrote. */
+export function* everyChangeAfter(
+  state: ServiceState,
+  of: NameSpace,
+  since: number,
+): Generator<NamedChange & { readonly written: () => Version }, void, undefined> {
+  const { history } = tableOf(state, of);
+  for (const change of history.changesFrom(since + 1)) {
+    const { name, revision } = change;
+    yield { name, revision, written: () => versionOf(state, of, name, history.writtenBy(change), revision) };
+  }
+}
+
+export interface VersionQuery {
+  readonly of: NameSpace;
+  readonly name: string;
+  /** Only versions below this revision. */
+  readonly before: number;
+  readonly limit: number;
+}
+
+/** A page ends at about this size, but holds at least one record of a listing, or one whole revision of a feed. */
+export const PAGE_BYTES = 1024 * 1024;
+
+/** @throws ServiceError if no history is kept */
+export function versionPage(state: ServiceState, { of, name, before, limit }: VersionQuery): VersionPage {
+  const { history } = tableOf(state, of);
+  requireReadable(state, of, state.revisions.current);
+  const oldest = history.retention.compacted;
+  const versions: VersionPage['versions'][number][] = [];
+  let bytes = 0;
+  for (const [revision, stored] of storedVersions(history, name, state.revisions)) {
+    if (revision >= before) continue;
+    if (versions.length === limit || bytes >= PAGE_BYTES) return { versions, more: true, oldest };
+    const [version, timeMs] = [versionOf(state, of, name, stored, revision), history.timeOf(revision)];
+    versions.push({
+      ...version.record(),
+      ...(timeMs !== undefined && { time: new Date(timeMs).toISOString() }),
+    });
+    bytes += version.bytes;
+  }
+  return { versions, more: false, oldest };
+}
+
+function* storedVersions(
+  history: History<Revised>,
+  name: string,
+  revisions: Revisions,
+): Generator<readonly [number, Revised | undefined], void, undefined> {
+  for (const change of history.changesOf(name)) yield [change.revision, history.writtenBy(change)];
+  const first = history.at(name, 0);
+  if (first !== undefined) yield [revisions.of(first), first];
+}
+
+/** The size that the history must have to keep `revision` readable while these names are written back to it. */
+export function* bytesForRevert(
+  state: ServiceState,
+  of: NameSpace,
+  revision: number,
+  isReverted: (name: string) => boolean,
+): Sliced<number> {
+  const { history } = tableOf(state, of);
+  const names = new Set<string>();
+  let bytes = 0;
+  for (const [at, change] of history.frozen(revision).entries()) {
+    const { name } = change;
+    bytes += change.bytes;
+    if (at % CHANGES_PER_SLICE === CHANGES_PER_SLICE - 1) yield;
+    if (change.revision === revision || !isReverted(name) || names.has(name)) continue;
+    names.add(name);
+    bytes += history.bytesToReplace(name, history.at(name, Infinity));
+  }
+  return bytes;
+}
+
+const CHANGES_PER_SLICE = 1_000;
