@@ -2,6 +2,7 @@ import type { SweepResult } from '../server/blocks/blockStore.js';
 import { keyOf } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
+import type { ReplacedVersions } from '../server/service/collectionService.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
@@ -48,6 +49,8 @@ type SweepStep = { readonly grace_ms: number } & (
 export interface ServerSweep extends SweepResult {
   /** Whether all servers share the store. */
   readonly shared: boolean;
+  /** The old versions of files that the sweep has discarded, if there were any. */
+  readonly droppedVersions?: number;
 }
 
 /** A request to a server failed. The message names the server and the reason. */
@@ -75,6 +78,10 @@ export class BlockCalls {
 
   usage(server: ServerAddress): Promise<ServerUsage> {
     return this.json(server, 'GET', '/blocks');
+  }
+
+  replacedVersions(server: ServerAddress, after: number): Promise<ReplacedVersions> {
+    return this.json(server, 'GET', `/blocks/history?after=${after}`);
   }
 
   step(server: ServerAddress, step: CollectionStep): Promise<CollectionState> {

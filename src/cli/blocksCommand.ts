@@ -1,7 +1,11 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
+import { HISTORY_LEVEL } from '../protocol/history.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
 import { SurfStoreClient } from '../client/index.js';
+import type { ReplacedVersions } from '../server/service/collectionService.js';
+import { counted } from '../util/format.js';
 import { addressOf } from '../wire/net/connections.js';
 import { messageOf } from '../util/errors.js';
 import { BlockCallError, BlockCalls, type ServerUsage } from './blockCalls.js';
@@ -24,6 +28,7 @@ import {
   type Session,
   withClientOf,
   terminalText,
+  warn,
 } from './command.js';
 import { SYNC_BLOCK_BYTES, VERIFY_BLOCK_BYTES } from './folderBlocks.js';
 import { withProgress } from './progress.js';
@@ -131,9 +136,20 @@ async function collect(config: string, { grace, dryRun = false, output }: Collec
     const swept = await (dryRun ? countGarbage : collectGarbage)(calls, servers, grace);
     if (output === 'json') print(JSON.stringify({ dryRun, servers: swept }));
     else print(`${sweptTable(swept, dryRun)}\n${sweptSummary(swept, dryRun)}`);
+    reportVersions(swept, dryRun);
     if (swept.some(({ result }) => result === undefined || result.failed !== undefined))
       process.exitCode = EXIT.failure;
   });
+}
+
+function reportVersions(swept: readonly SweepOutcome[], dryRun: boolean): void {
+  const counts = swept.map(({ result }) => result?.droppedVersions ?? 0);
+  // In a dry run, every server counts the same versions.
+  const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);
+  if (count > 0)
+    warn(
+      `${dryRun ? 'would discard' : 'discarded'} ${counted(count, 'old version')} of files; to keep such versions longer, run: surfstore history keep --files-for 30d`,
+    );
 }
 
 function sweptTable(swept: readonly SweepOutcome[], dryRun: boolean): string {
@@ -167,10 +183,15 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     throw new CommandError('--from needs --repair: it stores what the folder holds', EXIT.usage);
   const run = async ({ cluster, client }: Session<SurfStoreClient>): Promise<void> => {
     const files = await client.getFileInfoMap();
+    const { id } = await client.findLeader();
+    const { clusterLevel = 0 } = await client.status(id);
+    const leader = cluster.servers.find((server) => server.id === id);
     await withCalls(async (calls) => {
+      const versions =
+        leader !== undefined && clusterLevel >= HISTORY_LEVEL ? await oldVersions(calls, leader) : [];
       const options = { repair, from, blockSize: size };
       const verified = await withProgress('verifying', 'blocks', (progress) =>
-        verifyBlocks(calls, cluster.servers, files, { ...options, progress }),
+        verifyBlocks(calls, cluster.servers, files, { ...options, progress, versions }),
       );
       print(output === 'json' ? JSON.stringify(verified) : verifiedText(verified, options));
       const isIntact = verified.broken.length + verified.silent.length + verified.failed === 0;
@@ -178,6 +199,13 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     });
   };
   await withClientOf(SurfStoreClient, config, timeout, run, { requiresAll: true });
+}
+
+async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<ReplacedVersions['versions']> {
+  const pages: ReplacedVersions[] = [];
+  for (let after: number | null = 0; after !== null; after = pages.at(-1)?.next ?? null)
+    pages.push(await calls.replacedVersions(server, after));
+  return pages.flatMap(({ versions }) => versions);
 }
 
 /** The result, and what to do about it. */
@@ -191,13 +219,15 @@ export function verifiedText(verified: Verification, options: VerifyOptions): st
   for (const failure of failures) lines.push(`failed: ${failure}`);
   if (failed > failures.length) lines.push(`failed: ${failed - failures.length} more`);
   const fate = silent.length + failed === 0 ? 'lost' : 'lost or out of reach';
-  for (const { name, missing } of broken.slice(0, BROKEN_SHOWN_MAX))
+  for (const { name, revision, missing } of broken.slice(0, BROKEN_SHOWN_MAX))
     lines.push(
-      `${fate}: ${missing.length} blocks of ${JSON.stringify(name)}, ${missing[0]}${missing.length > 1 ? ' ...' : ''}`,
+      `${fate}: ${missing.length} blocks of ${JSON.stringify(name)}${revision === undefined ? '' : ` at revision ${revision}`}, ${missing[0]}${missing.length > 1 ? ' ...' : ''}`,
     );
   if (broken.length > BROKEN_SHOWN_MAX)
     lines.push(`${fate}: blocks of ${broken.length - BROKEN_SHOWN_MAX} more files`);
   if (broken.length === 0) lines.push('no file has lost a block');
+  if (broken.some(({ revision }) => revision !== undefined))
+    lines.push('to give up the old versions, run: surfstore history compact');
   return [...lines, ...remedies(verified, options)].map((line) => terminalText(line)).join('\n');
 }
 

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import type { ReplacedVersions } from '../server/service/collectionService.js';
 import { forEachOf, tracked, type Progress } from '../util/concurrency.js';
 import { keyOf, keysIn } from '../protocol/blocks.js';
 import { copiesIn, homesOf, placementOf } from '../server/blocks/placement.js';
@@ -23,6 +24,8 @@ export interface VerifyOptions {
    */
   readonly from: string | undefined;
   readonly blockSize: number | undefined;
+  /** The old versions of files, whose blocks are verified too. */
+  readonly versions?: ReplacedVersions['versions'];
   readonly progress?: Progress;
 }
 
@@ -36,8 +39,12 @@ export interface Verification {
   /** Under-replicated blocks: readable, but missing or corrupt on a server that should have them. */
   readonly thin: number;
   readonly repaired: number;
-  /** Files with a block that no server could return. */
-  readonly broken: readonly { readonly name: string; readonly missing: readonly string[] }[];
+  /** Files with a block that no server could return. An old version has its `revision`. */
+  readonly broken: readonly {
+    readonly name: string;
+    readonly revision?: number;
+    readonly missing: readonly string[];
+  }[];
   /** Servers that did not answer. Blocks that only these servers have count as missing. */
   readonly silent: readonly string[];
   /** Copies that could not be read or stored, and files of the folder that could not be read; the first few reasons. */
@@ -58,7 +65,11 @@ export async function verifyBlocks(
   files: ReadonlyMap<string, Pick<FileInfo, 'hashList'>>,
   options: VerifyOptions,
 ): Promise<Verification> {
-  const hashes = [...new Set([...files.values()].flatMap(({ hashList }) => keysIn(hashList)))];
+  const versions = [
+    ...Array.from(files, ([name, { hashList }]) => ({ name, hashlist: hashList })),
+    ...(options.versions ?? []),
+  ];
+  const hashes = [...new Set(versions.flatMap(({ hashlist }) => keysIn(hashlist)))];
   const copies = new Copies(calls, servers);
   await copies.locate(hashes);
   const missing = new Set<string>();
@@ -82,9 +93,9 @@ export async function verifyBlocks(
       counts.repaired += 1;
       if (missing.size === 0) break;
     }
-  const broken = [...files].flatMap(([name, file]) => {
-    const lost = [...new Set(keysIn(file.hashList))].filter((hash) => missing.has(hash));
-    return lost.length === 0 ? [] : [{ name, missing: lost }];
+  const broken = versions.flatMap(({ hashlist, ...version }) => {
+    const lost = [...new Set(keysIn(hashlist))].filter((hash) => missing.has(hash));
+    return lost.length === 0 ? [] : [{ ...version, missing: lost }];
   });
   const { silent, failed, failures } = copies;
   return { files: files.size, blocks: hashes.length, ...counts, broken, silent, failed, failures };

@@ -24,3 +24,20 @@ export function keysIn(hashList: unknown): string[] {
 export function isKey(text: string): boolean {
   return /^[0-9a-f]{64}$/.test(text);
 }
+
+/** Splits a stream into blocks. An empty stream gives one empty block. */
+export async function* blocksOf(chunks: AsyncIterable<Buffer>, blockBytes: number): AsyncIterable<Buffer> {
+  let held: Buffer[] = [];
+  let heldBytes = 0;
+  let isEmpty = true;
+  for await (const chunk of chunks) {
+    held.push(chunk);
+    for (heldBytes += chunk.length; heldBytes >= blockBytes; heldBytes -= blockBytes) {
+      const bytes = Buffer.concat(held);
+      held = [bytes.subarray(blockBytes)];
+      isEmpty = false;
+      yield bytes.subarray(0, blockBytes);
+    }
+  }
+  if (heldBytes > 0 || isEmpty) yield Buffer.concat(held);
+}

@@ -7,6 +7,7 @@ import { tooMuchUnread } from '../wire/http/message.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
 import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
+import { ContentHttp } from './api/http/contentHttp.js';
 import { jsonOperations } from './api/jsonOperations.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { peerMethods } from './api/xmlrpc/peerMethods.js';
@@ -98,6 +99,7 @@ export async function assembleApis(
     routes: [
       new KeyValueHttp(services.keys, services.revisions, bodyBytesMax),
       new RevisionHttp(operations, bodyBytesMax),
+      new ContentHttp(services, bodyBytesMax),
       messages,
       new CollectionHttp(services.collection),
       new BlocksHttp(services.blocks, node.cutLinks),

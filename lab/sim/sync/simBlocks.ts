@@ -168,7 +168,7 @@ export class SimBlocks {
       read: () => undefined,
       repaired: () => (this.counts.repaired += 1),
     });
-    const listed = (): FileView => this.marked(state.files.view());
+    const listed = (from?: number): FileView => this.marked(state.files.viewWithHistory(from));
     const backfill = new Backfill({
       ...{ own, blocks },
       needed: async () => {
@@ -184,7 +184,20 @@ export class SimBlocks {
     return [
       new CollectionHttp(
         new CollectionService(
-          { node, router, state: { files: { view: listed }, epoch: state.epoch } },
+          {
+            node,
+            router,
+            state: {
+              files: {
+                viewWithHistory: listed,
+                get history() {
+                  return state.files.history;
+                },
+              },
+              revisions: state.revisions,
+              epoch: state.epoch,
+            },
+          },
           own,
           backfill,
           () => undefined,

@@ -21,8 +21,8 @@ export async function postJson<Result>(path: string, body: object): Promise<Resu
  * A linearizable read, which gives the revision that a write can be conditional on. An in-memory cluster enables
  * revisions at the first such read, so the page makes it only when the user wants to change something.
  */
-export async function readRecord(of: NameSpace, name: string): Promise<NamedRecord> {
-  const [record] = (await postJson<Records>('../records', { [of]: [name] }))[of];
+export async function readRecord(of: NameSpace, name: string, at?: number): Promise<NamedRecord> {
+  const [record] = (await postJson<Records>('../records', { [of]: [name], at }))[of];
   if (record === undefined) throw new Error('the server has sent no record');
   return record;
 }

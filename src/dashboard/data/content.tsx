@@ -21,7 +21,7 @@ export function Content({
   const isText = typeof record.value === 'string';
   return (
     <>
-      <h3>{isText ? 'Value (text)' : 'Value (JSON)'}</h3>
+      <h3>{`Value (${record.encoding === undefined ? (isText ? 'text' : 'JSON') : 'binary, in Base64'})`}</h3>
       <TextBox label="Value" text={String(isText ? record.value : json)} />
     </>
   );

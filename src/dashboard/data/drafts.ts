@@ -7,6 +7,7 @@ import {
   type NamedRecord,
   type NameSpace,
   type TransactionOutcome,
+  type KeyStep,
 } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { transact } from './calls.js';
@@ -25,6 +26,8 @@ export interface Draft {
   readonly upload?: File | undefined;
   /** The time to live in seconds, as typed; empty for a key that does not expire. */
   readonly ttl: string;
+  /** The key's lease and encoding, which an edit keeps. */
+  readonly kept?: Pick<KeyStep, 'lease' | 'encoding'>;
   /** The record that made the last save fail. */
   readonly conflict?: NamedRecord | undefined;
   readonly isChanged?: boolean;
@@ -54,11 +57,12 @@ export function emptyDraft(of: NameSpace, name: string): Draft {
 export async function draftOf(of: NameSpace, record: NamedRecord): Promise<Draft> {
   const draft = { ...emptyDraft(of, record.name), revision: record.revision };
   if ('value' in record) {
-    const { value, ttl_ms: ttlMs } = record;
+    const { value, ttl_ms: ttlMs, lease, encoding } = record;
+    const kept = { ...(lease !== undefined && { lease }), ...(encoding && { encoding }) };
     const ttl = ttlMs === undefined ? '' : String(ttlMs / 1000);
     return typeof value === 'string' && !value.includes('\r')
-      ? { ...draft, ttl, format: 'text', text: value }
-      : { ...draft, ttl, text: JSON.stringify(value, null, 2) };
+      ? { ...draft, ttl, kept, format: 'text', text: value }
+      : { ...draft, ttl, kept, text: JSON.stringify(value, null, 2) };
   }
   const hashes = 'hashlist' in record && exists(record) ? blocksOf(record.hashlist) : null;
   // A file whose blocks are lost can still be replaced.
@@ -83,6 +87,7 @@ export async function writeDraft(
       key: name,
       ifRevision,
       value: format === 'json' ? valueIn(text) : text,
+      ...draft.kept,
       ...ttlIn(draft.ttl),
     });
   const content =

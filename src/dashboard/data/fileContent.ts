@@ -99,3 +99,15 @@ export async function storeContent(
   }
   return { hashlist, epoch };
 }
+
+/** How long the browser gets to begin saving a download. */
+const SAVE_MS = 60_000;
+
+/** Lets the browser save the content under the last part of the name. */
+export function saveAs(name: string, content: Blob): void {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(content);
+  link.download = name.slice(name.lastIndexOf('/') + 1);
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+}

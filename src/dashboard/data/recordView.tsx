@@ -8,13 +8,11 @@ import { BlockLocations } from './blockLocations.js';
 import { readRecord, transact } from './calls.js';
 import { Content } from './content.js';
 import { draftOf, setDraft } from './drafts.js';
-import { blocksOf, exists, readContent } from './fileContent.js';
+import { blocksOf, exists, readContent, saveAs } from './fileContent.js';
 import { useAction, useLive } from './hooks.js';
 import { Countdown, focusOnMount, focusTitle, Problem } from './parts.js';
 import { folderOf, goTo, notice, nouns, type Place } from './place.js';
-
-/** How long the browser gets to begin saving a download. */
-const SAVE_MS = 60_000;
+import { Versions } from './versions.js';
 
 /** One file or key, with the buttons that act on it. */
 export function RecordView({
@@ -40,6 +38,7 @@ export function RecordView({
       <Facts stored={stored} atMs={atMs} />
       <Actions place={place} record={record} mayWrite={mayWrite} />
       <Content of={of} record={record} />
+      <Versions place={place} record={record} mayWrite={mayWrite} />
       {'hashlist' in record && <BlockLocations key={record.version} record={record} />}
     </>
   );
@@ -57,6 +56,7 @@ function Facts({
   if ('version' in record) facts.push(['Version', record.version]);
   if ('hashlist' in record && exists(record)) facts.push(['Hashes', whole(itemsOf(record.hashlist).length)]);
   if ('ttl_ms' in record) facts.push(['Time to live', duration(record.ttl_ms)]);
+  if ('lease' in record) facts.push(['Lease', record.lease]);
   if (expiresInMs !== undefined) facts.push(['Expires', <Countdown expiresInMs={expiresInMs} atMs={atMs} />]);
   return (
     <dl class="facts">
@@ -105,11 +105,7 @@ function Actions({
     goTo({ of, view: 'folder', path: folderOf(name) }, `Deleted ${name}.`);
   };
   const download = async (blocks: readonly string[]): Promise<void> => {
-    const link = document.createElement('a');
-    link.href = URL.createObjectURL(await readContent(blocks, setProgress).finally(() => setProgress(null)));
-    link.download = name.slice(folderOf(name).length);
-    link.click();
-    setTimeout(() => URL.revokeObjectURL(link.href), SAVE_MS);
+    saveAs(name, await readContent(blocks, setProgress).finally(() => setProgress(null)));
   };
 
   if (confirming !== null)
@@ -120,7 +116,7 @@ function Actions({
         aria-labelledby="confirm"
         onKeyDown={({ key }) => key === 'Escape' && stopAsking()}
       >
-        <span id="confirm">{`Delete this ${nouns[of]}? This cannot be undone.`}</span>
+        <span id="confirm">{`Delete this ${nouns[of]}? Only the history, if it is kept, can undo this.`}</span>
         <button
           type="button"
           class="asking"

@@ -1,11 +1,10 @@
 import { type Principal, isAtLeast } from '../../config/tokensFile.js';
-import type { NameSpace } from '../../protocol/records.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import { InputError } from '../../protocol/inputError.js';
 import { sendLongJson, queryOf, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
 import type { RequestContext } from '../service/context.js';
 import type { FolderPage, Permissions } from '../service/browseTypes.js';
+import { checkSpace, checkVersionQuery } from '../service/revisionInput.js';
 
 type DataRoute = (
   query: URLSearchParams,
@@ -17,7 +16,14 @@ type DataRoute = (
 export class DataRoutes {
   private readonly routes = new Map<string, DataRoute>([
     ['folder', (query, context) => this.folder(query, context)],
-    ['record', (query, context) => this.service.record(nameSpaceIn(query), query.get('name') ?? '', context)],
+    [
+      'record',
+      (query, context) => this.service.record(checkSpace(query.get('of')), query.get('name') ?? '', context),
+    ],
+    [
+      'versions',
+      (query, context) => this.service.versions(checkVersionQuery(Object.fromEntries(query)), context),
+    ],
     ['blocks', (query, context) => this.service.blocks(query.get('name') ?? '', context)],
     ['permissions', (_query, { principal }, call) => permissionsOf(principal, call)],
   ]);
@@ -44,7 +50,7 @@ export class DataRoutes {
       after: query.get('after') ?? undefined,
       showsDeleted: query.get('deleted') === 'true',
     };
-    return this.service.folder(nameSpaceIn(query), asked, context);
+    return this.service.folder(checkSpace(query.get('of')), asked, context);
   }
 }
 
@@ -53,10 +59,4 @@ function permissionsOf({ level, grants }: Principal, { request }: HttpCall): Per
     mayWrite: request.headers.authorization === undefined || isAtLeast(level, 'write'),
     ...(grants.length > 0 && { mayReadAll: isAtLeast(level, 'read'), grants }),
   };
-}
-
-function nameSpaceIn(query: URLSearchParams): NameSpace {
-  const of = query.get('of');
-  if (of !== 'files' && of !== 'keys') throw new InputError('of must be "files" or "keys"');
-  return of;
 }

@@ -9,15 +9,15 @@ const ENTITY_TAG_CONDITIONS = ['if-match', 'if-none-match'];
 const PRECONDITIONS = ['if-unmodified-since', ...ENTITY_TAG_CONDITIONS];
 
 /**
- * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold. PUT is exempt,
- * because it only stores a block under its hash and so overwrites nothing.
+ * RFC 9110, section 13: a conditional write must not be done unless its condition is known to hold. The PUT of a block
+ * is exempt, because it stores the block under its hash and so overwrites nothing.
  * @param hasEntityTags whether the route evaluates `If-Match` and `If-None-Match`
  */
 export function unsupportedPrecondition(
   { method, headers }: ServerRequest,
   hasEntityTags: boolean,
 ): Refusal | undefined {
-  if (method !== 'POST' && method !== 'DELETE') return undefined;
+  if (method !== 'POST' && method !== 'DELETE' && (method !== 'PUT' || !hasEntityTags)) return undefined;
   const header = PRECONDITIONS.find((name) => headers[name] !== undefined);
   if (header === undefined || (hasEntityTags && ENTITY_TAG_CONDITIONS.includes(header))) return undefined;
   const reason =

@@ -133,7 +133,7 @@ function buildBackfill(
       if (!isChecking && state.lastApplied < status.members.configuration.index)
         throw new Error('the change of the members is not committed yet');
     },
-    needed: () => referencedBlocks(state.files.view()),
+    needed: () => referencedBlocks(state.files.viewWithHistory()),
     changed: () => {
       const files = changes.take();
       return files && referencedBlocks(files);

@@ -1,6 +1,6 @@
 import { keysIn } from '../../protocol/blocks.js';
 import type { HashList, JsonValue } from '../../protocol/command.js';
-import type { NameSpace } from '../../protocol/records.js';
+import type { NameSpace, NamedRecord } from '../../protocol/records.js';
 import { counted } from '../../util/format.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
@@ -9,13 +9,15 @@ import type { ClusterBlocks } from '../blocks/clusterBlocks.js';
 import type { ExpiryTimer } from '../revisions/expiry.js';
 import { recordOf } from '../stateMachine/changeFeed.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
+import { type VersionQuery, versionPage } from '../stateMachine/pastReads.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { SortedKeys } from '../stateMachine/sortedKeys.js';
-import type { FolderPage, FolderEntry, StoredRecord, FileBlocks } from './browseTypes.js';
+import type { FolderPage, FolderEntry, StoredRecord, FileBlocks, VersionList } from './browseTypes.js';
 import type { RequestContext } from './context.js';
 import { listFolder } from './folders.js';
 import { readablePrefixes, requireName } from './permissions.js';
 
+const VERSIONS_PER_PAGE = 20;
 const SUMMARY_CHARS = 120;
 /** A listing yields to other work after it has summarized a value of this size. */
 const LARGE_BYTES = 16 * 1024;
@@ -26,6 +28,7 @@ interface BrowseParts {
   readonly state: ServiceState;
   readonly blocks: Pick<ClusterBlocks, 'heldBy' | 'isShared'>;
   readonly expiry: Pick<ExpiryTimer, 'leftMsOf'>;
+  readonly leaseTimer: Pick<ExpiryTimer, 'leftMsOf'>;
 }
 
 /**
@@ -77,12 +80,12 @@ export class BrowseService {
       const record = recordOf(state, of, name);
       const { revision } = record;
       if ('hashlist' in record)
-        entries.push({ name, revision, version: record.version, summary: lengthOf(record.hashlist) });
+        entries.push({ name, revision, version: record.version, summary: summaryOf(record) });
       else if ('value' in record) {
         entries.push({
           name,
           revision,
-          summary: beginningOf(record.value),
+          summary: summaryOf(record),
           ...this.expiryOf(name),
         });
         if (state.keys.bytesAt(name) > LARGE_BYTES) yield;
@@ -100,9 +103,25 @@ export class BrowseService {
     };
   }
 
+  versions(query: Omit<VersionQuery, 'limit'>, context: RequestContext): VersionList {
+    requireName(context, 'read', query.of, query.name);
+    const { state } = this.parts;
+    if (!state[query.of].history.isKept) return { isKept: false, versions: [], more: false };
+    const page = versionPage(state, { ...query, limit: VERSIONS_PER_PAGE });
+    const versions = page.versions.map((record) => ({
+      revision: record.revision,
+      ...(record.time !== undefined && { time: record.time }),
+      summary: summaryOf(record),
+      isDeleted: 'hashlist' in record ? isTombstone(record.hashlist) : 'removed' in record,
+    }));
+    return { isKept: true, versions, more: page.more };
+  }
+
   /** Omits the member for a permanent key, because `jsonPieces` cannot write undefined. */
   private expiryOf(key: string): { readonly expiresInMs?: number } {
-    const expiresInMs = this.parts.expiry.leftMsOf(key);
+    const { state, expiry, leaseTimer } = this.parts;
+    const lease = state.keys.recordOf(key)?.lease;
+    const expiresInMs = lease === undefined ? expiry.leftMsOf(key) : leaseTimer.leftMsOf(lease);
     return expiresInMs === undefined ? {} : { expiresInMs };
   }
 
@@ -122,6 +141,14 @@ export class BrowseService {
       isShared: blocks.isShared,
     };
   }
+}
+
+function summaryOf(record: NamedRecord): string {
+  if ('removed' in record) return 'deleted';
+  if ('hashlist' in record) return lengthOf(record.hashlist);
+  return record.encoding === undefined
+    ? beginningOf(record.value)
+    : `binary, ${counted(Buffer.byteLength(record.value as string, 'base64'), 'byte')}`;
 }
 
 /** Counts hashes instead of blocks, because the items of a hash list need not name blocks. */

@@ -36,6 +36,20 @@ export interface StoredRecord {
   readonly expiresInMs?: number;
 }
 
+export interface VersionEntry {
+  readonly revision: number;
+  readonly time?: string;
+  readonly summary: string;
+  readonly isDeleted: boolean;
+}
+
+/** One page of the versions of a file or key, newest first. */
+export interface VersionList {
+  readonly isKept: boolean;
+  readonly versions: readonly VersionEntry[];
+  readonly more: boolean;
+}
+
 /** What the viewer's token allows. */
 export interface Permissions {
   /** For every name. Also true without a token, because the browser asks for a token at the first write. */

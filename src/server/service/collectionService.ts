@@ -1,12 +1,15 @@
 import type { LeaderRouter } from '../../node/leaderRouter.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
+import { type CommandResult, TIMEOUT_MS, type HashList } from '../../protocol/command.js';
+import type { NamedChange } from '../../protocol/records.js';
 import type { Backfill } from '../blocks/backfill.js';
 import type { BlockUsage, SweepResult } from '../blocks/blockStore.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import { referencedBlocks } from '../blocks/referencedBlocks.js';
-import { encodeRaiseEpoch } from '../stateMachine/commandText.js';
-import type { FileMetadata } from '../stateMachine/fileMetadata.js';
+import { encodeRaiseEpoch, encodeCommand } from '../stateMachine/commandText.js';
+import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
+import { PAGE_BYTES } from '../stateMachine/pastReads.js';
+import type { Revisions } from '../stateMachine/revisions.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
 
@@ -15,7 +18,8 @@ interface CollectingReplica {
   readonly node: { requireRunning(): void };
   readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read'>;
   readonly state: {
-    readonly files: Pick<FileMetadata, 'view'>;
+    readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history'>;
+    readonly revisions: Pick<Revisions, 'current' | 'of'>;
     readonly epoch: { readonly current: number };
   };
 }
@@ -31,6 +35,15 @@ interface Sweep {
   readonly graceMs: number;
   /** The epoch to which this collection has raised the cluster. A dry run and a shared store need none. */
   readonly epoch: number | undefined;
+}
+
+/** A dry run ignores the changes before `keptFrom`, which a real run has discarded by then. */
+type MarkedSweep = Sweep & { readonly keptFrom: number };
+
+export interface ReplacedVersions {
+  readonly versions: readonly (NamedChange & { readonly hashlist: HashList })[];
+  /** The `after` of the next page. */
+  readonly next: number | null;
 }
 
 interface StoreUsage extends BlockUsage {
@@ -103,17 +116,23 @@ export class CollectionService {
     return this.replica.state.epoch.current;
   }
 
-  async sweep(sweep: Sweep, context: RequestContext): Promise<SweepResult> {
+  /** First discards the versions of files that are past the retention time; `droppedVersions` has their number. */
+  async sweep(
+    asked: Sweep,
+    context: RequestContext,
+  ): Promise<SweepResult & { readonly droppedVersions?: number }> {
     requireLevel(context, 'operate');
     let isGone = false;
     context.caller.onHangUp(() => (isGone = true));
     const isAbandoned = (): boolean => isGone;
+    const { keptFrom, droppedVersions } = await this.compact(asked, context);
+    const sweep = { ...asked, keptFrom };
     const result = await (this.isShared
       ? this.sweepShared(sweep, isAbandoned, context)
       : this.sweepOwn(sweep, isAbandoned, context));
     this.requireRunning();
     if (sweep.collection !== undefined) this.onCollected(result.removed, result.removedBytes);
-    return result;
+    return droppedVersions === 0 ? result : { ...result, droppedVersions };
   }
 
   end(collection: string, context: RequestContext): number {
@@ -122,21 +141,67 @@ export class CollectionService {
     return this.replica.state.epoch.current;
   }
 
+  /** A page of the versions that changes after this revision have replaced, for the verification of their blocks. */
+  async replacedVersions(after: number, context: RequestContext): Promise<ReplacedVersions> {
+    requireLevel(context, 'read');
+    const { router, state } = this.replica;
+    await waitFor(router.read(TIMEOUT_MS), context.caller);
+    const versions: ReplacedVersions['versions'][number][] = [];
+    let [last, bytes] = [after, 0];
+    for (const change of state.files.history.changesFrom(after + 1)) {
+      const { name, revision, previous } = change;
+      if (bytes >= PAGE_BYTES && revision > last) return { versions, next: last };
+      if (previous !== undefined && !isTombstone(previous.hashList))
+        versions.push({ name, revision: state.revisions.of(previous), hashlist: previous.hashList });
+      [last, bytes] = [revision, bytes + change.bytes];
+    }
+    return { versions, next: null };
+  }
+
+  private async compact(
+    { collection, epoch }: Sweep,
+    { caller }: RequestContext,
+  ): Promise<{ readonly keptFrom: number; readonly droppedVersions: number }> {
+    const { router, state } = this.replica;
+    if (!state.files.history.isKept) return { keptFrom: 0, droppedVersions: 0 };
+    await waitFor(router.read(TIMEOUT_MS), caller);
+    this.requireEpoch(epoch);
+    const { history } = state.files;
+    const { forMs, hold } = history.retention;
+    const due = forMs === 0 ? state.revisions.current + 1 : (history.revisionAt(Date.now() - forMs) ?? 0);
+    const revision = Math.min(due, hold?.revision ?? due);
+    let droppedVersions = 0;
+    for (const change of history.changesFrom(0)) {
+      if (change.revision >= revision) break;
+      if (change.previous !== undefined && !isTombstone(change.previous.hashList)) droppedVersions += 1;
+    }
+    if (collection === undefined) return { keptFrom: revision, droppedVersions };
+    if (droppedVersions > 0)
+      await waitFor(
+        router.propose(encodeCommand({ type: 'compact', of: 'files', revision }), TIMEOUT_MS),
+        caller,
+      );
+    // The mark relies only on what the history really holds.
+    return { keptFrom: 0, droppedVersions };
+  }
+
+  private requireEpoch(epoch: number | undefined): void {
+    const { current } = this.replica.state.epoch;
+    if (epoch !== undefined && current !== epoch)
+      throw new OutOfStepError(`the epoch is ${current}: raise it first, or start again`);
+  }
+
   private async sweepOwn(
-    { collection, graceMs, epoch }: Sweep,
+    { collection, graceMs, epoch, keptFrom }: MarkedSweep,
     isAbandoned: () => boolean,
     context: RequestContext,
   ): Promise<SweepResult> {
-    const referenced = await this.neededBlocks(context, () => {
-      const { current } = this.replica.state.epoch;
-      if (collection !== undefined && current !== epoch)
-        throw new OutOfStepError(`the epoch is ${current}: raise it first, or start again`);
-    });
+    const referenced = await this.neededBlocks(context, keptFrom, () => this.requireEpoch(epoch));
     return this.own.sweep({ collection, isReferenced: (hash) => referenced.has(hash), graceMs, isAbandoned });
   }
 
   private sweepShared(
-    { collection, graceMs }: Sweep,
+    { collection, graceMs, keptFrom }: MarkedSweep,
     isAbandoned: () => boolean,
     context: RequestContext,
   ): Promise<SweepResult> {
@@ -145,7 +210,7 @@ export class CollectionService {
       id: collection ?? '',
       graceMs,
       isAbandoned,
-      needed: () => this.neededBlocks(context),
+      needed: () => this.neededBlocks(context, keptFrom),
       raiseEpoch: async () => {
         await this.raise(this.replica.state.epoch.current + 1, context);
       },
@@ -156,10 +221,14 @@ export class CollectionService {
    * The referenced blocks after a linearizable read, which includes every accepted update from an earlier epoch.
    * @param check validates the state first
    */
-  private async neededBlocks({ caller }: RequestContext, check?: () => void): Promise<ReadonlySet<string>> {
+  private async neededBlocks(
+    { caller }: RequestContext,
+    keptFrom: number,
+    check?: () => void,
+  ): Promise<ReadonlySet<string>> {
     const { router, state } = this.replica;
     await waitFor(router.read(TIMEOUT_MS), caller);
     check?.();
-    return referencedBlocks(state.files.view());
+    return referencedBlocks(state.files.viewWithHistory(keptFrom));
   }
 }

@@ -14,7 +14,12 @@ import {
   type RequestId,
   TIMEOUT_MS,
 } from '../../protocol/command.js';
-import { transactionOutcomeOf, type Step, type TransactionOutcome } from '../../protocol/records.js';
+import {
+  transactionOutcomeOf,
+  type KeyRecord,
+  type Step,
+  type TransactionOutcome,
+} from '../../protocol/records.js';
 import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { KeyValue } from '../stateMachine/keyValue.js';
@@ -122,9 +127,15 @@ export class KeyValueService {
    * A linearizable read of a value; undefined if the key does not exist.
    * @throws ServiceError
    */
-  async get(key: string, context: RequestContext): Promise<JsonValue | undefined> {
+  async get(
+    key: string,
+    context: RequestContext,
+  ): Promise<Pick<KeyRecord, 'value' | 'encoding'> | undefined> {
     await (needsForSync(context, 'read', key) ? this.confirm(context) : this.confirmKey(key, context));
-    return this.parts.keys.get(key);
+    const { keys } = this.parts;
+    const value = keys.get(key);
+    const encoding = keys.hasBinaryValues ? keys.recordOf(key)?.encoding : undefined;
+    return value === undefined ? value : encoding === undefined ? { value } : { value, encoding };
   }
 
   /**

@@ -10,6 +10,7 @@ import { BlockService } from './blockService.js';
 import { BrowseService } from './browseService.js';
 import { ClusterService } from './clusterService.js';
 import { CollectionService } from './collectionService.js';
+import { ContentService } from './contentService.js';
 import { FileService } from './fileService.js';
 import { HistoryService } from './historyService.js';
 import { KeyValueService } from './keyValueService.js';
@@ -25,6 +26,7 @@ export interface Services {
   readonly revisions: RevisionService;
   readonly history: HistoryService;
   readonly leases: LeaseService;
+  readonly contents: ContentService;
   readonly browser: BrowseService;
   readonly blocks: BlockService;
   readonly collection: CollectionService;
@@ -68,14 +70,16 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     state,
     router: { propose: router.propose.bind(router), read: contact.read.bind(contact) },
   };
+  const blockService = new BlockService(replica, blocks, own);
   return {
     files: new FileService(replica, proposals, waiters, options.names),
     keys,
     revisions,
     history: new HistoryService(replica, revisions, keys),
     leases: new LeaseService(replica, revisions, keys, leaseTimer),
-    browser: new BrowseService({ state, blocks, expiry }),
-    blocks: new BlockService(replica, blocks, own),
+    browser: new BrowseService({ state, blocks, expiry, leaseTimer }),
+    blocks: blockService,
+    contents: new ContentService(revisions, blockService, options),
     collection: new CollectionService(collecting, own, backfill, parts.onCollected),
     backups: new BackupService(replica, { program: status.version, bucket: blocks.isShared }),
     cluster: new ClusterService(replica, parts.pingPeer, options.electionMinMs),

@@ -4,21 +4,26 @@ import { GRACE_MS, UnknownCollectionError } from '../../blocks/collectedStore.js
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { type CollectionService, OutOfStepError } from '../../service/collectionService.js';
 import type { RequestContext } from '../../service/context.js';
-import { readJson, sendJson, answerError, jsonObjectIn } from './jsonCall.js';
+import { readJson, sendJson, answerError, jsonObjectIn, queryOf, sendLongJson } from './jsonCall.js';
 import type { Route } from '../apis.js';
 
 const USAGE = '/blocks';
 const COLLECTION = '/blocks/collection';
+const HISTORY = '/blocks/history';
 const BODY_BYTES_MAX = 64 * 1024;
 
 /** `GET /blocks` returns the usage of the block store, and `POST /blocks/collection` runs one step of a collection. */
 export class CollectionHttp implements Route {
-  readonly needs = { 'GET /blocks': 'read', 'POST /blocks/collection': 'operate' } as const;
+  readonly needs = {
+    'GET /blocks': 'read',
+    'GET /blocks/history': 'read',
+    'POST /blocks/collection': 'operate',
+  } as const;
 
   constructor(private readonly service: CollectionService) {}
 
   matches(path: string): boolean {
-    return path === USAGE || path === COLLECTION;
+    return path === USAGE || path === HISTORY || path === COLLECTION;
   }
 
   handle(call: HttpCall, principal: Principal): void {
@@ -30,14 +35,20 @@ export class CollectionHttp implements Route {
       else answerError(call, error);
     };
     const { path } = call;
-    call.begin('blocks', path === USAGE ? 'usage' : 'collection');
+    call.begin('blocks', path === USAGE ? 'usage' : path === HISTORY ? 'history' : 'collection');
     if (path === USAGE && call.isRead) this.service.usage(context).then(send).catch(fail);
+    else if (path === HISTORY && call.isRead) this.history(call, context).catch(fail);
     else if (path === COLLECTION && call.request.method === 'POST')
       readJson(call, BODY_BYTES_MAX, (text) => void this.step(text, context).then(send).catch(fail));
     else {
-      const allowed = path === USAGE ? 'GET, HEAD' : 'POST';
+      const allowed = path === COLLECTION ? 'POST' : 'GET, HEAD';
       call.text(405, `Method not allowed; use ${allowed}.`, { Allow: allowed });
     }
+  }
+
+  private async history(call: HttpCall, context: RequestContext): Promise<void> {
+    const after = numberIn({ after: Number(queryOf(call).get('after')) }, 'after');
+    sendLongJson(call, await this.service.replacedVersions(after, context));
   }
 
   private async step(text: string, context: RequestContext): Promise<object> {

@@ -168,3 +168,12 @@ export function timeoutIn(query: URLSearchParams, byDefault = TIMEOUT_MS): numbe
   const text = query.get('timeout_ms');
   return text === null ? byDefault : checkTimeout(/^\d+$/.test(text) ? Number(text) : NaN);
 }
+
+/** @throws InputError */
+export function decoded(text: string, what: string): string {
+  try {
+    return decodeURIComponent(text);
+  } catch {
+    throw new InputError(`${what} is not URL-encoded UTF-8`);
+  }
+}

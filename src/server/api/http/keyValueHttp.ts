@@ -1,4 +1,3 @@
-import type { OutgoingHttpHeaders } from 'node:http';
 import type { Principal } from '../../../config/tokensFile.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
@@ -6,6 +5,7 @@ import { inSlices } from '../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { KeyStep } from '../../../protocol/records.js';
 import type { RequestContext } from '../../service/context.js';
+import { entityTag, conditionOf } from './conditions.js';
 import {
   answerFailure,
   jsonObjectOf,
@@ -14,6 +14,7 @@ import {
   sendJson,
   sendJsonPieces,
   timeoutIn,
+  decoded,
 } from './jsonCall.js';
 import { checkKey, checkKeyQuery } from '../../service/commands.js';
 import type { KeyValueService } from '../../service/keyValueService.js';
@@ -77,9 +78,13 @@ export class KeyValueHttp implements Route {
     else if (method === 'POST')
       readJson(call, this.bodyBytesMax, (text) => void this.change(call, principal, text).catch(fail));
     else
-      call.text(405, 'Keys are read with GET, changed with POST and removed with DELETE.', {
-        Allow: 'GET, HEAD, POST, DELETE',
-      });
+      call.text(
+        405,
+        'Keys are read with GET, changed with POST and removed with DELETE; PUT a plain value to /values/KEY.',
+        {
+          Allow: 'GET, HEAD, POST, DELETE',
+        },
+      );
   }
 
   private async get(call: HttpCall, principal: Principal): Promise<void> {
@@ -97,7 +102,7 @@ export class KeyValueHttp implements Route {
       else
         call.text(
           400,
-          'The value under this key is not a list of strings; read it with POST /records or a JSON message.',
+          'The value under this key is not a list of strings; read it at /values/KEY, with POST /records or with a JSON message.',
         );
     }
   }
@@ -163,14 +168,6 @@ function targetOf({ request: { url = '' } }: HttpCall): { key: string; query: UR
   return { key: checkKey(decoded(path.slice(PREFIX.length), 'the key')), query: new URLSearchParams(query) };
 }
 
-function decoded(text: string, what: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    throw new InputError(`${what} is not URL-encoded UTF-8`);
-  }
-}
-
 /**
  * The listing parameters, in the same form as in a JSON message.
  * @throws InputError
@@ -209,7 +206,8 @@ function* changeOf(text: string): Sliced<Change> {
   const { type, value } = yield* jsonObjectOf(text, '{"type": "PUT", "value": ["cat", "dog"]}');
   const wanted = typeof type === 'string' ? type.toUpperCase() : '';
   if (wanted === 'PUT') {
-    if (!isListOfStrings(value)) throw new InputError('the value of a PUT must be a list of strings');
+    if (!isListOfStrings(value))
+      throw new InputError('the value of a PUT must be a list of strings; PUT a plain value to /values/KEY');
     return { type: wanted, strings: value };
   }
   if (wanted === 'APPEND') {
@@ -219,24 +217,4 @@ function* changeOf(text: string): Sliced<Change> {
     return { type: wanted, strings };
   }
   throw new InputError('type must be "PUT" or "APPEND"');
-}
-
-/**
- * The revision that a conditional write requires; 0 for a key that must not exist.
- * @throws InputError
- */
-function conditionOf({ request: { headers } }: HttpCall): number | undefined {
-  const { 'if-match': match, 'if-none-match': noneMatch } = headers;
-  if (match === undefined && noneMatch === undefined) return undefined;
-  if (match === undefined && noneMatch === '*') return 0;
-  const revision = Number(/^"([1-9]\d*)"$/.exec(match ?? '')?.[1]);
-  if (noneMatch === undefined && Number.isSafeInteger(revision)) return revision;
-  throw new InputError(
-    'a conditional write has either If-Match with the ETag of the key, such as "12" with its quotes, or ' +
-      'If-None-Match: *; nothing was done',
-  );
-}
-
-function entityTag(revision: number): OutgoingHttpHeaders {
-  return { ETag: `"${revision}"` };
 }

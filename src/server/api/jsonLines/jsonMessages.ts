@@ -30,7 +30,9 @@ type JsonReply =
   | {
       readonly code: 'success';
       readonly payload?:
-        { readonly key: string; readonly value: JsonValue } | { readonly clientId: string } | KeyPage;
+        | { readonly key: string; readonly value: JsonValue; readonly encoding?: 'base64' }
+        | { readonly clientId: string }
+        | KeyPage;
     }
   | {
       readonly code: 'fail';
@@ -118,10 +120,14 @@ export class JsonMessages implements Route {
   private async jsonOf(reply: JsonReply, call: ClientCall): Promise<readonly (string | Uint8Array)[]> {
     if (reply.code !== 'success' || reply.payload === undefined || !('value' in reply.payload))
       return [JSON.stringify(reply)];
-    const { key, value } = reply.payload;
+    const { key, value, encoding } = reply.payload;
     const head = `{"code":"success","payload":{"key":${JSON.stringify(key)},"value":`;
     try {
-      return [head, ...(await this.shared.of(value)).json, '}}'];
+      return [
+        head,
+        ...(await this.shared.of(value)).json,
+        encoding === undefined ? '}}' : `,"encoding":"${encoding}"}}`,
+      ];
     } catch (error) {
       return [JSON.stringify(failureOf(call, error, key))];
     }
@@ -183,8 +189,8 @@ export class JsonMessages implements Route {
       }
       case 'get': {
         const { key } = message;
-        const value = await service.get(key, context);
-        return value === undefined ? noSuchKey(key) : { code: 'success', payload: { key, value } };
+        const found = await service.get(key, context);
+        return found === undefined ? noSuchKey(key) : { code: 'success', payload: { key, ...found } };
       }
     }
   }

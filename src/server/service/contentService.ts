@@ -1,0 +1,155 @@
+import type { ServerOptions } from '../../config/options.js';
+import { BLOCK_BYTES_MAX, blocksOf, keyOf } from '../../protocol/blocks.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { refuseBeyondBmp } from '../../protocol/fileInput.js';
+import { contentIn, EMPTY_BLOCK } from '../../protocol/hashLists.js';
+import type { Moment } from '../../protocol/history.js';
+import { InputError, TooLargeError } from '../../protocol/inputError.js';
+import type { FileRecord, TransactionOutcome } from '../../protocol/records.js';
+import { isTombstone } from '../stateMachine/fileMetadata.js';
+import type { BlockService } from './blockService.js';
+import type { RequestContext } from './context.js';
+import { requireName } from './permissions.js';
+import type { RevisionService } from './revisionService.js';
+
+/** The default of `sync`, so that equal contents have equal hash lists. */
+const BLOCK_BYTES = 65_536;
+/** Larger files get larger blocks. A hash takes less than this many bytes of a request to a peer. */
+const BLOCKS_MAX = 50_000;
+const HASH_BYTES = 100;
+/** A transfer holds about this much in memory, or one block if that is larger. */
+const WINDOW_BYTES = 1024 * 1024;
+const WINDOW_BLOCKS_MAX = 16;
+const TRANSFERS_MAX = 32;
+
+interface Upload {
+  readonly chunks: AsyncIterable<Buffer>;
+  /** The announced size; 0 if it is not known. */
+  readonly bytes: number;
+  readonly ifRevision: number | undefined;
+}
+
+/** The contents of files, for clients that do not split them into blocks themselves. */
+export class ContentService {
+  private transfers = 0;
+
+  constructor(
+    private readonly revisions: RevisionService,
+    private readonly blocks: BlockService,
+    private readonly options: Pick<ServerOptions, 'bodyBytesMax' | 'names'>,
+  ) {}
+
+  /** Undefined for a file that is absent or deleted. */
+  async find(name: string, at: Moment | undefined, context: RequestContext): Promise<FileRecord | undefined> {
+    const [record] = (await this.revisions.getRecords({ files: [name], keys: [] }, at, context)).files;
+    return record === undefined || 'removed' in record || isTombstone(record.hashlist) ? undefined : record;
+  }
+
+  /** The verified blocks of a file that {@link find} has returned. */
+  async *read(
+    { hashlist }: FileRecord,
+    context: RequestContext,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    const content = contentIn(hashlist) ?? [];
+    if ('reason' in content) throw new InputError(`this file has no content: ${content.reason}`);
+    const hashes = content.filter((hash) => hash !== EMPTY_BLOCK);
+    const end = this.beginTransfer(hashes.length > 1);
+    try {
+      for (let [at, largest] = [0, 0]; at < hashes.length;) {
+        const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
+        for (const block of await Promise.all(
+          part.map(async (hash) => this.blocks.get(hash, 'cluster', context)),
+        )) {
+          if (block === undefined)
+            throw new ServiceError(
+              'blockUnavailable',
+              'a block of this file is on no server; run surfstore blocks verify',
+            );
+          largest = Math.max(largest, block.length);
+          yield block;
+        }
+        at += part.length;
+      }
+    } finally {
+      end();
+    }
+  }
+
+  /** Stores the blocks, and only then writes the file, so an interrupted upload changes nothing. */
+  async write(
+    name: string,
+    { chunks, bytes, ifRevision }: Upload,
+    context: RequestContext,
+  ): Promise<TransactionOutcome> {
+    requireName(context, 'write', 'files', name);
+    if (this.options.names === 'bmp') refuseBeyondBmp(name);
+    const blocksMax = Math.min(BLOCKS_MAX, Math.floor(this.options.bodyBytesMax / HASH_BYTES));
+    if (bytes > blocksMax * BLOCK_BYTES_MAX)
+      throw new TooLargeError(`a file can have at most ${blocksMax * BLOCK_BYTES_MAX} bytes`);
+    let blockBytes = BLOCK_BYTES;
+    while (bytes > blocksMax * blockBytes) blockBytes *= 2;
+    // This read fails early without a majority, and makes the epoch current.
+    await this.find(name, undefined, context);
+    const { epoch } = await this.blocks.stored([], 'local', context);
+    const end = this.beginTransfer(bytes === 0 || bytes > BLOCK_BYTES);
+    const hashlist = await this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end);
+    const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
+    try {
+      return await this.revisions.transact(steps, epoch, context);
+    } catch (error) {
+      if (!(error instanceof ServiceError) || error.kind !== 'epochMoved' || context.request !== undefined)
+        throw error;
+      return this.revisions.transact(steps, await this.epochWith(hashlist, context), context);
+    }
+  }
+
+  private async store(
+    blocks: AsyncIterable<Buffer>,
+    blocksMax: number,
+    context: RequestContext,
+  ): Promise<string[]> {
+    const hashes: string[] = [];
+    const inFlight: Promise<unknown>[] = [];
+    for await (const block of blocks) {
+      if (hashes.push(keyOf(block)) > blocksMax)
+        throw new TooLargeError(
+          `without Content-Length, a file can have at most ${blocksMax * BLOCK_BYTES} bytes`,
+        );
+      const stored = this.blocks.put(block, undefined, 'cluster', context);
+      // The failure is reported when its turn comes.
+      stored.catch(() => undefined);
+      if (inFlight.push(stored) >= windowOf(block.length)) await inFlight.shift();
+    }
+    await Promise.all(inFlight);
+    return hashes;
+  }
+
+  /** The epoch after a garbage collection has begun, if that has left all these blocks. */
+  private async epochWith(hashes: readonly string[], context: RequestContext): Promise<number> {
+    await this.revisions.getRecords({ files: [], keys: [] }, undefined, context);
+    const { epoch, stored } = await this.blocks.stored([...new Set(hashes)], 'cluster', context);
+    if (stored.length === new Set(hashes).size) return epoch;
+    throw new ServiceError(
+      'epochMoved',
+      'blocks gc removed blocks during the upload, and nothing was stored; send the file again',
+    );
+  }
+
+  /** A transfer of a single block is not counted. Returns the function that ends the transfer. */
+  private beginTransfer(isLong: boolean): () => void {
+    if (!isLong) return () => undefined;
+    if (this.transfers >= TRANSFERS_MAX)
+      throw new ServiceError(
+        'overloaded',
+        `this server is transferring ${TRANSFERS_MAX} files already; try again later`,
+      );
+    this.transfers += 1;
+    return () => {
+      this.transfers -= 1;
+    };
+  }
+}
+
+function windowOf(blockBytes: number): number {
+  return Math.min(WINDOW_BLOCKS_MAX, Math.ceil(WINDOW_BYTES / blockBytes));
+}

@@ -1,0 +1,46 @@
+// Bodies that are too large to be held in memory.
+import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import { PassThrough } from 'node:stream';
+import { ignore } from '../net/connections.js';
+import type { HttpCall } from './httpCall.js';
+
+/** The body as it arrives, no faster than it is consumed. The iteration throws if the connection ends first. */
+export function bodyStream(call: HttpCall): AsyncIterable<Buffer> {
+  const { request } = call;
+  const body = new PassThrough().on('error', ignore);
+  if (request.wholeBody !== undefined) return body.end(request.wholeBody);
+  call.onHangUp(() => body.destroy(new Error('the client has disconnected')));
+  return (request as unknown as IncomingMessage).pipe(body);
+}
+
+/**
+ * Answers 200 with these pieces, no faster than the client reads them. An error before the first piece rejects with
+ * nothing sent. A later error also cuts the connection, so that the client cannot take the body for complete.
+ */
+export async function sendStream(
+  call: HttpCall,
+  headers: OutgoingHttpHeaders,
+  pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+): Promise<void> {
+  const { reply } = call;
+  let resume = ignore;
+  let hasBegun = false;
+  const begin = (): void => {
+    if (!hasBegun) call.beginReply(200, headers);
+    hasBegun = true;
+  };
+  call.onHangUp(() => resume());
+  try {
+    for await (const piece of pieces) {
+      if (call.isGone) return;
+      begin();
+      if (!reply.write(piece)) await new Promise<void>((resolve) => reply.once('drain', (resume = resolve)));
+    }
+  } catch (error) {
+    if (reply.headersSent) call.connection.destroy();
+    throw error;
+  }
+  begin();
+  call.answered('200');
+  reply.end();
+}
