@@ -4,7 +4,14 @@ import { RaftNode } from '../../node/raftNode.js';
 import type { Configuration, RequestedChange } from '../../raft/membership/configuration.js';
 import type { ReplyAfter } from '../../raft/output.js';
 import type { RequestMessage, ResponseMessage } from '../../raft/types.js';
-import { MEMBERSHIP_LEVEL, openerOf, withoutOpening, type CommandResult } from '../../protocol/command.js';
+import {
+  LEVEL,
+  MEMBERSHIP_LEVEL,
+  openerOf,
+  withoutOpening,
+  type CommandResult,
+} from '../../protocol/command.js';
+import { HISTORY_BYTES, HISTORY_LEVEL } from '../../protocol/history.js';
 import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import { commandTable } from '../stateMachine/commandTable.js';
 import { encodeCommand } from '../stateMachine/commandText.js';
@@ -13,14 +20,11 @@ import type { Levels } from './levels.js';
 /** The feature level from which a request may open its own session. */
 const OPENING_LEVEL = 1;
 
-const revisionTypes = [...commandTable.values()]
-  .filter(({ needsLevel }) => needsLevel === REVISIONS_LEVEL)
-  .map(({ type }) => type);
-const NEEDS_REVISIONS = new RegExp(`^\\{"type":"(?:${revisionTypes.join('|')})"`);
+const TYPE = /^\{"type":"(\w+)"/;
 
-/** Whether the command may enter the log only after the entry that enables revisions. */
-export function needsRevisions(command: string): boolean {
-  return NEEDS_REVISIONS.test(command);
+/** The feature level that the log must have reached before a command of this type may enter it. */
+export function levelNeededBy(command: string): number {
+  return commandTable.get(TYPE.exec(command)?.[1])?.needsLevel ?? 0;
 }
 
 /**
@@ -51,7 +55,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
   }
 
   /**
-   * A command that needs revisions either raises the feature level first, or is rejected with `levelTooLow` and leaves
+   * A command of level 2 or higher either raises the feature level first, or is rejected with `levelTooLow` and leaves
    * the log unchanged.
    *
    * A level-0 version may reject a request that opens its own session, whereas this version applies it. So no such
@@ -60,13 +64,15 @@ export class LevelledNode extends RaftNode<CommandResult> {
    * own name, so its request raises the feature level to 1 at once, unless a peer runs a level-0 version.
    */
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    if (this.levels.current < REVISIONS_LEVEL && needsRevisions(command))
-      return this.proposeWithRevisions(command, replyAfter);
+    const { current } = this.levels;
+    const needed = current < LEVEL ? levelNeededBy(command) : 0;
+    if (needed >= REVISIONS_LEVEL && needed > current)
+      return this.proposeAtLevel(needed, command, replyAfter);
     const opener = this.levels.canDowngrade ? openerOf(command) : undefined;
     if (opener === undefined) return super.propose(command, replyAfter);
     if (opener === 'server' || this.levels.hasPeerBelow(OPENING_LEVEL))
       return super.propose(withoutOpening(command), replyAfter);
-    void this.raise(OPENING_LEVEL);
+    this.raise(OPENING_LEVEL);
     return super.propose(command, replyAfter);
   }
 
@@ -80,8 +86,7 @@ export class LevelledNode extends RaftNode<CommandResult> {
       if (levels.current < MEMBERSHIP_LEVEL) {
         const refusal = levels.refusalOfChange(change.kind === 'add' ? undefined : change.id);
         if (refusal !== undefined) throw refusal;
-        await super.propose(encodeCommand({ type: 'raiseLevel', level: MEMBERSHIP_LEVEL }), 'commit').promise;
-        this.raised(MEMBERSHIP_LEVEL);
+        await this.proposeLevel(levels.initialIn(this.status.core) ?? MEMBERSHIP_LEVEL);
       }
       call = super.changeMembers(change, index);
       return call.promise;
@@ -113,29 +118,38 @@ export class LevelledNode extends RaftNode<CommandResult> {
       this.status.core.configuration.index === 0
     )
       this.upgradeMembership();
-    const level = this.isLeader && !this.isRaising ? this.levels.dueIn(this.status.core) : undefined;
-    if (level === undefined) return;
+    if (!this.isLeader || this.isRaising) return;
+    if ((this.levels.initialIn(this.status.core) ?? this.levels.due) === undefined) return;
     this.isRaising = true;
     const ended = (): void => void (this.isRaising = false);
-    try {
-      void this.raise(level).then(ended);
-    } catch {
-      // The server is overloaded; the next call tries again.
-      ended();
-    }
+    // After a failure, the next call or the next leader tries again.
+    this.raiseToDue().then(ended, ended);
+  }
+
+  private async raiseToDue(): Promise<void> {
+    const { levels } = this;
+    const { core } = this.status;
+    // Any entry after the bootstrap entry may be a level that this leader has not applied yet.
+    if (levels.initialIn(core) !== undefined && core.lastIndex > 1) await this.read().promise;
+    const level = levels.initialIn(this.status.core) ?? levels.due;
+    if (level !== undefined) await this.proposeLevel(level);
   }
 
   /** Decides only after a linearizable read, because a new leader may not have applied the level in its log yet. */
-  private proposeWithRevisions(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+  private proposeAtLevel(
+    needed: number,
+    command: string,
+    replyAfter?: ReplyAfter,
+  ): PendingCall<CommandResult> {
     const { levels } = this;
     const read = this.read();
     let write: PendingCall<CommandResult> | undefined;
     const promise = read.promise.then(() => {
-      if (levels.current < REVISIONS_LEVEL) {
-        if (!levels.risesOnDemand && levels.dueIn(this.status.core) !== REVISIONS_LEVEL)
-          throw levels.tooLow('this call', REVISIONS_LEVEL);
+      if (levels.current < needed) {
+        const level = levels.risesOnDemand ? needed : (levels.initialIn(this.status.core) ?? levels.due ?? 0);
+        if (level < needed) throw levels.tooLow('this call', needed);
         // Both proposals join the same group, so the command cannot enter the log without the level.
-        void this.raise(REVISIONS_LEVEL);
+        this.raise(level);
       }
       write = super.propose(command, replyAfter);
       return write.promise;
@@ -143,14 +157,28 @@ export class LevelledNode extends RaftNode<CommandResult> {
     return { promise, cancel: () => (write ?? read).cancel() };
   }
 
+  /** Proposes a feature level ahead of a command, whose own proposal reports the loss of both entries. */
+  private raise(level: number): void {
+    this.proposeLevel(level).catch(() => undefined);
+  }
+
   /**
-   * Proposes a feature level. Resolves even if the entry is lost, because a later leader tries again.
+   * Only a new durable cluster keeps history by default: elsewhere, users may rely on an overwritten secret being gone.
    * @throws ServiceError when the proposal is rejected immediately
    */
-  private raise(level: number): Promise<void> {
-    return super.propose(encodeCommand({ type: 'raiseLevel', level }), 'commit').promise.then(
-      (result) => (result === 'applied' ? this.raised(level) : undefined),
-      () => undefined,
-    );
+  private proposeLevel(level: number): Promise<void> {
+    const keepsHistory = level >= HISTORY_LEVEL && level === this.levels.initialIn(this.status.core);
+    const command = encodeCommand({
+      type: 'raiseLevel',
+      level,
+      ...(keepsHistory && { historyBytes: HISTORY_BYTES }),
+    });
+    return super
+      .propose(command, 'commit')
+      .promise.then((result) => (result === 'applied' ? this.raised(level) : undefined));
   }
+}
+
+export function needsRevisions(command: string): boolean {
+  return levelNeededBy(command) >= REVISIONS_LEVEL;
 }

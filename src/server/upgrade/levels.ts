@@ -5,7 +5,6 @@ import type { CoreStatus } from '../../raft/status.js';
 import type { Message, NodeId, ResponseMessage } from '../../raft/types.js';
 import { LEVEL, MEMBERSHIP_LEVEL } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
-import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import type { ClusterLevel } from '../stateMachine/level.js';
 import { PeerLevels } from './peerLevels.js';
 
@@ -86,20 +85,20 @@ export class Levels {
     return this.current < this.goal && (this.isUpgrading || nowMs() - this.startedMs > afterMs);
   }
 
-  /**
-   * On a leader with this status: the level to propose now, if any. A new durable cluster does not wait, and neither does
-   * a cluster with a configuration, which older versions cannot read anyway.
-   */
-  dueIn({
-    cluster,
-    lastIndex,
-    configuration,
-  }: Pick<CoreStatus, 'cluster' | 'lastIndex' | 'configuration'>): number | undefined {
-    // The cluster id is null until the bootstrap entry is committed. If that is its only entry, this leader wrote it.
-    const isNew = cluster === null && lastIndex === 1 && this.beginsWithRevisions;
-    if ((isNew || configuration.index > 0) && this.current < REVISIONS_LEVEL) return REVISIONS_LEVEL;
+  /** On a leader: the level that the timer has made due, if any. */
+  get due(): number | undefined {
     const next = this.nextRaise;
     return next?.inMs === 0 ? next.level : undefined;
+  }
+
+  /**
+   * On a leader: the level at which a new durable cluster begins without waiting; undefined for any other cluster. Only a
+   * new cluster has a configuration before it has the level of configurations. Until the leader has applied its log,
+   * however, every cluster with a configuration looks new.
+   */
+  initialIn({ configuration }: Pick<CoreStatus, 'configuration'>): number | undefined {
+    if (configuration.index === 0 || this.current >= MEMBERSHIP_LEVEL) return undefined;
+    return this.isUpgrading ? MEMBERSHIP_LEVEL : this.supported;
   }
 
   follow({ members }: Configuration): void {
@@ -165,11 +164,6 @@ export class Levels {
       disconnect: () => transport.disconnect(),
       close: () => transport.close(),
     };
-  }
-
-  /** Whether a cluster that this server bootstraps begins at the level of revisions. */
-  private get beginsWithRevisions(): boolean {
-    return this.options.raft.hasDirectory && !this.isUpgrading && this.supported >= REVISIONS_LEVEL;
   }
 
   /**

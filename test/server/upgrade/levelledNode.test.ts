@@ -133,37 +133,38 @@ async function upgraded(peers: readonly number[]): Promise<Setting> {
 
 describe('a new durable cluster', () => {
   for (const [title, peers] of [
-    ['with all servers', [2, 2]],
-    ['with one server down', [2]],
+    ['with all servers', [3, 3]],
+    ['with one server down', [3]],
   ] as const)
-    it(`begins at level 2 ${title}`, async () => {
+    it(`begins at level 3 ${title}`, async () => {
       expect(await outcomeOf(encodePut('k', 1), { peers, hasDirectory: true })).to.deep.equal([
         'applied',
-        ['members', 'level 2', 'k=1'],
+        ['members', 'level 3', 'k=1'],
       ]);
     });
 
   it('stays at level 0 beside an older version, even after that server has gone', async () => {
     const storage = await Leader.diskOf({ peers: [1, 2] });
-    const [result, log] = await outcomeOf(transaction, { peers: [2, 2], hasDirectory: true, storage });
+    const [result, log] = await outcomeOf(transaction, { peers: [3, 3], hasDirectory: true, storage });
     expect(result).to.include('needs feature level 2');
     expect(log).to.deep.equal(['found', 'no-op']);
   });
 
   it('is raised by the next leader if the first one fails', async () => {
-    const storage = await Leader.diskOf({ peers: [2, 2], failsEarly: true });
-    const next = await Leader.elected({ peers: [2], hasDirectory: true, storage });
+    const storage = await Leader.diskOf({ peers: [3, 3], failsEarly: true });
+    const next = await Leader.elected({ peers: [3], hasDirectory: true, storage });
     next.node.raiseIfDue();
+    await eventually(() => next.state.files.history.isKept);
     expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal([
       'members',
       'no-op',
-      'level 2',
+      'level 3',
       'k=1',
     ]);
   });
 
   it('is never confused with an empty cluster that an older version has bootstrapped', async () => {
-    const leader = await Leader.elected(await upgraded([2, 2]));
+    const leader = await Leader.elected(await upgraded([3, 3]));
     leader.node.raiseIfDue();
     const [result, log] = await leader.outcomeOf(transaction);
     expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
@@ -183,7 +184,7 @@ describe('a membership change in a cluster that an older version has bootstrappe
   }
 
   it('raises the level at once, and first gives the cluster a configuration', async () => {
-    expect(await outcomeOfChange({ kind: 'add', id: 3, address: 'host:1' }, [2, 2])).to.deep.equal([
+    expect(await outcomeOfChange({ kind: 'add', id: 3, address: 'host:1' }, [3, 3])).to.deep.equal([
       'changed',
       ['level 2', 'members', 'members'],
     ]);
@@ -211,8 +212,8 @@ describe('a membership change in a cluster that an older version has bootstrappe
 
 describe('a command that needs revisions', () => {
   for (const [title, peers] of [
-    ['with all servers', [2, 2]],
-    ['with one server down', [2]],
+    ['with all servers', [3, 3]],
+    ['with one server down', [3]],
   ] as const)
     it(`raises the level of a cluster in memory ${title}`, async () => {
       expect(await outcomeOf(transaction, { peers })).to.deep.equal([
@@ -231,12 +232,12 @@ describe('a command that needs revisions', () => {
     });
 
   it('waits until a new leader has applied the level in its log', async () => {
-    const first = await Leader.elected(await upgraded([2, 2]));
+    const first = await Leader.elected(await upgraded([3, 3]));
     await first.outcomeOf(encodeCommand({ type: 'raiseLevel', level: 2 }));
     let release = (): void => undefined;
     const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
     const next = await Leader.elected({
-      peers: [2, 2],
+      peers: [3, 3],
       hasDirectory: true,
       storage: first.storage,
       appendsWaitFor,
@@ -256,7 +257,7 @@ describe('a request that opens its own session', () => {
 
   it('is applied in a new cluster in memory, which stays at level 0', async () => {
     for (const command of [byServer, byClient])
-      expect(await outcomeOf(command, { peers: [2, 2] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
+      expect(await outcomeOf(command, { peers: [3, 3] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
   });
 
   it('is refused beside a version of level 0, which would refuse it too', async () => {
@@ -265,7 +266,7 @@ describe('a request that opens its own session', () => {
   });
 
   it("is refused in a directory that may go back, if it is a server's", async () => {
-    expect(await outcomeOf(byServer, await upgraded([2, 2]))).to.deep.equal([
+    expect(await outcomeOf(byServer, await upgraded([3, 3]))).to.deep.equal([
       'sessionExpired',
       ['found', 'no-op', 'k=1'],
     ]);
