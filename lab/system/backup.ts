@@ -174,7 +174,15 @@ export class BackupRun {
   private async checkRevisions(saved: Mark, lost: Mark): Promise<void> {
     const { metadata } = clientsOf(this.restored);
     const { keys } = await metadata.getRecords({ keys: [MARK] });
-    const record = { name: MARK, revision: saved.revision, value: 'saved', ttl_ms: TTL_MS_MAX };
+    const { revision } = saved;
+    const record = {
+      name: MARK,
+      revision,
+      value: 'saved',
+      created: revision,
+      version: 1,
+      ttl_ms: TTL_MS_MAX,
+    };
     this.expect(isDeepStrictEqual(keys, [record]), 'a key keeps its revision and its time to live');
     const next = await markOf(this.restored, 'restored');
     this.expect(next.revision > lost.revision, 'revisions continue above those of the lost cluster');

@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { SurfStoreClient } from '../../src/client/index.js';
 import { LEVEL } from '../../src/protocol/command.js';
+import { HISTORY_LEVEL } from '../../src/protocol/history.js';
 import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
 import type { Prng } from '../sim/prng.js';
 import type { Figures } from '../cluster/clientHistory.js';
@@ -30,6 +31,7 @@ const flags = [...slowElections, '--snapshot-entries', '300'];
 const NO_LEVEL_DELAY = ['--level-after', '0'];
 
 const TRANSACTION = { steps: [{ key: 'first', ifRevision: 0, value: 1 }] };
+const LEASE = { ttl_ms: 600_000 };
 
 /** Writes of each kind between two restarts. */
 const WRITES = 10;
@@ -85,10 +87,12 @@ export class Upgrade {
       await this.statusSays(
         `server ${last}: runs an older version, and holds the cluster at level ${olderLevel}`,
       );
-    if (olderLevel < REVISIONS_LEVEL) await this.expectNoRevisions(last);
+    if (olderLevel < REVISIONS_LEVEL) await this.expectTooLow(last, '/transactions', TRANSACTION);
+    if (olderLevel < HISTORY_LEVEL) await this.expectTooLow(last, '/leases/grant', LEASE);
     await this.change(last, newer, NO_LEVEL_DELAY);
     await this.levelIs(LEVEL);
     await this.expectRevisions();
+    if (olderLevel < HISTORY_LEVEL) await this.expectLeasesWithoutHistory();
     if (this.options.durable) await this.expectConfiguration();
     await (isOutdated ? this.expectFenced(last, olderLevel) : this.change(last, older));
     await this.change(last, newer);
@@ -157,15 +161,15 @@ export class Upgrade {
     await this.change(other, newer, NO_LEVEL_DELAY);
   }
 
-  /** Every server rejects a transaction, whichever version the leader runs. */
-  private async expectNoRevisions(older: number): Promise<void> {
+  /** Every server rejects this call of a higher level, whichever version the leader runs. */
+  private async expectTooLow(older: number, path: string, members: object): Promise<void> {
     const { cluster } = this;
     for (const leader of [older, ...cluster.others(older).slice(0, 1)]) {
       // Release 0.2 does not take part in a leadership transfer, so it may not get to lead.
       await surfstore(['transfer', cluster.configFile, String(leader)], { main: this.options.newer }).closed;
       await cluster.leader(LONG_TIMEOUT_MS);
       for (const id of cluster.ids)
-        expect(await this.post(id, '/transactions', TRANSACTION), `server ${id}`).to.match(
+        expect(await this.post(id, path, members), `server ${id}`).to.match(
           id === older ? /^404 / : /^503 levelTooLow: /,
         );
     }
@@ -179,6 +183,12 @@ export class Upgrade {
     for (const id of this.cluster.ids)
       expect(await this.post(id, '/records', { keys: ['first'] })).to.include(`{"name":"first",${revision},`);
     this.options.say(`the first transaction: ${outcome.trim()}`);
+  }
+
+  private async expectLeasesWithoutHistory(): Promise<void> {
+    expect(await this.post(0, '/leases', {})).to.include('"leases":[]');
+    expect(await this.post(0, '/leases/grant', LEASE)).to.match(/^200 /);
+    expect(await this.post(0, '/history', {})).to.match(/^200 (.*"bytes_max":0,){2}/);
   }
 
   /** The status and the body of the response. */

@@ -38,6 +38,21 @@ export function timeOf(name: string): number | undefined {
   return !Number.isNaN(time) && nameAt(time) === name ? time : undefined;
 }
 
+/**
+ * The newest backup in a directory, by the time in its name. Any other path is returned as it is.
+ * @throws BackupError if the directory has no such backup
+ */
+export async function backupFileAt(path: string): Promise<string> {
+  if ((await stat(path).catch(() => undefined))?.isDirectory() !== true) return path;
+  const names = (await readdir(path)).filter((name) => timeOf(name) !== undefined);
+  const newest = names.sort().at(-1);
+  if (newest !== undefined) return join(path, newest);
+  throw new BackupError(
+    'usage',
+    `${path} holds no backup that is named after its time; name the directory of backup save, or a .jsonl file`,
+  );
+}
+
 function nameAt(time: number): string {
   return `${new Date(time).toISOString().slice(0, 19).replaceAll(':', '-')}Z.jsonl`;
 }

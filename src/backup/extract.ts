@@ -63,7 +63,10 @@ export async function extractBackup(
     ),
   ];
   if (prefix !== '' && trees.remote.size + skipped.length === 0)
-    throw new BackupError('usage', `the backup has no file whose name begins with ${JSON.stringify(prefix)}`);
+    throw new BackupError(
+      'usage',
+      `the backup has no file whose name begins with ${JSON.stringify(prefix)}${keyHint(state, prefix)}`,
+    );
   await mkdir(directory, { recursive: true, mode: PRIVATE_DIRECTORY }).catch((error: unknown) => {
     if (codeOf(error) !== 'EEXIST' && codeOf(error) !== 'ENOTDIR') throw error;
     throw new BackupError('usage', `${directory} is not a directory; name a directory, or a new path`);
@@ -83,6 +86,12 @@ export async function extractBackup(
   });
   await extractor.syncFolders();
   return { ...counts, skipped: skipped.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+}
+
+function keyHint({ keys }: Backup['state'], prefix: string): string {
+  if (keys.withPrefix(prefix, 1)?.length === 0) return '';
+  const what = keys.recordOf(prefix) === undefined ? 'a prefix of keys' : 'a key';
+  return `; that is ${what}, and extract writes only files: to read keys, use backup restore and then kv get`;
 }
 
 /** Writes files with safe names into one directory. */

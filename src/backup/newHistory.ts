@@ -3,6 +3,7 @@
 import { randomInt } from 'node:crypto';
 import type { Storage } from '../node/storage.js';
 import { BackupError, CHUNK_CHARS } from '../protocol/backupFormat.js';
+import { HISTORY_LEVEL } from '../protocol/history.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { configurationEntry, type ConfigurationRecord } from '../raft/membership/configuration.js';
 import type { Identity, Snapshot } from '../raft/types.js';
@@ -43,9 +44,10 @@ interface HistoryStart {
  */
 export function beginHistory(state: ServiceState, { term, firstRevision, savedAt }: HistoryStart): void {
   const atLeast = firstRevision ?? revisionOfClock(state.revisions.current, savedAt);
+  const level = hasVersionedKeys(state) ? HISTORY_LEVEL : REVISIONS_LEVEL;
   const command = encodeCommand(
-    state.level.current < REVISIONS_LEVEL
-      ? { type: 'raiseLevel', level: REVISIONS_LEVEL, atLeast }
+    state.level.current < level
+      ? { type: 'raiseLevel', level, atLeast }
       : { type: 'beginTimeline', id: generateId(), atLeast },
   );
   state.apply({ term, index: state.lastApplied + 1, kind: 'command', command });
@@ -54,13 +56,22 @@ export function beginHistory(state: ServiceState, { term, firstRevision, savedAt
   epoch.install();
 }
 
-/** The snapshot from which all servers of the new cluster begin. */
+/**
+ * A backup that release 0.4 has saved from a cluster at level 3 names level 2, but its keys have `created` and `version`.
+ * A server of 0.4 would drop these members while its peers keep them, so the restored cluster must be at level 3 again.
+ */
+function hasVersionedKeys({ keys }: ServiceState): boolean {
+  for (const key of keys.names()) if (keys.recordOf(key)?.version !== undefined) return true;
+  return false;
+}
+
+/** The snapshot from which all servers of the new cluster begin. Like a backup, it holds no past versions. */
 export function firstSnapshot(
   state: ServiceState,
   term: number,
   configuration: ConfigurationRecord,
 ): Snapshot {
-  const reader = state.snapshot(CHUNK_CHARS);
+  const reader = state.frozenView(CHUNK_CHARS);
   const last = { term, index: state.lastApplied };
   return {
     last,
@@ -90,8 +101,8 @@ export async function writeFirstSnapshot(
 }
 
 /** What the operator is told about a new history. */
-export function historyText(firstRevision: number): string {
-  return `Revisions continue from ${firstRevision}, at feature level ${REVISIONS_LEVEL}; earlier cursors are refused.`;
+export function historyText(firstRevision: number, level: number): string {
+  return `Revisions continue from ${firstRevision}, at feature level ${level}; earlier cursors are refused.`;
 }
 
 function revisionOfClock(stored: number, savedAt = ''): number {

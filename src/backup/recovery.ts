@@ -11,6 +11,7 @@ interface Recovery {
   readonly snapshot: Snapshot;
   readonly identity: Identity;
   readonly firstRevision: number;
+  readonly level: number;
 }
 
 /**
@@ -40,6 +41,7 @@ export function recoveryOf(
     snapshot: firstSnapshot(state, term, recoveredConfiguration(cluster, servers, server, directory)),
     identity: boundIdentity(directory, cluster),
     firstRevision: state.revisions.current,
+    level: state.level.current,
   };
 }
 

@@ -37,6 +37,7 @@ interface RestoreResult extends BlockCount {
   /** The id of the new cluster. */
   readonly cluster: string;
   readonly firstRevision: number;
+  readonly level: number;
 }
 
 /**
@@ -72,7 +73,7 @@ export async function restoreBackup(
     for (const [server, { work }] of directories)
       await writeLog({ cluster, server, path: work }, snapshot, boundIdentity(ids.get(server.id) ?? '', id));
     for (const directory of directories.values()) await directory.finish();
-    return { ...count, cluster: id, firstRevision: state.revisions.current };
+    return { ...count, cluster: id, firstRevision: state.revisions.current, level: state.level.current };
   } finally {
     for (const directory of directories.values()) await directory.close();
   }

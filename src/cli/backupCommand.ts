@@ -1,5 +1,6 @@
 import { join, resolve } from 'node:path';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { backupFileAt } from '../backup/backupDirectory.js';
 import { type Backup, readBackup } from '../backup/backupFile.js';
 import { BackupSource } from '../backup/backupSource.js';
 import { BackupError } from '../protocol/backupFormat.js';
@@ -79,7 +80,7 @@ export function backupCommand(program: Command): void {
   backup
     .command('extract')
     .description('write the files of a backup into a directory; exit code 1 when any cannot be written')
-    .argument('<backup>', 'its .jsonl file')
+    .argument('<backup>', 'its .jsonl file, or a directory of backups to take the newest')
     .argument('[prefix]', 'only the files whose names begin with this text', '')
     .requiredOption(
       '--to <dir>',
@@ -169,8 +170,10 @@ async function check(file: string): Promise<void> {
   print(`${file} is whole: ${contentText(backup, blocks)} (${counted(bytes, 'byte')})`);
 }
 
-async function extract(file: string, prefix: string, to: string): Promise<void> {
+async function extract(path: string, prefix: string, to: string): Promise<void> {
   if (to === '') throw new CommandError('--to needs a directory', EXIT.usage);
+  const file = await backupFileAt(path);
+  if (file !== path) warn(`using the newest backup, ${file}`);
   const backup = await read(file);
   const { written, unchanged, skipped } = await withBlocks(file, 'extracting', 'files', (saved) =>
     extractBackup(backup, saved, prefix, to),
@@ -221,7 +224,7 @@ async function restore(file: string, config: string, id: string, flags: RestoreF
         'the blocks are in the data directory now: do not give these servers the --blocks of the old cluster',
       );
     print(`restored ${contentText(backup, result.blocks)} as the new cluster ${result.cluster}`);
-    print(historyText(result.firstRevision));
+    print(historyText(result.firstRevision, result.level));
     print(whatToDo(config, id, flags, directories.size < withoutPlaceholders(cluster.servers).length));
   } finally {
     bucket?.close();

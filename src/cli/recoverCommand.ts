@@ -62,7 +62,7 @@ async function run(
     const members = withoutPlaceholders(cluster.servers).map(({ id }) => id);
     const recovery = recoveryOf(stored, server.id, members, firstRevision);
     await writeFirstSnapshot(storage, recovery.snapshot, recovery.identity);
-    print(historyText(recovery.firstRevision));
+    print(historyText(recovery.firstRevision, recovery.level));
     print(whatToDo(server.id, members.length));
   } finally {
     await close(storage);

@@ -114,6 +114,8 @@ export interface AlertConditions {
   readonly clusterLevel?: number;
   /** On the leader: the peers whose version is below the cluster's feature level. */
   readonly fencedPeers?: readonly number[];
+  /** Whether the budget of the history has discarded versions of files before their retention time. */
+  readonly isRetentionUnmet?: boolean;
 }
 
 /** The newest configuration in a server's log. */

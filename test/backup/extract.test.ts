@@ -9,9 +9,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { backupFileAt } from '../../src/backup/backupDirectory.js';
 import { readBackup } from '../../src/backup/backupFile.js';
 import { extractBackup } from '../../src/backup/extract.js';
 import { SavedBlocks } from '../../src/backup/savedBlocks.js';
+import { encodePut } from '../../src/server/stateMachine/commandText.js';
 import { rejection } from '../server/blocks/suite.js';
 import { cleanUp, newFolder, SavedServer } from './savedServer.js';
 
@@ -68,6 +70,21 @@ describe('extracting a backup', () => {
     expect(existsSync(to)).to.equal(false);
     writeFileSync(to, '');
     expect(String(await rejection(extract()))).to.include('is not a directory');
+  });
+
+  it('says so when the name is that of a key', async () => {
+    for (const key of ['config/mode', 'config/port']) server.apply(encodePut(key, 1));
+    expect(String(await rejection(extract('config/mode')))).to.include('that is a key');
+    expect(String(await rejection(extract('config/')))).to.include('that is a prefix of keys');
+    expect(String(await rejection(extract('other')))).not.to.include('key');
+  });
+
+  it('takes the newest backup of a directory', async () => {
+    writeFileSync(join(root, 'notes.jsonl'), '');
+    expect(await rejection(backupFileAt(root))).to.include({ kind: 'usage' });
+    const [older, newer] = [await server.save(root), await server.save(root)];
+    expect(await backupFileAt(root)).to.equal(newer.file);
+    expect(await backupFileAt(older.file)).to.equal(older.file);
   });
 
   it('reports names that are unsafe or reserved, and hash lists of other programs', async () => {

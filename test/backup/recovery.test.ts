@@ -140,6 +140,27 @@ describe('recovering a directory', () => {
     expect([revisionWith(2), revisionWith(3)]).to.deep.equal([100, 3]);
   });
 
+  it('keeps leases, binary values and the settings of the history, but no past versions', () => {
+    const binary = { value: '/w==', encoding: 'base64', lease: '7' } as const;
+    const commands: Command[] = [
+      { type: 'raiseLevel', level: 3, historyBytes: 50_000 },
+      put,
+      { type: 'grantLease', id: '7', ttlMs: 5_000 },
+      {
+        type: 'transact',
+        steps: [
+          { key: 'k', ...binary },
+          { file: 'f', hashlist: ['a'] },
+        ],
+      },
+    ];
+    const { level, files, keys, leases, historyBytes } = recovered(directoryWith(commands, 3), 100);
+    expect([level.current, leases.has('7'), historyBytes]).to.deep.equal([3, true, 0]);
+    expect(keys.recordOf('k')).to.include({ ...binary, revision: 100 });
+    for (const { history } of [files, keys])
+      expect(history.retention).to.include({ bytesMax: 50_000, compacted: 100, horizon: 100 });
+  });
+
   it('begins a new epoch, because the blocks of an upload may have been on the lost disks', () => {
     expect(recovered(directoryWith([put])).epoch.current).to.be.at.least(100_000);
   });

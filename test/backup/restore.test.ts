@@ -184,7 +184,7 @@ describe('restoring a backup', () => {
     );
     const token = old.state.revisions.current;
     ({ file } = await old.save(dirname(file)));
-    expect((await restore({ firstRevision: 1_000 })).firstRevision).to.equal(1_000);
+    expect(await restore({ firstRevision: 1_000 })).to.include({ firstRevision: 1_000, level: 2 });
     const { state } = await contentOf(first, path);
     expect(
       [
@@ -203,6 +203,40 @@ describe('restoring a backup', () => {
       steps: [{ key: 'lock', ifRevision: token, delete: true }],
     });
     expect(applyTo(state, release)).to.equal('applied:1001');
+  });
+
+  describe('of a cluster at level 3', () => {
+    beforeEach(() => {
+      old.apply(encodeCommand({ type: 'raiseLevel', level: 3, historyBytes: 50_000 }));
+      for (const value of ['old secret', 'new']) old.apply(encodeCommand({ type: 'kvPut', key: 'k', value }));
+    });
+
+    it('keeps leases, binary values and the settings of the history, but no past versions', async () => {
+      const binary = { value: '/w==', encoding: 'base64', lease: '7' } as const;
+      old.apply(encodeCommand({ type: 'keepHistory', keys_bytes: 9_000, files_for_ms: 60_000 }));
+      old.apply(encodeCommand({ type: 'grantLease', id: '7', ttlMs: 5_000 }));
+      old.apply(encodeCommand({ type: 'transact', steps: [{ key: 'binary', ...binary }] }));
+      ({ file } = await old.save(dirname(file)));
+      expect(readFileSync(file, 'utf8')).not.to.include('old secret');
+      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 3 });
+      expect(await readOwner(path)).to.include({ format: 6 });
+      const { state } = await contentOf(first, path);
+      const empty = { compacted: 1_000, horizon: 1_000, isUndated: true };
+      expect(state.files.history.retention).to.include({ ...empty, bytesMax: 50_000, forMs: 60_000 });
+      expect(state.keys.history.retention).to.include({ ...empty, bytesMax: 9_000 });
+      expect(state.historyBytes).to.equal(0);
+      expect(state.keys.recordOf('binary')).to.include(binary);
+      expect(applyTo(state, encodeCommand({ type: 'revokeLease', id: '7' }))).to.equal('applied:1');
+    });
+
+    it('returns to level 3, without history, from the level-2 form that release 0.4 saves', async () => {
+      writeFileSync(file, await (await fetch(old.url)).text());
+      expect((await readBackup(file)).state.level.current).to.equal(2);
+      expect(await restore({ firstRevision: 1_000 })).to.include({ level: 3, firstRevision: 1_000 });
+      const { keys, files } = (await contentOf(first, path)).state;
+      expect(keys.recordOf('k')).to.deep.equal(old.state.keys.recordOf('k')).and.include({ version: 2 });
+      expect([files.history.isKept, keys.history.isKept]).to.deep.equal([false, false]);
+    });
   });
 
   it('refuses a clock that is behind the backup, unless the first revision is given', async () => {

@@ -18,27 +18,31 @@ describe('a cluster of an earlier release', function () {
     });
 });
 
-describe('release 0.3', function () {
-  this.timeout(120_000);
-  after(stopEverything);
+for (const [version, commit] of [
+  ['0.3', 'ff9663b'],
+  ['0.4', '617f28c'],
+] as const)
+  describe(`release ${version}`, function () {
+    this.timeout(120_000);
+    after(stopEverything);
 
-  it('refuses the directory and the backup of a cluster that this version has bootstrapped', async () => {
-    const cluster = await Cluster.start(1, { durable: true });
-    const backups = temporaryFolder();
-    expect(await surfstore(['backup', 'save', cluster.configFile, backups]).closed).to.equal(0);
-    await cluster.kill(0);
-    const file = join(backups, readdirSync(backups).find((name) => name.endsWith('.jsonl')) ?? '');
-    const main = join(import.meta.dirname, 'ff9663b', 'surfstore.mjs');
-    for (const [status, ...args] of [
-      [2, 'server', cluster.configFile, '0', '--data-dir', cluster.dataDir(0)],
-      [1, 'backup', 'restore', file, cluster.configFile, '0', '--data-dir', temporaryFolder()],
-    ] as const) {
-      const program = surfstore(args, { main });
-      expect(await program.closed, program.stderr).to.equal(status);
-      expect(program.stderr).to.match(/a newer version .*wrote/);
-    }
+    it('refuses the directory and the backup of a cluster that this version has bootstrapped', async () => {
+      const cluster = await Cluster.start(1, { durable: true });
+      const backups = temporaryFolder();
+      expect(await surfstore(['backup', 'save', cluster.configFile, backups]).closed).to.equal(0);
+      await cluster.kill(0);
+      const file = join(backups, readdirSync(backups).find((name) => name.endsWith('.jsonl')) ?? '');
+      const main = join(import.meta.dirname, commit, 'surfstore.mjs');
+      for (const [status, ...args] of [
+        [2, 'server', cluster.configFile, '0', '--data-dir', cluster.dataDir(0)],
+        [1, 'backup', 'restore', file, cluster.configFile, '0', '--data-dir', temporaryFolder()],
+      ] as const) {
+        const program = surfstore(args, { main });
+        expect(await program.closed, program.stderr).to.equal(status);
+        expect(program.stderr).to.match(/a newer version .*wrote/);
+      }
+    });
   });
-});
 
 describe('surfstore forget', function () {
   this.timeout(300_000);

@@ -29,11 +29,11 @@ describe('the first transaction of a new cluster', function () {
       await cluster.startServer(2);
       const { revision } = outcome as { readonly revision: number };
       expect(await post(2, '/records', { keys: ['k'] })).to.deep.include({
-        keys: [{ name: 'k', revision, value: 1 }],
+        keys: [{ name: 'k', revision, value: 1, ...(durable && { created: revision, version: 1 }) }],
       });
       for (const id of cluster.ids)
         expect(await cluster.status(id)).to.deep.include({
-          clusterLevel: 2,
+          clusterLevel: durable ? 3 : 2,
           levelHeldBackBy: [],
           levelRisesInSeconds: -1,
         });

@@ -8,7 +8,7 @@ async function compare(
   peers: readonly Peer[],
   { isLeader = true, isNear = true } = {},
 ): Promise<[boolean, number]> {
-  const limit = { isNear, capacityBytes: 100, isLifted: true };
+  const limit = { isNear, capacityBytes: 100, isLifted: true, mayCompact: false };
   let asked = 0;
   await comparePeerDisks({
     node: { isLeader, status: { reachablePeers: peers.map((_peer, id) => id) } },
@@ -25,6 +25,9 @@ async function compare(
       });
     },
   });
+  expect(limit.mayCompact, 'whether the history may be compacted').to.equal(
+    isLeader && isNear && !limit.isLifted,
+  );
   return [limit.isLifted, asked];
 }
 

@@ -96,12 +96,7 @@ const rows: readonly Row[] = [
   ],
   ['a save does not fence off a running prune', save, 'await PruneFence.revokeAll(saved.folder);', ''],
   ['a prune ignores saves in progress', prune, 'if (isUnfinished(name)) await this.add(name);', ';'],
-  [
-    'a restored cluster repeats the revisions of the lost one',
-    history,
-    'level: REVISIONS_LEVEL, atLeast }',
-    'level: REVISIONS_LEVEL }',
-  ],
+  ['a restored cluster repeats the revisions of the lost one', history, 'level, atLeast }', 'level }'],
   [
     'a restored cluster accepts the cursors of the lost one',
     history,
@@ -116,6 +111,13 @@ const rows: readonly Row[] = [
     'if (existing !== undefined) return;',
   ],
   ['extract writes files with unsafe names', extract, '[...trees.remote],', '[...remote],'],
+  [
+    'keys of level 3 are restored where release 0.4 may take part',
+    history,
+    'hasVersionedKeys(state) ?',
+    'false ?',
+  ],
+  ['a recovered cluster keeps versions of the lost one', history, 'state.frozenView(', 'state.snapshot('],
 ];
 
 /** Saving, checking and restoring backups. */

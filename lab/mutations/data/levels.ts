@@ -57,7 +57,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   [
     'a client that names its session leaves a downgrade possible',
     node,
-    '    void this.raise(OPENING_LEVEL);\n',
+    '    this.raise(OPENING_LEVEL);\n',
     '',
   ],
   [
@@ -142,32 +142,30 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'this.raise(OPENING_LEVEL)',
     'this.raise(REVISIONS_LEVEL)',
   ],
-  [
-    'a cluster of an older version is taken for a new one',
-    levels,
-    'cluster === null && lastIndex === 1 && ',
-    '',
-  ],
+  ['a cluster of an older version is taken for a new one', levels, 'configuration.index === 0 || ', ''],
   [
     'a new cluster waits for the timer if its first leader fails',
-    levels,
-    '(isNew || configuration.index > 0)',
-    'isNew',
+    node,
+    'core.lastIndex > 1) await this.read().promise;',
+    'core.lastIndex > 1) return;',
   ],
   [
-    'a new cluster begins at level 2 beside an older version',
+    'a new cluster begins at level 3 beside an older version',
     levels,
-    ' && !this.isUpgrading && this.supported',
-    ' && this.supported',
+    'this.isUpgrading ? MEMBERSHIP_LEVEL : this.supported',
+    'this.supported',
   ],
-  ['a transaction enters the log below level 2', node, ' && needsRevisions(command))', ' && false)'],
-  ['a transaction raises the level of an upgraded cluster', node, '!levels.risesOnDemand && ', 'false && '],
+  ['a transaction enters the log below level 2', node, ' && needed > current)', ' && false)'],
+  ['a transaction raises the level of an upgraded cluster', node, 'levels.risesOnDemand ?', 'true ?'],
   [
     'a new leader rejects a transaction before it has applied its log',
     node,
     'read.promise.then(',
     'Promise.resolve().then(',
   ],
+  ['a restarted leader takes a cluster of release 0.4 for a new one', node, 'core.lastIndex > 1', 'false'],
+  ['a transaction raises a cluster in memory to level 3', node, '? needed :', '? LEVEL :'],
+  ['an upgraded cluster keeps history', node, ' && level === this.levels.initialIn(this.status.core)', ''],
 ];
 
 /** Bugs in rolling upgrades, and in the purging of tombstones. */

@@ -31,7 +31,14 @@ export function alertConditionsOf(
     recentLeadersLost: elections.recent().filter(({ isHandedOver }) => !isHandedOver).length,
     clusterLevel: state.level.current,
     fencedPeers: levels.fencedPeers,
+    isRetentionUnmet: isRetentionUnmet(state),
   };
+}
+
+function isRetentionUnmet({ files: { history } }: Replica['state']): boolean {
+  const { isFull, forMs, compacted } = history.retention;
+  const nowMs = Date.now();
+  return isFull && Math.max(0, nowMs - (history.timeOf(compacted) ?? nowMs)) < forMs;
 }
 
 export function hasOpenHooks(setup: ServerSetup): boolean {

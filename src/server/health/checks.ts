@@ -1,5 +1,6 @@
 import { votersOf } from '../../raft/membership/configuration.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
+import { historyCompactor } from '../replica/historyCompaction.js';
 import type { Replica } from '../replica/replica.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../replica/storedState.js';
@@ -7,13 +8,13 @@ import { CHECK_MS, HealthLog } from './healthLog.js';
 import { comparePeerDisks } from './peerDisks.js';
 
 /**
- * Starts the periodic checks, which measure disk space, compare it with the peers' and log problems. Returns a function
- * that stops them.
+ * Starts the periodic checks, which measure disk space, compare it with the peers', compact the history if space is low,
+ * and log problems. Returns a function that stops them.
  */
 export function startPeriodicChecks(
   { options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,
-  { node, status }: Pick<Replica, 'node' | 'status'>,
+  { node, state, status }: Pick<Replica, 'node' | 'state' | 'status'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
 ): () => void {
@@ -22,6 +23,8 @@ export function startPeriodicChecks(
     disk.onMeasured = () => {
       if (diskLimit?.isShort === true) node.diskShort();
     };
+  if (diskLimit !== undefined)
+    diskLimit.compact = historyCompactor(state, (command) => node.propose(command, 'commit').promise, log);
   const health = new HealthLog({
     log,
     node,
@@ -42,7 +45,7 @@ export function startPeriodicChecks(
         servers: votersOf(node.status.core.configuration).length,
         limit: diskLimit,
         sampleOf: (peer) => peers.dashboardCalls.sampleOf(peer),
-      });
+      }).then(() => diskLimit.limitHistory());
     health.check();
   }, CHECK_MS).unref();
   return () => clearInterval(timer);

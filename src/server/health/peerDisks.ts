@@ -6,7 +6,7 @@ interface PeerDisksParts {
   readonly node: { readonly isLeader: boolean; readonly status: Pick<NodeStatus, 'reachablePeers'> };
   /** The number of voter slots. */
   readonly servers: number;
-  readonly limit: Pick<DiskLimit, 'isNear' | 'capacityBytes' | 'isLifted'>;
+  readonly limit: Pick<DiskLimit, 'isNear' | 'capacityBytes' | 'isLifted' | 'mayCompact'>;
   readonly sampleOf: (peer: number) => Promise<Pick<ServerSample, 'lifecycle' | 'isLearner' | 'disk'>>;
 }
 
@@ -24,7 +24,9 @@ export async function comparePeerDisks({ node, servers, limit, sampleOf }: PeerD
     if (sample?.lifecycle !== 'running' || sample.isLearner) return false;
     return sample.disk === null || (sample.disk.freeBytes ?? 0) > HEADROOM_FACTOR * limit.capacityBytes;
   };
-  const asked = node.isLeader && limit.isNear ? node.status.reachablePeers : [];
+  const isCompared = node.isLeader && limit.isNear;
+  const asked = isCompared ? node.status.reachablePeers : [];
   const withHeadroom = (await Promise.all(asked.map(hasHeadroom))).filter(Boolean).length;
   limit.isLifted = withHeadroom > servers / 2;
+  limit.mayCompact = isCompared && !limit.isLifted;
 }

@@ -37,6 +37,11 @@ const gauges: readonly (readonly [
     ({ differingPeers = [] }) => differingPeers.length,
   ],
   [
+    'history_retention_unmet',
+    'Whether the budget of the history has discarded versions of files before their retention time',
+    ({ isRetentionUnmet = false }) => Number(isRetentionUnmet),
+  ],
+  [
     'tls_certificate_expiry_timestamp_seconds',
     'When the certificate of this server expires, in seconds since 1970',
     ({ certificateEndsAtMs }) => (certificateEndsAtMs ?? NaN) / 1000,

@@ -8,6 +8,7 @@ import type { ServiceState } from '../stateMachine/serviceState.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
+import { stateGauges } from './stateGauges.js';
 import { readingsOf, statusGauges } from './statusGauges.js';
 import { type CheapCounter, CheapCounters, type Now, onceForEach } from './tallies.js';
 
@@ -48,16 +49,9 @@ export class ServerMetrics {
     this.updates.push(concernMetrics(this.registry, concerns, elections));
   }
 
-  /** Adds the gauges for revisions and expiry. To be called once. */
-  watchRevisions({ revisions, keys }: Pick<ServiceState, 'revisions' | 'keys'>): void {
-    const gauge = (name: string, help: string, read: () => number): void => {
-      const metric = new Gauge({ name, help, registers: [this.registry] });
-      this.updates.push(() => metric.set(read()));
-    };
-    gauge('surfstore_revision', 'Revision of the applied state; 0 below feature level 2', () =>
-      revisions.isEnabled ? revisions.current : 0,
-    );
-    gauge('surfstore_keys_expiring', 'Keys that have a time to live', () => keys.expiring.size);
+  /** Adds the gauges for revisions, expiry, leases and history. To be called once. */
+  watchRevisions(state: ServiceState): void {
+    this.updates.push(...stateGauges(this.registry, state));
   }
 
   /** Adds a counter that shows which tokens are still in use. To be called once. @returns the function that counts */

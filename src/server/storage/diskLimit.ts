@@ -18,9 +18,12 @@ const SESSION_BYTES = 100;
 const ENTRY_BYTES = 64;
 /** Worst-case snapshot bytes per byte in memory: JSON writes a zero byte as `\u0000`. */
 const EXPANSION_MAX = 6;
-/** The longest possible delete command, with the longest key and client name. A transaction may delete many names. */
+/** The longest possible delete command, with the longest key and client name. */
 const DELETE_CHARS_MAX = 32_768;
-const TRANSACTION = '{"type":"transact"';
+/** The commands that may be longer, because they remove or renew many names. */
+const BATCH = /^\{"type":"(?:transact|renewLeases|expireLeases)"/;
+/** A compaction frees more than it must, so that the next write does not need another compaction. */
+const KEPT_SHARE = 0.75;
 
 interface DiskLimitParts {
   readonly server: number;
@@ -28,6 +31,7 @@ interface DiskLimitParts {
   readonly state: {
     readonly bytes: number;
     readonly removedBytes: number;
+    readonly historyBytes: number;
     readonly sessions: { readonly size: number };
     growthBy(command: string): number;
   };
@@ -44,13 +48,19 @@ interface DiskLimitParts {
  * 1. The state may grow only as long as its log and snapshots always fit. Overwrites and deletes are still accepted at
  * this limit, and a delete frees quota at once.
  * 2. If other programs have filled the disk so that the next snapshot would not fit, only deletes are accepted.
+ *
+ * The history may use only the space that these rules leave over, and is compacted before it would cause a refusal.
  */
 export class DiskLimit {
   /** The number of rejected writes, and the reason for the latest. */
   refusals = { count: 0, reason: '' };
   /** Disables the limit while a majority without this server has enough space: see `comparePeerDisks`. */
   isLifted = false;
-  /** Bytes in a snapshot for each byte of {@link contentBytes}. */
+  /** Set once the peers' disks are known not to lift the limit: a single full disk must not cost the cluster its history. */
+  mayCompact = false;
+  /** Frees at least this many bytes of history, through the log. */
+  compact: ((excessBytes: number) => Promise<void>) | undefined;
+  /** Bytes in a snapshot for each byte of {@link contentBytes} and of the history. */
   private expansion = 1;
   private notedBytes = 0;
 
@@ -71,7 +81,7 @@ export class DiskLimit {
   /** Whether clients could reach one of the two limits within seconds. */
   get isNear(): boolean {
     const { space } = this.parts.disk;
-    return space !== null && Math.min(this.growthHeadroom(space), this.spareBytes(space, 0)) < NEAR_BYTES;
+    return space !== null && this.historyHeadroom(space) < NEAR_BYTES;
   }
 
   /**
@@ -92,12 +102,27 @@ export class DiskLimit {
    * Records the state's size when a snapshot begins. The state may be much larger by the time the snapshot is written.
    */
   noteState(): void {
-    this.notedBytes = this.contentBytes;
+    this.notedBytes = this.contentBytes + this.parts.state.historyBytes;
   }
 
   /** Updates the expansion factor from the file size of the snapshot recorded by `noteState`. */
   calibrate(snapshotBytes: number): void {
     this.expansion = Math.min(EXPANSION_MAX, Math.max(1, snapshotBytes / Math.max(1, this.notedBytes)));
+  }
+
+  /**
+   * Compacts the history if it is about to outgrow the disk. Call periodically.
+   * @param neededBytes the least amount to free
+   */
+  limitHistory(neededBytes = 0): void {
+    const { disk, state } = this.parts;
+    if (!this.mayCompact || disk.space === null) return;
+    const { historyBytes } = state;
+    const availableBytes = Math.max(0, this.historyHeadroom(disk.space) + historyBytes);
+    // The margin absorbs the writes that are applied before the compaction.
+    const marginBytes = Math.min(availableBytes, NEAR_BYTES) / 2;
+    const bytesMax = Math.min(availableBytes - marginBytes, historyBytes - neededBytes);
+    if (historyBytes > bytesMax) void this.compact?.(historyBytes - Math.floor(KEPT_SHARE * bytesMax));
   }
 
   /**
@@ -114,6 +139,7 @@ export class DiskLimit {
         : this.refusalOf(command, logBytes, inFlightBytes, disk.space);
     if (reason === undefined) {
       disk.announce(logBytes);
+      this.limitHistory();
       return held;
     }
     this.refusals = { count: this.refusals.count + 1, reason };
@@ -138,7 +164,12 @@ export class DiskLimit {
         `${what}, which log and snapshots need: the state takes ${state.bytes} bytes of at most ${this.stateBytesMax ?? 0}, ` +
         `and this would add ${growth}; delete keys or files, or make room on the disks`
       );
-    if (Math.max(0, growth) <= toSpare || freesSpace(command, growth)) return undefined;
+    const missingBytes = Math.max(0, growth) - toSpare;
+    if (missingBytes <= 0 || freesSpace(command, growth)) return undefined;
+    if (missingBytes <= state.historyBytes) {
+      this.limitHistory(missingBytes);
+      return `${what}, too few for this write until the history has been compacted; try again`;
+    }
     return `${what}, too few for this write and the next snapshot; make room on the disks, or delete keys or files`;
   }
 
@@ -151,7 +182,12 @@ export class DiskLimit {
   private spareBytes({ freeBytes, stagedBytes, segmentBytes }: DiskReading, logBytes: number): number {
     const forSnapshot =
       freeBytes + stagedBytes - 2 * segmentBytes - this.parts.disk.announcedBytes - logBytes;
-    return forSnapshot / this.expansion - this.contentBytes;
+    return forSnapshot / this.expansion - this.contentBytes - this.parts.state.historyBytes;
+  }
+
+  /** By how much the history could grow under both rules. */
+  private historyHeadroom(space: DiskReading): number {
+    return Math.min(this.growthHeadroom(space) - this.parts.state.historyBytes, this.spareBytes(space, 0));
   }
 
   private growthHeadroom(space: DiskReading): number {
@@ -168,7 +204,7 @@ function capacityOf({ freeBytes, usedBytes }: DiskReading): number {
 
 /** Whether a command frees space, or is needed for that: opening a session, or raising the garbage collection epoch. */
 function freesSpace(command: string, growth: number): boolean {
-  if (growth > 0 || (command.length > DELETE_CHARS_MAX && !command.startsWith(TRANSACTION))) return false;
+  if (growth > 0 || (command.length > DELETE_CHARS_MAX && !BATCH.test(command))) return false;
   const decoded = decodeCommand(command);
   return decoded === undefined || (definitionOf(decoded).freesSpace?.(growth, decoded) ?? false);
 }

@@ -285,6 +285,15 @@ describe('the health status', () => {
       ]);
     });
 
+    it('warns once if the budget ends the history of files before the retention time', () => {
+      const unmet = { isRetentionUnmet: true };
+      const told = verdict(fiveServers({ 0: concerned(0, unmet), 1: concerned(1, unmet) }));
+      expect(told.level).to.equal('healthy');
+      expect(told.warnings.map((warning) => warning.split(':')[0])).to.deep.equal([
+        'the history of files is full, and discards versions before their retention time',
+      ]);
+    });
+
     it('allows for slow timers', () => {
       expect(verdict(fiveServers({ 2: leaderThatHeard(4_000, 10_000) })).level).to.equal('healthy');
     });

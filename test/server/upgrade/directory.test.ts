@@ -9,7 +9,7 @@ import { identity, temporaryDirectories } from '../storage/dataDirectories.js';
 
 describe('the format of a data directory', () => {
   const newDirectory = temporaryDirectories();
-  const owner = { ...identity, level: 2, levelIn };
+  const owner = { ...identity, level: 3, levelIn };
   const last = { term: 1, index: 1 };
   const configuration = configurationEntry(
     last,
@@ -29,6 +29,8 @@ describe('the format of a data directory', () => {
     ['a snapshot of level 1', snapshot('[{"level":1}]'), 4],
     ['the entry that raises the level to 2', entry('{"type":"raiseLevel","level":2,"atLeast":7}'), 5],
     ['a snapshot of level 2', snapshot('[{"level":2}]'), 5],
+    ['the entry that raises the level to 3', entry('{"type":"raiseLevel","level":3,"historyBytes":7}'), 6],
+    ['a snapshot of level 3', snapshot('[{"level":3}]'), 6],
     [
       'a configuration',
       (writer: BatchWriter) =>

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { systemDefer } from '../../../src/node/clock.js';
 import type { Transport } from '../../../src/node/transport.js';
 import { LEVEL } from '../../../src/protocol/command.js';
+import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RequestedChange } from '../../../src/raft/membership/configuration.js';
 import type { Sender } from '../../../src/raft/types.js';
@@ -16,6 +17,7 @@ import { ManualTicker } from '../../support/manualParts.js';
 import { eventually, PuppetPeers } from '../api/service.js';
 
 const transaction = encodeCommand({ type: 'transact', steps: [{ key: 'k', value: 1 }] });
+const grant = encodeCommand({ type: 'grantLease', id: '7', ttlMs: 5_000 });
 
 interface Setting {
   /** The levels of the versions that servers 1 and 2 run; a missing server is down. */
@@ -23,6 +25,7 @@ interface Setting {
   readonly servers?: readonly number[];
   readonly hasDirectory?: boolean;
   readonly supported?: number;
+  readonly afterMs?: number;
   readonly storage?: MemoryStorage;
   /** Whether its process ends before it can propose the first level. */
   readonly failsEarly?: boolean;
@@ -40,6 +43,7 @@ class Leader {
     peers,
     hasDirectory = false,
     supported = LEVEL,
+    afterMs = 10_000,
     storage,
     failsEarly,
     appendsWaitFor,
@@ -91,7 +95,7 @@ class Leader {
         ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
         listener: { roleChanged: () => failsEarly === true || this.node.raiseIfBootstrapping() },
       },
-      new Levels({ raft, level: state.level, supported, afterMs: 10_000, silenceMs: 2_000, nowMs: () => 0 }),
+      new Levels({ raft, level: state.level, supported, afterMs, silenceMs: 2_000, nowMs: () => 0 }),
     );
   }
 
@@ -112,6 +116,10 @@ class Leader {
     await node.read().promise;
     node.stop();
     return storage;
+  }
+
+  get budgets(): number[] {
+    return [this.state.files, this.state.keys].map(({ history }) => history.retention.bytesMax);
   }
 
   /** The result or error of the command, and the log afterwards. Stops the server. */
@@ -143,6 +151,18 @@ describe('a new durable cluster', () => {
       ]);
     });
 
+  it('keeps history', async () => {
+    const leader = await Leader.elected({ peers: [3, 3], hasDirectory: true });
+    await leader.outcomeOf(grant);
+    expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
+  });
+
+  it('begins at level 2 beside release 0.4', async () => {
+    const [result, log] = await outcomeOf(grant, { peers: [2, 3], hasDirectory: true });
+    expect(result).to.include('needs feature level 3, and the cluster is at level 2; it waits for server 1');
+    expect(log).to.deep.equal(['members', 'level 2']);
+  });
+
   it('stays at level 0 beside an older version, even after that server has gone', async () => {
     const storage = await Leader.diskOf({ peers: [1, 2] });
     const [result, log] = await outcomeOf(transaction, { peers: [3, 3], hasDirectory: true, storage });
@@ -169,6 +189,51 @@ describe('a new durable cluster', () => {
     const [result, log] = await leader.outcomeOf(transaction);
     expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
     expect(log).to.deep.equal(['found', 'no-op']);
+  });
+});
+
+describe('a cluster that release 0.4 has bootstrapped', () => {
+  let setting: Setting;
+  beforeEach(async () => {
+    setting = {
+      peers: [3, 3],
+      hasDirectory: true,
+      storage: await Leader.diskOf({ peers: [2, 2], supported: 2 }),
+    };
+  });
+
+  it('stays at level 2 under a restarted leader that has not applied its log yet', async () => {
+    let release = (): void => undefined;
+    const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
+    const leader = await Leader.elected({ ...setting, appendsWaitFor });
+    expect(leader.state.level.current).to.equal(0);
+    leader.node.raiseIfDue();
+    setImmediate(release);
+    const [result, log] = await leader.outcomeOf(grant);
+    expect(result).to.include('needs feature level 3, and the cluster is at level 2; it rises in 10 s');
+    expect(log).to.deep.equal(['members', 'level 2', 'no-op']);
+  });
+
+  it('rises to level 3 after the wait, and keeps no history', async () => {
+    const leader = await Leader.elected({ ...setting, afterMs: 0 });
+    leader.node.raiseIfDue();
+    await eventually(() => leader.state.level.current === 3);
+    leader.node.stop();
+    expect(leader.budgets).to.deep.equal([0, 0]);
+  });
+});
+
+describe('a command that needs level 3', () => {
+  it('raises the level of a cluster in memory, which keeps no history', async () => {
+    const leader = await Leader.elected({ peers: [3] });
+    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['no-op', 'level 3', 'lease']]);
+    expect(leader.budgets).to.deep.equal([0, 0]);
+  });
+
+  it('is rejected in memory beside release 0.4, and writes nothing, even if level 2 is due', async () => {
+    const [result, log] = await outcomeOf(grant, { peers: [2, 3], afterMs: 0 });
+    expect(result).to.match(/^levelTooLow: .* level 3, .* waits for server 1/);
+    expect(log).to.deep.equal(['no-op']);
   });
 });
 

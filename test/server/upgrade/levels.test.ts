@@ -1,5 +1,4 @@
 import { expect } from 'chai';
-import { configurationOfFile } from '../../../src/raft/membership/configuration.js';
 import { decodeRequest, decodeResponse, encodeMessage } from '../../../src/server/peers/messageCodec.js';
 import { messageXml } from '../../../src/server/peers/messageXml.js';
 import type { SendOutcome, Transport } from '../../../src/node/transport.js';
@@ -14,9 +13,6 @@ const SILENCE_MS = 2_000;
 const older: Sender = { roster: '', cluster: null, directory: '', standing: 'voter', starts: 0, run: '' };
 const levelOne: Sender = { ...older, level: 1 };
 const newer: Sender = { ...older, level: LEVEL };
-/** The status of a leader whose cluster an older version has bootstrapped. */
-const configuration = configurationOfFile([0, 1, 2]);
-const oldCluster = { cluster: 'Gg2vY8kq0-_A', lastIndex: 9, configuration };
 const asking: RequestMessage = { type: 'preVote', from: 0, to: 1, term: 1, lastLogIndex: 0, lastLogTerm: 0 };
 
 /** Server 0 of three, whose peers answer as the test says. */
@@ -76,23 +72,22 @@ describe('the wait for a level', () => {
 
   it('leads to the lowest level that all servers report', () => {
     watch.run(11, newer, levelOne);
-    expect([watch.levels.dueIn(oldCluster), watch.levels.heldBackBy]).to.deep.equal([1, [2]]);
+    expect([watch.levels.due, watch.levels.heldBackBy]).to.deep.equal([1, [2]]);
     watch.level.current = 1;
-    expect([watch.levels.dueIn(oldCluster), due()]).to.deep.equal([undefined, [undefined, [2]]]);
+    expect([watch.levels.due, due()]).to.deep.equal([undefined, [undefined, [2]]]);
     watch.run(10, newer, newer);
-    expect(watch.levels.dueIn(oldCluster)).to.equal(undefined);
+    expect(watch.levels.due).to.equal(undefined);
     watch.run(1, newer, newer);
-    expect(watch.levels.dueIn(oldCluster)).to.equal(2);
+    expect(watch.levels.due).to.equal(LEVEL);
   });
 
   it('quietly ends at level 1 in memory, unless an older version has taken part', () => {
     const inMemory = new Watch();
-    const status = { cluster: null, lastIndex: 1, configuration };
     inMemory.run(11, newer, newer);
-    expect(inMemory.levels.dueIn(status)).to.equal(1);
+    expect(inMemory.levels.due).to.equal(1);
     inMemory.level.current = 1;
     const { isAwaited, risesInMs, heldBackBy } = inMemory.levels;
-    expect([inMemory.levels.dueIn(status), isAwaited, risesInMs, heldBackBy]).to.deep.equal([
+    expect([inMemory.levels.due, isAwaited, risesInMs, heldBackBy]).to.deep.equal([
       undefined,
       false,
       undefined,
@@ -100,7 +95,7 @@ describe('the wait for a level', () => {
     ]);
     inMemory.run(1, newer, levelOne);
     inMemory.run(11, newer, newer);
-    expect(inMemory.levels.dueIn(status)).to.equal(2);
+    expect(inMemory.levels.due).to.equal(LEVEL);
   });
 
   it('is explained to a caller that needs the level', () => {
@@ -192,6 +187,7 @@ describe('an older version', () => {
   for (const [level, kind] of [
     [1, 'level'],
     [2, 'level2'],
+    [3, 'level3'],
   ] as const)
     it(`gets the entry that raises the level to ${level} under a kind that it refuses`, async () => {
       const entry = {

@@ -1,0 +1,54 @@
+import type { Logger } from 'pino';
+import type { NameSpace } from '../../protocol/records.js';
+import { encodeCommand } from '../stateMachine/commandText.js';
+import type { ServiceState } from '../stateMachine/serviceState.js';
+
+const WARN_EVERY_MS = 60_000;
+
+/**
+ * Returns the function with which the disk limit frees bytes of history. That function never rejects, and does nothing
+ * while an earlier compaction is pending.
+ */
+export function historyCompactor(
+  state: ServiceState,
+  propose: (command: string) => Promise<unknown>,
+  log: Pick<Logger, 'warn'>,
+): (excessBytes: number) => Promise<void> {
+  let isCompacting = false;
+  let warnedAt = Number.NEGATIVE_INFINITY;
+  return async (excessBytes) => {
+    if (isCompacting) return;
+    isCompacting = true;
+    try {
+      // The disk limit calls this during another proposal, which has to finish first.
+      await Promise.resolve();
+      const keptBytes = Math.max(0, state.historyBytes - excessBytes);
+      const spaces = ['files', 'keys'] as const;
+      const commands = spaces.flatMap((of) => compactionOf(state, of, keptBytes) ?? []);
+      await Promise.all(commands.map(async (command) => propose(command)));
+      if (performance.now() - warnedAt < WARN_EVERY_MS) return;
+      warnedAt = performance.now();
+      log.warn(
+        { keptBytes },
+        'old versions of files and keys were discarded, because the disk is nearly full',
+      );
+    } catch {
+      // The next check of the disk limit tries again.
+    } finally {
+      isCompacting = false;
+    }
+  };
+}
+
+/** Each history may keep half of `keptBytes`, and whatever the other history leaves unused. */
+function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): string | undefined {
+  const { history } = state[of];
+  const otherBytes = state.historyBytes - history.bytes;
+  let excessBytes = history.bytes - Math.max(keptBytes / 2, keptBytes - otherBytes);
+  if (excessBytes <= 0) return undefined;
+  for (const { revision, bytes } of history.changesFrom(0)) {
+    excessBytes -= bytes;
+    if (excessBytes <= 0) return encodeCommand({ type: 'compact', of, revision: revision + 1 });
+  }
+  return undefined;
+}
