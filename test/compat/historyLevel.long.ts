@@ -73,7 +73,7 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
       for (const folder of [here, away])
         expect(await run(older, 'sync', cluster.configFile, folder)).to.match(/^0 /);
     };
-    writeFileSync(join(here, 'notes'), 'milk');
+    for (const name of ['kept', 'notes']) writeFileSync(join(here, name), 'milk');
     await syncBoth();
     const { revision } = await post('/history', {});
     rmSync(join(here, 'notes'));

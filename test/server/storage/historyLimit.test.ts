@@ -60,9 +60,9 @@ describe('the history on a small disk', () => {
     await nextTurn();
     expect(limit.stateBytesMax).to.equal(1_000_000);
     expect(state.bytes + state.historyBytes).to.be.at.most(1_000_000);
-    expect(String(await rejection(write(put('new', 15_000))))).to.include('this would add');
+    expect(String(await rejection(write(put('new'))))).to.include('this would add');
     await write({ type: 'kvDelete', key: 'k1' });
-    await write(put('new', 15_000));
+    await write(put('new'));
   });
 
   it('counts for the next snapshot, and is kept until the disks of the peers have been compared', async () => {
