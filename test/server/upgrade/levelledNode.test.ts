@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { systemDefer } from '../../../src/node/clock.js';
 import type { Transport } from '../../../src/node/transport.js';
 import { LEVEL } from '../../../src/protocol/command.js';
+import { HISTORY_BYTES } from '../../../src/protocol/history.js';
 import { defaultRaftConfig } from '../../../src/raft/config.js';
 import type { RequestedChange } from '../../../src/raft/membership/configuration.js';
 import type { Sender } from '../../../src/raft/types.js';
@@ -16,6 +17,7 @@ import { ManualTicker } from '../../support/manualParts.js';
 import { eventually, PuppetPeers } from '../api/service.js';
 
 const transaction = encodeCommand({ type: 'transact', steps: [{ key: 'k', value: 1 }] });
+const grant = encodeCommand({ type: 'grantLease', id: '7', ttlMs: 5_000 });
 
 interface Setting {
   /** The levels of the versions that servers 1 and 2 run; a missing server is down. */
@@ -23,6 +25,7 @@ interface Setting {
   readonly servers?: readonly number[];
   readonly hasDirectory?: boolean;
   readonly supported?: number;
+  readonly afterMs?: number;
   readonly storage?: MemoryStorage;
   /** Whether its process ends before it can propose the first level. */
   readonly failsEarly?: boolean;
@@ -40,6 +43,7 @@ class Leader {
     peers,
     hasDirectory = false,
     supported = LEVEL,
+    afterMs = 10_000,
     storage,
     failsEarly,
     appendsWaitFor,
@@ -91,7 +95,7 @@ class Leader {
         ...{ defer: systemDefer, randomElectionTicks: () => 60, replyAfter: 'commit', waitingCallsMax: 10 },
         listener: { roleChanged: () => failsEarly === true || this.node.raiseIfBootstrapping() },
       },
-      new Levels({ raft, level: state.level, supported, afterMs: 10_000, silenceMs: 2_000, nowMs: () => 0 }),
+      new Levels({ raft, level: state.level, supported, afterMs, silenceMs: 2_000, nowMs: () => 0 }),
     );
   }
 
@@ -114,6 +118,10 @@ class Leader {
     return storage;
   }
 
+  get budgets(): number[] {
+    return [this.state.files, this.state.keys].map(({ history }) => history.retention.bytesMax);
+  }
+
   /** The result or error of the command, and the log afterwards. Stops the server. */
   async outcomeOf(command: string): Promise<[result: string, log: string[]]> {
     const result = await this.node.propose(command).promise.catch(messageOf);
@@ -133,41 +141,99 @@ async function upgraded(peers: readonly number[]): Promise<Setting> {
 
 describe('a new durable cluster', () => {
   for (const [title, peers] of [
-    ['with all servers', [2, 2]],
-    ['with one server down', [2]],
+    ['with all servers', [3, 3]],
+    ['with one server down', [3]],
   ] as const)
-    it(`begins at level 2 ${title}`, async () => {
+    it(`begins at level 3 ${title}`, async () => {
       expect(await outcomeOf(encodePut('k', 1), { peers, hasDirectory: true })).to.deep.equal([
         'applied',
-        ['members', 'level 2', 'k=1'],
+        ['members', 'level 3', 'k=1'],
       ]);
     });
 
+  it('keeps history', async () => {
+    const leader = await Leader.elected({ peers: [3, 3], hasDirectory: true });
+    await leader.outcomeOf(grant);
+    expect(leader.budgets).to.deep.equal([HISTORY_BYTES, HISTORY_BYTES]);
+  });
+
+  it('begins at level 2 beside release 0.4', async () => {
+    const [result, log] = await outcomeOf(grant, { peers: [2, 3], hasDirectory: true });
+    expect(result).to.include('needs feature level 3, and the cluster is at level 2; it waits for server 1');
+    expect(log).to.deep.equal(['members', 'level 2']);
+  });
+
   it('stays at level 0 beside an older version, even after that server has gone', async () => {
     const storage = await Leader.diskOf({ peers: [1, 2] });
-    const [result, log] = await outcomeOf(transaction, { peers: [2, 2], hasDirectory: true, storage });
+    const [result, log] = await outcomeOf(transaction, { peers: [3, 3], hasDirectory: true, storage });
     expect(result).to.include('needs feature level 2');
     expect(log).to.deep.equal(['found', 'no-op']);
   });
 
   it('is raised by the next leader if the first one fails', async () => {
-    const storage = await Leader.diskOf({ peers: [2, 2], failsEarly: true });
-    const next = await Leader.elected({ peers: [2], hasDirectory: true, storage });
+    const storage = await Leader.diskOf({ peers: [3, 3], failsEarly: true });
+    const next = await Leader.elected({ peers: [3], hasDirectory: true, storage });
     next.node.raiseIfDue();
+    await eventually(() => next.state.files.history.isKept);
     expect((await next.outcomeOf(encodePut('k', 1)))[1]).to.deep.equal([
       'members',
       'no-op',
-      'level 2',
+      'level 3',
       'k=1',
     ]);
   });
 
   it('is never confused with an empty cluster that an older version has bootstrapped', async () => {
-    const leader = await Leader.elected(await upgraded([2, 2]));
+    const leader = await Leader.elected(await upgraded([3, 3]));
     leader.node.raiseIfDue();
     const [result, log] = await leader.outcomeOf(transaction);
     expect(result).to.include('needs feature level 2, and the cluster is at level 0; it rises in 10 s');
     expect(log).to.deep.equal(['found', 'no-op']);
+  });
+});
+
+describe('a cluster that release 0.4 has bootstrapped', () => {
+  let setting: Setting;
+  beforeEach(async () => {
+    setting = {
+      peers: [3, 3],
+      hasDirectory: true,
+      storage: await Leader.diskOf({ peers: [2, 2], supported: 2 }),
+    };
+  });
+
+  it('stays at level 2 under a restarted leader that has not applied its log yet', async () => {
+    let release = (): void => undefined;
+    const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
+    const leader = await Leader.elected({ ...setting, appendsWaitFor });
+    expect(leader.state.level.current).to.equal(0);
+    leader.node.raiseIfDue();
+    setImmediate(release);
+    const [result, log] = await leader.outcomeOf(grant);
+    expect(result).to.include('needs feature level 3, and the cluster is at level 2; it rises in 10 s');
+    expect(log).to.deep.equal(['members', 'level 2', 'no-op']);
+  });
+
+  it('rises to level 3 after the wait, and keeps no history', async () => {
+    const leader = await Leader.elected({ ...setting, afterMs: 0 });
+    leader.node.raiseIfDue();
+    await eventually(() => leader.state.level.current === 3);
+    leader.node.stop();
+    expect(leader.budgets).to.deep.equal([0, 0]);
+  });
+});
+
+describe('a command that needs level 3', () => {
+  it('raises the level of a cluster in memory, which keeps no history', async () => {
+    const leader = await Leader.elected({ peers: [3] });
+    expect(await leader.outcomeOf(grant)).to.deep.equal(['applied', ['no-op', 'level 3', 'lease']]);
+    expect(leader.budgets).to.deep.equal([0, 0]);
+  });
+
+  it('is rejected in memory beside release 0.4, and writes nothing', async () => {
+    const [result, log] = await outcomeOf(grant, { peers: [2, 3] });
+    expect(result).to.match(/^levelTooLow: .* level 3, .* waits for server 1/);
+    expect(log).to.deep.equal(['no-op']);
   });
 });
 
@@ -183,7 +249,7 @@ describe('a membership change in a cluster that an older version has bootstrappe
   }
 
   it('raises the level at once, and first gives the cluster a configuration', async () => {
-    expect(await outcomeOfChange({ kind: 'add', id: 3, address: 'host:1' }, [2, 2])).to.deep.equal([
+    expect(await outcomeOfChange({ kind: 'add', id: 3, address: 'host:1' }, [3, 3])).to.deep.equal([
       'changed',
       ['level 2', 'members', 'members'],
     ]);
@@ -211,8 +277,8 @@ describe('a membership change in a cluster that an older version has bootstrappe
 
 describe('a command that needs revisions', () => {
   for (const [title, peers] of [
-    ['with all servers', [2, 2]],
-    ['with one server down', [2]],
+    ['with all servers', [3, 3]],
+    ['with one server down', [3]],
   ] as const)
     it(`raises the level of a cluster in memory ${title}`, async () => {
       expect(await outcomeOf(transaction, { peers })).to.deep.equal([
@@ -231,12 +297,12 @@ describe('a command that needs revisions', () => {
     });
 
   it('waits until a new leader has applied the level in its log', async () => {
-    const first = await Leader.elected(await upgraded([2, 2]));
+    const first = await Leader.elected(await upgraded([3, 3]));
     await first.outcomeOf(encodeCommand({ type: 'raiseLevel', level: 2 }));
     let release = (): void => undefined;
     const appendsWaitFor = new Promise<void>((resolve) => (release = resolve));
     const next = await Leader.elected({
-      peers: [2, 2],
+      peers: [3, 3],
       hasDirectory: true,
       storage: first.storage,
       appendsWaitFor,
@@ -256,7 +322,7 @@ describe('a request that opens its own session', () => {
 
   it('is applied in a new cluster in memory, which stays at level 0', async () => {
     for (const command of [byServer, byClient])
-      expect(await outcomeOf(command, { peers: [2, 2] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
+      expect(await outcomeOf(command, { peers: [3, 3] })).to.deep.equal(['applied', ['no-op', 'k=1']]);
   });
 
   it('is refused beside a version of level 0, which would refuse it too', async () => {
@@ -265,7 +331,7 @@ describe('a request that opens its own session', () => {
   });
 
   it("is refused in a directory that may go back, if it is a server's", async () => {
-    expect(await outcomeOf(byServer, await upgraded([2, 2]))).to.deep.equal([
+    expect(await outcomeOf(byServer, await upgraded([3, 3]))).to.deep.equal([
       'sessionExpired',
       ['found', 'no-op', 'k=1'],
     ]);
