@@ -128,6 +128,15 @@ function markOfCommand(text: string): string | undefined {
     case 'forgetFiles':
     case 'expireKeys':
     case 'beginTimeline':
+    case 'kvDeletePrefix':
+    case 'keepHistory':
+    case 'compact':
+    case 'holdHistory':
+    case 'dateHistory':
+    case 'grantLease':
+    case 'renewLeases':
+    case 'revokeLease':
+    case 'expireLeases':
     case undefined:
       return undefined;
   }

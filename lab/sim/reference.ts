@@ -11,7 +11,8 @@ import {
 import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { NamedChange, NameSpace, Step } from '../../src/protocol/records.js';
+import type { KeyRecord, KeyStep, NamedChange, NamedRecord, NameSpace, Step } from '../../src/protocol/records.js';
+import { ReferenceHistory } from './referenceHistory.js';
 import { changeIn } from './voters.js';
 
 /** The effect of one entry. */
@@ -34,6 +35,11 @@ interface Session {
 
 type Maintenance = Exclude<Command, KeyValueChange | { readonly type: 'openSession' | 'raiseEpoch' }>;
 
+const LEVEL_3_CHANGES = ['kvDeletePrefix', 'keepHistory', 'grantLease', 'revokeLease'];
+const LEVEL_3_MAINTENANCE = ['compact', 'holdHistory', 'dateHistory', 'renewLeases', 'expireLeases'] as const;
+
+type Level3Maintenance = Extract<Command, { readonly type: (typeof LEVEL_3_MAINTENANCE)[number] }>;
+
 const TOMBSTONES = ['["0"]', '[0]', '"0"', '0'];
 
 const NOTHING_DONE: Effect = { result: 'none', isEffective: false };
@@ -54,6 +60,10 @@ export class Reference {
   /** From level 2 on: the revision of every file and key, by `file NAME` and `key NAME`. */
   readonly revisions = new Map<string, number>();
   readonly expiries = new Map<string, { readonly ttlMs: number; readonly renewedAt: number }>();
+  readonly leases = new Map<string, { readonly ttlMs: number; readonly renewedAt: number }>();
+  /** What the last write at level 3 gave each key. */
+  readonly attributes = new Map<string, Pick<KeyRecord, 'created' | 'version' | 'lease' | 'encoding'>>();
+  readonly past = { files: new ReferenceHistory(), keys: new ReferenceHistory() };
   /** The highest revision of a removal that is no longer remembered. */
   readonly horizons: Record<NameSpace, number> = { files: 0, keys: 0 };
   sessions: readonly Session[] = [];
@@ -75,7 +85,23 @@ export class Reference {
     return this.index + this.offset;
   }
 
+  /** A file or a key as clients get it. */
+  recordOf(of: NameSpace, name: string): NamedRecord | undefined {
+    const revision = this.revisions.get(`${of === 'files' ? 'file' : 'key'} ${name}`) ?? 0;
+    const [file, value, expiry] = [this.files.get(name), this.keys.get(name), this.expiries.get(name)];
+    if (of === 'files') return file && { name, revision, version: file.version, hashlist: file.hashList };
+    if (value === undefined) return undefined;
+    const attributes = this.level < 3 ? {} : (this.attributes.get(name) ?? { created: revision, version: 1 });
+    return { name, revision, value, ...attributes, ...(expiry && { ttl_ms: expiry.ttlMs }) };
+  }
+
   apply(entry: Entry): Effect {
+    const effect = this.effectOf(entry);
+    for (const history of Object.values(this.past)) history.trim();
+    return effect;
+  }
+
+  private effectOf(entry: Entry): Effect {
     const { index, kind, command: text } = entry;
     this.index = index;
     if (changeIn(entry) === 'remove') this.epoch += 1;
@@ -87,6 +113,9 @@ export class Reference {
       return { result: `opened:${id}`, isEffective: false };
     }
     if (command.type === 'raiseEpoch') return { result: this.raise(command.epoch), isEffective: false };
+    if (this.level < 3 && [...LEVEL_3_CHANGES, ...LEVEL_3_MAINTENANCE].includes(command.type))
+      return { result: 'refused', isEffective: false };
+    if (this.level < 3 && command.type === 'transact' && command.steps.some(isLevel3Step)) return NOTHING_DONE;
     if (!isChange(command)) return { result: this.maintain(command, entry.term), isEffective: false };
     if (command.type === 'transact' && this.level < 2) return { result: 'refused', isEffective: false };
     return command.request === undefined ? this.run(command) : this.once(command, command.request, entry);
@@ -99,11 +128,15 @@ export class Reference {
   }
 
   private maintain(command: Maintenance, term: number): ChangeResult {
+    if (isLevel3Maintenance(command)) return this.maintainAtLevel3(command);
     if (command.type === 'raiseLevel') {
       if (command.level <= this.level) return 'refused';
+      const hadRevisions = this.level >= 2;
       this.level = command.level;
       if (this.level < 2) return 'applied';
       this.offset = Math.max(this.offset, (command.atLeast ?? 0) - this.index);
+      if (this.level >= 3) for (const history of Object.values(this.past)) history.keep(this.revision, command.historyBytes);
+      if (hadRevisions) return 'applied';
       for (const name of this.files.keys()) this.touch(`file ${name}`);
       for (const name of this.keys.keys()) this.touch(`key ${name}`);
       return 'applied';
@@ -112,6 +145,7 @@ export class Reference {
       if (this.level < 2 || (this.timelineTerm === term && command.atLeast === undefined)) return 'refused';
       this.timelineTerm = term;
       this.offset = Math.max(this.offset, (command.atLeast ?? 0) - this.index);
+      if (command.atLeast !== undefined) for (const history of Object.values(this.past)) history.compact(this.revision);
       return 'applied';
     }
     if (command.type === 'expireKeys') {
@@ -131,6 +165,8 @@ export class Reference {
       (name) => (this.deletedBy.get(name) ?? Infinity) <= command.deletedByMs,
     );
     for (const name of due) {
+      const deleted = this.past.files.changes.findLast((each) => each.name === name);
+      if (deleted !== undefined) this.past.files.compact(deleted.revision + 1);
       this.noteRemoval('files', name);
       this.forgotten.push(this.files.get(name)?.version ?? 0);
       this.files.delete(name);
@@ -138,6 +174,28 @@ export class Reference {
       this.revisions.delete(`file ${name}`);
     }
     return due.length === 0 ? 'missing' : 'applied';
+  }
+
+  private maintainAtLevel3(command: Level3Maintenance): ChangeResult {
+    switch (command.type) {
+      case 'compact':
+        this.past[command.of].compact(Math.min(command.revision, this.revision));
+        return 'applied';
+      case 'holdHistory':
+        return this.past[command.of].hold(command.revision, command.untilMs) ? 'applied' : 'refused';
+      case 'dateHistory':
+        for (const history of Object.values(this.past)) history.date(this.revision, command.atMs);
+        return 'applied';
+      case 'renewLeases':
+        for (const [id, { ttlMs }] of this.leases)
+          if (command.ids.includes(id)) this.leases.set(id, { ttlMs, renewedAt: this.revision });
+        return command.ids.every((id) => this.leases.has(id)) ? 'applied' : 'missing';
+      case 'expireLeases': {
+        const expired = command.leases.filter(([id, at]) => this.leases.get(id)?.renewedAt === at);
+        for (const [id] of expired) this.change({ type: 'revokeLease', id });
+        return expired.length === 0 ? 'missing' : 'applied';
+      }
+    }
   }
 
   private once(
@@ -185,18 +243,19 @@ export class Reference {
         return 'applied';
       }
       case 'kvPut':
-        this.keys.set(command.key, command.value);
-        this.expiries.delete(command.key);
-        this.touch(`key ${command.key}`);
+        this.put(command.key, command.value, {});
         return 'applied';
       case 'kvAppend': {
         const before = this.keys.has(command.key) ? this.keys.get(command.key) : [];
         if (!Array.isArray(before)) return 'notAList';
-        this.keys.set(command.key, [...(before as readonly JsonValue[]), ...command.items]);
-        this.touch(`key ${command.key}`);
+        const list = [...(before as readonly JsonValue[]), ...command.items];
+        this.remember('keys', command.key, true);
+        this.writeKey(command.key, list, this.attributes.get(command.key) ?? {});
         return 'applied';
       }
       case 'kvDelete':
+        if (this.keys.has(command.key)) this.remember('keys', command.key);
+        this.attributes.delete(command.key);
         this.expiries.delete(command.key);
         this.revisions.delete(`key ${command.key}`);
         if (this.keys.has(command.key)) this.noteRemoval('keys', command.key);
@@ -205,10 +264,42 @@ export class Reference {
         if ((command.epoch ?? this.epoch) !== this.epoch) return 'epochMoved';
         for (const [position, step] of command.steps.entries())
           if (!this.holds(step)) return `conflict:${position}`;
+        const impossible = command.steps.find((step) => !this.isPossible(step));
+        if (impossible !== undefined) return 'file' in impossible ? 'refused' : 'missing';
         for (const step of command.steps) this.perform(step);
         return `applied:${this.revision}`;
       }
+      case 'kvDeletePrefix':
+        return this.deleteAll([...this.keys.keys()].filter((key) => key.startsWith(command.prefix)).sort(byCodePoints));
+      case 'keepHistory':
+        this.past.files.keep(this.revision, command.files_bytes, command.files_for_ms);
+        this.past.keys.keep(this.revision, command.keys_bytes);
+        return 'applied';
+      case 'grantLease':
+        if (this.leases.has(command.id)) return 'refused';
+        this.leases.set(command.id, { ttlMs: command.ttlMs, renewedAt: this.revision });
+        return 'applied';
+      case 'revokeLease':
+        if (!this.leases.delete(command.id)) return 'missing';
+        return this.deleteAll([...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort());
     }
+  }
+
+  private deleteAll(keys: readonly string[]): RequestResult {
+    for (const key of keys) this.change({ type: 'kvDelete', key });
+    return `applied:${keys.length}`;
+  }
+
+  /** Whether the lease of the step exists, or the version that it restores is known. */
+  private isPossible(step: Step): boolean {
+    if ('key' in step) return step.lease === undefined || this.leases.has(step.lease);
+    const { file, restore } = step;
+    if (restore === undefined || this.fileAt(file, restore)?.revision === restore) return true;
+    return restore < this.revision && this.past.files.isReadable(restore);
+  }
+
+  private fileAt(name: string, revision: number): NamedRecord | undefined {
+    return this.past.files.at(name, revision, this.recordOf('files', name));
   }
 
   private holds(step: Step): boolean {
@@ -227,16 +318,40 @@ export class Reference {
     if ('file' in step) {
       if (step.hashlist !== undefined) this.writeFile(step.file, step.hashlist);
       if (step.delete === true && this.isLive(step.file)) this.writeFile(step.file, ['0']);
+      if (step.restore === undefined) return;
+      const old = this.fileAt(step.file, step.restore);
+      const hashList = old !== undefined && 'hashlist' in old ? old.hashlist : ['0'];
+      if (this.isLive(step.file) || !TOMBSTONES.includes(JSON.stringify(hashList))) this.writeFile(step.file, hashList);
       return;
     }
     const { key, value } = step;
-    if (value !== undefined) this.change({ type: 'kvPut', key, value });
+    if (value !== undefined) this.put(key, value, step);
     if (step.delete === true) this.change({ type: 'kvDelete', key });
     const ttlMs = step.renew === true ? this.expiries.get(key)?.ttlMs : step.ttl_ms;
     if (ttlMs !== undefined) this.expiries.set(key, { ttlMs, renewedAt: this.revision });
   }
 
+  private put(key: string, value: JsonValue, step: Partial<KeyStep>): void {
+    this.remember('keys', key);
+    this.expiries.delete(key);
+    this.writeKey(key, value, step);
+  }
+
+  private writeKey(key: string, value: JsonValue, { lease, encoding }: Partial<KeyStep>): void {
+    const { created = this.revision, version = 0 } = (this.recordOf('keys', key) ?? {}) as Partial<KeyRecord>;
+    const given = { ...(lease !== undefined && { lease }), ...(encoding && { encoding }) };
+    if (this.level >= 3) this.attributes.set(key, { created, version: version + 1, ...given });
+    this.keys.set(key, value);
+    this.touch(`key ${key}`);
+  }
+
+  /** To be called before a name changes. */
+  private remember(of: NameSpace, name: string, isAppend = false): void {
+    this.past[of].add(name, this.revision, this.recordOf(of, name), isAppend);
+  }
+
   private writeFile(name: string, hashList: HashList): void {
+    this.remember('files', name);
     this.files.set(name, { version: (this.files.get(name)?.version ?? 0) + 1, hashList });
     this.deletedBy.delete(name);
     this.touch(`file ${name}`);
@@ -264,12 +379,26 @@ export class Reference {
 }
 
 function isChange(command: Command): command is KeyValueChange {
-  return ['updateFile', 'kvPut', 'kvAppend', 'kvDelete', 'transact'].includes(command.type);
+  return ['updateFile', 'kvPut', 'kvAppend', 'kvDelete', 'transact', ...LEVEL_3_CHANGES].includes(command.type);
 }
 
-/** Whether files, keys, revisions, epoch and level are those of the reference, and as many sessions are known. */
+function isLevel3Maintenance(command: Command): command is Level3Maintenance {
+  return LEVEL_3_MAINTENANCE.some((type) => type === command.type);
+}
+
+function isLevel3Step(step: Step): boolean {
+  return ['restore', 'lease', 'encoding'].some((member) => member in step);
+}
+
+export function byCodePoints(a: string, b: string): number {
+  const digitsOf = (text: string): string =>
+    Array.from(text, (each) => String(each.codePointAt(0)).padStart(7, '0')).join('');
+  return digitsOf(a) < digitsOf(b) ? -1 : 1;
+}
+
+/** Whether the state is that of the reference. Of the sessions, only the number is compared. */
 export function isAsReference(state: ServiceState, reference: Reference): boolean {
-  const { files, keys, sessions, epoch, level, revisions } = state;
+  const { files, keys, leases, sessions, epoch, level, revisions } = state;
   const wantedFiles = [...reference.files].map(([name, { version, hashList }]) => [
     name,
     version,
@@ -280,17 +409,19 @@ export function isAsReference(state: ServiceState, reference: Reference): boolea
   const heldFiles = files
     .list()
     .map(([name, file]) => [name, file.version, file.hashList, file.deletion?.byMs, revisions.of(file)]);
-  const wantedKeys = [...reference.keys].map(([name, value]) => [
-    name,
-    value,
-    reference.revisions.get(`key ${name}`) ?? 0,
+  const wantedKeys = [...reference.keys.keys()].map((name) => [
+    membersOf(reference.recordOf('keys', name)),
     reference.expiries.get(name),
   ]);
-  const heldKeys = keys.list().map(([name, value]) => {
-    const record = keys.recordOf(name) ?? {};
-    return [name, value, revisions.of(record), record.expiry];
+  const heldKeys = [...keys.names()].map((name) => {
+    const record = keys.recordOf(name);
+    return [membersOf(record && keys.named(name, record, revisions.of(record))), record?.expiry];
   });
+  const heldLeases = [...leases.idsAfter(undefined)].map((id) => [id, leases.expiring.get(id)]);
+  const { past } = reference;
   return (
+    (reference.level < 3 || (past.files.matches(files.history) && past.keys.matches(keys.history))) &&
+    sorted(heldLeases) === sorted([...reference.leases]) &&
     sessions.size === reference.sessions.length + reference.singles.length &&
     epoch.current === reference.epoch &&
     level.current === reference.level &&
@@ -299,6 +430,10 @@ export function isAsReference(state: ServiceState, reference: Reference): boolea
     sorted(heldFiles) === sorted(wantedFiles) &&
     sorted(heldKeys) === sorted(wantedKeys)
   );
+}
+
+function membersOf(record: object = {}): unknown[] {
+  return Object.entries(record).sort(([a], [b]) => (a < b ? -1 : 1));
 }
 
 /** The items as one text that does not depend on their order. */

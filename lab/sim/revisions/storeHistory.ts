@@ -2,6 +2,7 @@ import type { NamedRecord, NameSpace } from '../../../src/protocol/records.js';
 import type { Entry } from '../../../src/raft/types.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import type { Reference } from '../reference.js';
+import { ReferenceHistory } from '../referenceHistory.js';
 import { hashOf } from '../trace.js';
 
 /** The store after one entry, according to the reference. */
@@ -14,6 +15,9 @@ export interface StoreState {
   readonly logHash: number;
   readonly records: Readonly<Record<NameSpace, ReadonlyMap<string, NamedRecord>>>;
   readonly expiries: Reference['expiries'];
+  readonly leases: Reference['leases'];
+  /** What each history keeps. */
+  readonly past: Readonly<Record<NameSpace, Pick<ReferenceHistory, 'budget' | 'compacted' | 'horizon'>>>;
   readonly horizons: Reference['horizons'];
   /** The number of timelines that were begun so far, and how many of them a recovery has dropped. */
   readonly timelines: { readonly begun: number; readonly dropped: number };
@@ -23,6 +27,8 @@ const EMPTY: StoreState = {
   ...{ index: 0, revision: 0, atMs: 0, logHash: 0 },
   records: { files: new Map(), keys: new Map() },
   expiries: new Map(),
+  leases: new Map(),
+  past: { files: new ReferenceHistory(), keys: new ReferenceHistory() },
   horizons: { files: 0, keys: 0 },
   timelines: { begun: 0, dropped: 0 },
 };
@@ -51,6 +57,8 @@ export class StoreHistory {
     const state: StoreState = {
       ...latest,
       ...{ index, revision: reference.revision, atMs, logHash: hashOf([latest.logHash, term, command]) },
+      leases: new Map(reference.leases),
+      past: { files: keptBy(reference.past.files), keys: keptBy(reference.past.keys) },
       ...(isApplied ? { ...contentsOf(reference), timelines: timelinesAfter(latest, command) } : {}),
     };
     this.byIndex.push(state);
@@ -59,15 +67,18 @@ export class StoreHistory {
 }
 
 function contentsOf(reference: Reference): Pick<StoreState, 'records' | 'expiries' | 'horizons'> {
-  const { revisions, expiries, horizons } = reference;
-  const [files, keys] = [new Map<string, NamedRecord>(), new Map<string, NamedRecord>()];
-  for (const [name, { version, hashList }] of reference.files)
-    files.set(name, { name, revision: revisions.get(`file ${name}`) ?? 0, version, hashlist: hashList });
-  for (const [name, value] of reference.keys) {
-    const [revision, expiry] = [revisions.get(`key ${name}`) ?? 0, expiries.get(name)];
-    keys.set(name, expiry ? { name, revision, value, ttl_ms: expiry.ttlMs } : { name, revision, value });
-  }
-  return { records: { files, keys }, expiries: new Map(expiries), horizons: { ...horizons } };
+  const { expiries, horizons } = reference;
+  const records = { files: new Map<string, NamedRecord>(), keys: new Map<string, NamedRecord>() };
+  for (const of of ['files', 'keys'] as const)
+    for (const name of reference[of].keys()) {
+      const record = reference.recordOf(of, name);
+      if (record !== undefined) records[of].set(name, record);
+    }
+  return { records, expiries: new Map(expiries), horizons: { ...horizons } };
+}
+
+function keptBy({ budget, compacted, horizon }: ReferenceHistory): StoreState['past'][NameSpace] {
+  return { budget, compacted, horizon };
 }
 
 function timelinesAfter({ timelines }: StoreState, text: string): StoreState['timelines'] {

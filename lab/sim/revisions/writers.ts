@@ -58,7 +58,7 @@ function randomStep(random: Prng, of: NameSpace, last: NamedRecord, content: str
   if (random.chance(0.1)) return target;
   if (random.chance(0.35)) return { ...target, delete: true };
   if ('key' in target) return { ...target, value: content };
-  const version = random.chance(0.1) ? { version: 'version' in last ? last.version + 1 : 1 } : {};
+  const version = random.chance(0.1) ? { version: 'hashlist' in last ? last.version + 1 : 1 } : {};
   return { ...target, hashlist: [content], ...version };
 }
 

@@ -9,6 +9,8 @@ import {
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { isAsReference, Reference } from '../../../lab/sim/reference.js';
 
+const GRANT = '{"type":"grantLease","id":"7","ttlMs":1000}';
+
 /** Each type as it appears in logs, and its label. Applied in this order, each takes effect. */
 const examples: Readonly<Record<Command['type'], readonly [text: string, label: string]>> = {
   openSession: ['{"type":"openSession","salt":"0123456789"}', 'session'],
@@ -20,12 +22,21 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
     'l+=[1]',
   ],
   kvDelete: ['{"type":"kvDelete","key":"a"}', '-a'],
-  raiseLevel: ['{"type":"raiseLevel","level":2}', 'level 2'],
+  raiseLevel: ['{"type":"raiseLevel","level":3,"historyBytes":4096}', 'level 3'],
   dateDeletions: ['{"type":"dateDeletions","atMs":5}', 'date'],
   forgetFiles: ['{"type":"forgetFiles","deletedByMs":5,"names":["a","b"]}', 'forget 2'],
   transact: ['{"type":"transact","steps":[{"key":"t","value":1,"ttl_ms":1000}],"epoch":1}', 'transact 1'],
   expireKeys: ['{"type":"expireKeys","keys":[["t",10]]}', 'expire 1'],
   beginTimeline: ['{"type":"beginTimeline","id":"x","atLeast":99}', 'timeline'],
+  keepHistory: ['{"type":"keepHistory","files_bytes":1000,"keys_bytes":2000,"files_for_ms":5}', 'history'],
+  kvDeletePrefix: ['{"type":"kvDeletePrefix","prefix":"l"}', '-l*'],
+  holdHistory: ['{"type":"holdHistory","of":"keys","revision":100,"untilMs":9}', 'hold keys'],
+  dateHistory: ['{"type":"dateHistory","atMs":7}', 'time'],
+  compact: ['{"type":"compact","of":"keys","revision":102}', 'compact keys'],
+  grantLease: [GRANT, 'lease'],
+  renewLeases: ['{"type":"renewLeases","ids":["7"]}', 'renew 1'],
+  expireLeases: ['{"type":"expireLeases","leases":[["7",106]]}', 'expire 1 leases'],
+  revokeLease: ['{"type":"revokeLease","id":"7"}', 'revoke'],
 };
 
 describe('the table of commands', () => {
@@ -43,8 +54,10 @@ describe('the table of commands', () => {
   }
 
   it('gives each command the effect that the second implementation gives it, and the growth that it announced', () => {
-    const [state, reference] = [new ServiceState(100, { levelMax: 2 }), new Reference(100)];
-    for (const [place, [command]] of Object.values(examples).entries()) {
+    const [state, reference] = [new ServiceState(100), new Reference(100)];
+    // The lease has expired by the time of its revocation, so it is granted again.
+    const commands = Object.entries(examples).flatMap(([type, [text]]) => type === 'revokeLease' ? [GRANT, text] : [text]);
+    for (const [place, command] of commands.entries()) {
       const entry = { index: place + 1, term: 1, kind: 'command', command } as const;
       const bytes = state.bytes + state.growthBy(command);
       const result = state.apply(entry);
