@@ -26,6 +26,7 @@ export const allConditions = [
   'diskless',
   'revisions',
   'members',
+  'history',
 ] as const;
 export type Condition = (typeof allConditions)[number];
 
@@ -68,7 +69,7 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
-  if (has('revisions')) wider = withRevisions(wider, random.fork(REVISIONS_FORK));
+  if (has('revisions') || has('history')) wider = withRevisions(wider, random.fork(REVISIONS_FORK), has('history'));
   if (has('members')) wider = withMembershipChanges(wider, random.fork(MEMBERS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
@@ -263,7 +264,7 @@ function withLevels(plan: Plan, random: Prng): Plan {
     faults.push(change(target, plan.chaosMs, random.chance(0.6)));
   }
   const afterMs = random.pick([0, 500, 3_000]);
-  const releases = random.pick([[0], [1], [0, 1]]);
+  const releases = random.pick([[0], [1], [2], [2], [0, 1], [0, 1, 2]]);
   const levels = {
     older,
     olderLevels: Array.from({ length: plan.servers }, () => random.pick(releases)),
@@ -298,8 +299,9 @@ function withDiskless(plan: Plan, random: Prng): Plan {
 /**
  * Transactions, watchers and lock holders, beside fewer of the other clients. No session is evicted, because a client
  * settles an unknown outcome by resending its request id.
+ * @param hasHistory adds readers of the past and holders of leases
  */
-function withRevisions(plan: Plan, random: Prng): Plan {
+function withRevisions(plan: Plan, random: Prng, hasHistory: boolean): Plan {
   const anyTime = (): number => random.between(1_000, plan.chaosMs - 1_000);
   return {
     ...plan,
@@ -318,6 +320,7 @@ function withRevisions(plan: Plan, random: Prng): Plan {
       ...(random.chance(0.4)
         ? { rollback: { copyAtMs: anyTime(), forMs: random.between(3_000, 8_000) } }
         : {}),
+      ...(hasHistory && { history: { bytes: random.pick([500, 4_000, 20_000]), readers: random.between(1, 3), holders: random.between(1, 3) } }),
     },
   };
 }

@@ -42,6 +42,15 @@ export interface SnapshotPlan {
   readonly tailEntriesMax: number;
 }
 
+/** The clients of history and leases. */
+export interface HistoryPlan {
+  /** The budget of each history. */
+  readonly bytes: number;
+  readonly readers: number;
+  /** The clients that hold leases. */
+  readonly holders: number;
+}
+
 /** The clients of transactions, change feeds and locks. Times in milliseconds. */
 export interface RevisionsPlan {
   readonly writers: number;
@@ -50,6 +59,8 @@ export interface RevisionsPlan {
   readonly thinkMaxMs: number;
   /** The probability that the connection breaks during an attempt. */
   readonly breaks: number;
+  /** @default no commands of feature level 3 */
+  readonly history?: HistoryPlan | undefined;
   /** When the revisions jump and all timelines are dropped, as by `surfstore recover`. @default never */
   readonly recoverAtMs?: number | undefined;
   /**

@@ -89,6 +89,7 @@ const revisions = objectWith({
   holders: integer(0, ITEMS_MAX),
   thinkMaxMs: ms,
   breaks: share,
+  history: optional(objectWith({ bytes: positive, readers: integer(0, ITEMS_MAX), holders: integer(0, ITEMS_MAX) })),
   recoverAtMs: optional(ms),
   rollback: optional(objectWith({ copyAtMs: ms, forMs: ms })),
 } satisfies Record<keyof RevisionsPlan, Check>);
@@ -112,7 +113,7 @@ const hasPlanParts = objectWith({
   levels: optional(
     objectWith({
       older: listOf(integer(0, SERVERS_MAX - 1)),
-      olderLevels: optional(listOf(integer(0, 1))),
+      olderLevels: optional(listOf(integer(0, 2))),
       afterMs: ms,
     }),
   ),

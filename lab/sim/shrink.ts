@@ -3,7 +3,7 @@ import type { RunResult } from './run.js';
 import type { NetworkBehaviour } from './simNetwork.js';
 
 const fewerRevisions: readonly Partial<RevisionsPlan>[] = [
-  ...[{ rollback: undefined }, { recoverAtMs: undefined }, { breaks: 0 }],
+  ...[{ rollback: undefined }, { recoverAtMs: undefined }, { history: undefined }, { breaks: 0 }],
   ...[{ holders: 0 }, { writers: 1 }, { watchers: 1 }],
 ];
 

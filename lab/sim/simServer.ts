@@ -12,6 +12,8 @@ import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import { LEVEL, type CommandResult } from '../../src/protocol/command.js';
 import { ChangeWaiters } from '../../src/server/revisions/changeWaiters.js';
 import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
+import { LeaseRenewals } from '../../src/server/revisions/leaseRenewals.js';
+import { LeaseTimer } from '../../src/server/revisions/leaseTimer.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
@@ -97,6 +99,7 @@ export interface SimProcess {
   readonly state: ServiceState;
   readonly router: LeaderRouter<CommandResult>;
   readonly waiters: ChangeWaiters;
+  readonly renewals: LeaseRenewals;
 }
 
 /** A simulated server: a persistent disk, and a process that can be killed and restarted. */
@@ -107,6 +110,8 @@ export class SimServer implements WatchedServer, AtPlace {
   isOlder = false;
   /** The level of that version, unless the disk needs a higher one. */
   olderLevel = 0;
+  /** The feature level that its latest process supports. */
+  level = LEVEL;
   /** Whether its next processes have `--join`. */
   joins = false;
   /** The servers of its cluster file, if that was written after a membership change. It then has `--join` too. */
@@ -296,12 +301,14 @@ export class SimServer implements WatchedServer, AtPlace {
       requireRunning: () => node.requireRunning(),
     });
     const expiry = new ExpiryTimer(state.keys, node, host.clock);
+    const leaseTimer = new LeaseTimer(state, node, host.clock);
     follow = () => {
       router.reconsider();
       waiters.reconsider();
       expiry.reconsider();
+      leaseTimer.reconsider();
     };
-    this.current = { host, node, state, router, waiters };
+    this.current = { host, node, state, router, waiters, renewals: new LeaseRenewals(router, state.leases) };
     this.network.connect(this.place, {
       server: this,
       host,
@@ -332,6 +339,7 @@ export class SimServer implements WatchedServer, AtPlace {
     const { sessionsMax, levelAfterMs, stateLimits } = this.settings;
     if (levelAfterMs === undefined) return versionWithoutLevels(sessionsMax);
     const level = this.isOlder ? Math.max(this.olderLevel, levelToOpen(this.durableLog)) : LEVEL;
+    this.level = level;
     this.isOlder = level < LEVEL;
     return versionOfLevel(level, sessionsMax, host, levelAfterMs, stateLimits);
   }

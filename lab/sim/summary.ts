@@ -1,5 +1,5 @@
 import type { Request } from './requests.js';
-import { revisionEvents } from './revisions/revisionClient.js';
+import { historyEvents, revisionEvents } from './revisions/revisionClient.js';
 import type { RunResult } from './run.js';
 
 /** The summary of a number of runs. */
@@ -14,6 +14,7 @@ export class Summary {
   private operations = 0;
   private searched = 0;
   private stalls = 0;
+  private hasHistory = false;
   private readonly changes = new Map<string, number>();
   private readonly conditions = { slowSyncs: 0, limited: 0 };
   private readonly liveness = { runs: 0, connectedMs: 0, probes: 0 };
@@ -39,6 +40,7 @@ export class Summary {
     historyResult,
   }: RunResult): void {
     this.runs += 1;
+    this.hasHistory ||= plan.revisions?.history !== undefined;
     this.simulatedMs += simulatedMs;
     this.elections += counts.elections;
     this.messages += counts.messages;
@@ -103,7 +105,7 @@ export class Summary {
   private revisionLines(): string[] {
     const { revisions } = this;
     if (revisions === undefined) return [];
-    return Object.entries(revisionEvents).map(
+    return Object.entries<readonly string[]>({ ...revisionEvents, ...(this.hasHistory && historyEvents) }).map(
       ([title, events]) =>
         title.padEnd(19) + events.map((event) => `${revisions.get(event) ?? 0} ${event}`).join(', '),
     );

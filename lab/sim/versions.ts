@@ -1,4 +1,4 @@
-// The versions in a rolling upgrade: this version, and models of releases 0.2 (level 0) and 0.3 (level 1).
+// The versions in a rolling upgrade: this version, and models of releases 0.2, 0.3 and 0.4 (levels 0, 1 and 2).
 import type { NodeListener } from '../../src/node/listener.js';
 import type { RaftNodeOptions } from '../../src/node/nodeOptions.js';
 import type { PendingCall } from '../../src/node/pendingRequests.js';
@@ -6,7 +6,7 @@ import { RaftNode } from '../../src/node/raftNode.js';
 import type { ReplyAfter } from '../../src/raft/output.js';
 import type { Entry, Message, NodeId, RequestMessage, ResponseMessage } from '../../src/raft/types.js';
 import { sentEntry } from '../../src/server/upgrade/entryKinds.js';
-import { LevelledNode, needsRevisions } from '../../src/server/upgrade/levelledNode.js';
+import { LevelledNode, levelNeededBy } from '../../src/server/upgrade/levelledNode.js';
 import { Levels } from '../../src/server/upgrade/levels.js';
 import {
   LEVEL,
@@ -53,10 +53,10 @@ export function versionOfLevel(
 ): ServerVersion {
   if (level === 0)
     return {
-      state: new LevelZeroState(sessionsMax),
+      state: new LevelZeroState(sessionsMax, 1),
       node: (options) => new LevelZeroNode(legacyOptions(options)),
     };
-  const state = level === 1 ? new LevelOneState(sessionsMax) : new ServiceState(sessionsMax, limits);
+  const state = level < LEVEL ? new OlderState(sessionsMax, level, limits) : new ServiceState(sessionsMax, limits);
   const nowMs = (): number => host.clock.now();
   return {
     state,
@@ -75,7 +75,7 @@ export function versionOfLevel(
       const node =
         level === 1
           ? new LevelOneNode(legacyOptions({ ...options, listener }), levels)
-          : new LevelledNode({ ...options, listener }, levels);
+          : new (level === 2 ? LevelTwoNode : LevelledNode)({ ...options, listener }, levels);
       const check = (): void => {
         node.raiseIfDue();
         host.after(CHECK_MS, check);
@@ -88,7 +88,7 @@ export function versionOfLevel(
 
 /** The level of the oldest version that opens a directory with this log. */
 export function levelToOpen(log: readonly Entry[]): number {
-  return log.some(isConfiguration) ? MEMBERSHIP_LEVEL : levelOfLog(log);
+  return Math.max(log.some(isConfiguration) ? MEMBERSHIP_LEVEL : 0, levelOfLog(log));
 }
 
 function levelOfLog(log: readonly Entry[]): number {
@@ -123,22 +123,34 @@ function without<Fields extends object>(fields: Fields, ...names: readonly strin
   return Object.fromEntries(Object.entries(fields).filter(([name]) => !names.includes(name))) as Fields;
 }
 
-/** The state machine of release 0.3, which stops at anything of level 2. */
-class LevelOneState extends ServiceState {
-  constructor(sessionsMax: number) {
-    super(sessionsMax, { levelMax: 1 });
+/** The state machine of an older release, which stops at anything of a higher level. */
+class OlderState extends ServiceState {
+  constructor(sessionsMax: number, private readonly levelMax: number, limits?: StateLimits) {
+    super(sessionsMax, { ...limits, levelMax });
   }
 
   override apply(entry: Entry): CommandResult {
-    if (needsRevisions(entry.command)) throw new NewerVersionError(`entry ${entry.index}`);
+    if (levelNeededBy(entry.command) > this.levelMax) throw new NewerVersionError(`entry ${entry.index}`);
     return super.apply(entry);
   }
 }
 
 /** The state machine of release 0.2, which also does not support requests that open their own session. */
-class LevelZeroState extends LevelOneState {
+class LevelZeroState extends OlderState {
   override apply(entry: Entry): CommandResult {
     return super.apply({ ...entry, command: withoutOpening(entry.command) });
+  }
+}
+
+/** The node of release 0.4. */
+class LevelTwoNode extends LevelledNode {
+  override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
+    return super.propose(upToLevel(2, command), replyAfter);
+  }
+
+  override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
+    if (canRead(request, 2, [...FIRST_KINDS, 'level', 'level2', 'configuration'])) super.receive(request, reply);
+    else reply(null);
   }
 }
 
@@ -149,7 +161,7 @@ class LevelOneNode extends LevelledNode {
   }
 
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(withoutRevisions(command), replyAfter);
+    return super.propose(upToLevel(1, command), replyAfter);
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
@@ -165,7 +177,7 @@ class LevelZeroNode extends RaftNode<CommandResult> {
   }
 
   override propose(command: string, replyAfter?: ReplyAfter): PendingCall<CommandResult> {
-    return super.propose(withoutOpening(withoutRevisions(command)), replyAfter);
+    return super.propose(withoutOpening(upToLevel(1, command)), replyAfter);
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
@@ -174,9 +186,9 @@ class LevelZeroNode extends RaftNode<CommandResult> {
   }
 }
 
-/** @throws ServiceError for a command of level 2, which an older version neither creates nor accepts from a peer */
-function withoutRevisions(command: string): string {
-  if (needsRevisions(command)) throw olderLeader();
+/** @throws ServiceError for a command of a higher level, which an older version neither creates nor accepts from a peer */
+function upToLevel(level: number, command: string): string {
+  if (levelNeededBy(command) > level) throw olderLeader();
   return command;
 }
 

@@ -7,10 +7,11 @@ import type { StoreHistory, StoreState } from './storeHistory.js';
 
 /** How long a key may outlive its time to live under a steady leader. */
 const LATE_MS_MAX = 5_000;
+const GRACE_MS = 3_000;
 const ROUNDING_MS = 0.001;
 const GOOD_LATENCY_MS = 25;
 
-/** Checks in true time that no key expires early, and that none stays for long under a steady leader. */
+/** Checks in true time that no key or lease expires early, and that no key stays for long under a steady leader. */
 export class ExpiryCheck {
   /** When each process was first seen to have applied a write or a renewal, by its revision. */
   private readonly appliedAt = new WeakMap<SimProcess, Map<number, number>>();
@@ -31,17 +32,24 @@ export class ExpiryCheck {
    * @throws SafetyViolation
    */
   checkExpired(before: StoreState): number {
-    const { expiries, atMs } = this.history.latest;
-    const expired = [...before.expiries].filter(([key]) => !expiries.has(key));
-    for (const [key, { ttlMs, renewedAt }] of expired) {
-      const livedMs = atMs - (this.history.atRevision(renewedAt)?.atMs ?? atMs);
-      if (livedMs * (1 + this.plan.clockSkew) + ROUNDING_MS < ttlMs)
-        throw new SafetyViolation(
-          'a key never expires early',
-          `${key} has ${ttlMs} ms to live, and expired ${livedMs.toFixed(0)} ms after revision ${renewedAt}`,
-        );
-    }
+    const expired = [...before.expiries].filter(([key]) => !this.history.latest.expiries.has(key));
+    for (const [key, { ttlMs, renewedAt }] of expired) this.checkAge('a key never expires early', key, ttlMs, renewedAt);
     return expired.length;
+  }
+
+  /**
+   * The same for an `expireLeases`.
+   * @returns for each lease, whether there was an election since its last renewal
+   */
+  checkExpiredLeases(before: StoreState): boolean[] {
+    const { leases, term } = this.history.latest;
+    const expired = [...before.leases].filter(([id]) => !leases.has(id));
+    return expired.map(([id, { ttlMs, renewedAt }]) => {
+      const hadElection = this.history.atRevision(renewedAt)?.term !== term;
+      this.checkAge('a lease never expires early', `lease ${id}`, ttlMs, renewedAt);
+      if (hadElection) this.checkAge('an election extends a lease', `lease ${id}`, GRACE_MS, renewedAt);
+      return hadElection;
+    });
   }
 
   /**
@@ -64,6 +72,16 @@ export class ExpiryCheck {
           `${key} was due at ${dueMs.toFixed(0)} ms, and the leader has been steady since ${sinceMs.toFixed(0)} ms`,
         );
     }
+  }
+
+  private checkAge(rule: string, name: string, ttlMs: number, renewedAt: number): void {
+    const { atMs } = this.history.latest;
+    const livedMs = atMs - (this.history.atRevision(renewedAt)?.atMs ?? atMs);
+    if (livedMs * (1 + this.plan.clockSkew) + ROUNDING_MS < ttlMs)
+      throw new SafetyViolation(
+        rule,
+        `${name} has ${ttlMs} ms to live, and expired ${livedMs.toFixed(0)} ms after revision ${renewedAt}`,
+      );
   }
 
   private noteApplied(process: SimProcess, nowMs: number): void {

@@ -2,6 +2,7 @@ import { canonicalJson } from '../../linearizability/index.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import {
+  REVISIONS_LEVEL,
   transactionOutcomeOf,
   type NamedRecord,
   type NameSpace,
@@ -9,7 +10,7 @@ import {
   type TransactionOutcome,
 } from '../../../src/protocol/records.js';
 import { ChangeReader, type ReadLimits } from '../../../src/server/revisions/changeReader.js';
-import type { Command } from '../../../src/server/stateMachine/commandTable.js';
+import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { commandOf, encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { completed } from '../../../src/wire/slices/sliced.js';
 import type { RevisionsPlan } from '../plan.js';
@@ -29,7 +30,16 @@ export const revisionEvents = {
   locks: ['taken', 'renewed', 'writes fenced off', 'keys expired'],
 } as const;
 
-export type RevisionEvent = (typeof revisionEvents)[keyof typeof revisionEvents][number];
+/** The same for the condition `history`. */
+export const historyEvents = {
+  'history reads': ['past listings', 'changes followed', 'listings compacted', 'feeds compacted'],
+  'history writes': ['compactions', 'restores', 'prefixes deleted'],
+  leases: ['granted', 'renewals', 'renewals too late', 'revoked', 'expired', 'expired after an election'],
+} as const;
+
+type Events = typeof revisionEvents & typeof historyEvents;
+
+export type RevisionEvent = Events[keyof Events][number];
 
 /** The surroundings shared by the clients of the condition `revisions`. */
 export interface RevisionWorld {
@@ -87,12 +97,22 @@ export class RevisionClient {
     return !this.world.isHealed;
   }
 
-  /** Sends a transaction under one request id until its outcome is known. */
-  async transact(steps: readonly Step[]): Promise<TransactionOutcome> {
+  /** Waits until the cluster has feature level 3, as the services do before they propose a command of that level. */
+  async reachHistoryLevel(): Promise<void> {
+    for (let isReached: boolean | undefined; isReached === undefined; )
+      isReached = await this.attempt(0, ({ reader, limits }) => reader.reachHistoryLevel(limits).then(() => true));
+  }
+
+  /** Sends a change under one request id until its outcome is known. */
+  change(command: KeyValueChange): Promise<CommandResult> {
     const request = this.random.chance(SINGLE_SHARE)
       ? { clientId: `${this.name}.${(this.singles += 1)}`, sequence: SINGLE }
       : { clientId: this.name, sequence: (this.sequence += 1) };
-    const result = await this.propose(commandOf({ type: 'transact', steps }, request));
+    return this.propose(commandOf(command, request));
+  }
+
+  async transact(steps: readonly Step[]): Promise<TransactionOutcome> {
+    const result = await this.change({ type: 'transact', steps });
     const outcome = transactionOutcomeOf(result);
     if (outcome === undefined)
       throw new SafetyViolation('a transaction is applied or has a conflict', `${this.name} got "${result}"`);
@@ -100,7 +120,7 @@ export class RevisionClient {
     return outcome;
   }
 
-  /** Sends a command of level 2 until it has a result. */
+  /** Sends a command of level 2 or 3 until it has a result. */
   async propose(command: Command): Promise<CommandResult> {
     const text = encodeCommand(command);
     for (;;) {
@@ -148,8 +168,8 @@ export class RevisionClient {
       onEnd.push(time.after(breaks ? 30 * random.next() : waitMs + timeoutMs + SILENCE_MS, hangUp));
       time.after(LATENCY_MAX_MS * random.next(), () => {
         const { process } = server;
-        // An older version does not have these calls.
-        if (process === undefined || server.isOlder) {
+        // Releases before 0.4 do not have these calls.
+        if (process === undefined || server.level < REVISIONS_LEVEL) {
           end();
           return;
         }
@@ -185,7 +205,11 @@ export class RevisionClient {
       waiters: {
         wait: (...parameters) => {
           const { promise, cancel } = waiters.wait(...parameters);
-          return { promise: promise.then(() => void (latest.afterWait = history.latest.revision)), cancel };
+          const ended = (unchangedUntil: number): number => {
+            latest.afterWait = history.latest.revision;
+            return unchangedUntil;
+          };
+          return { promise: promise.then(ended), cancel };
         },
       },
     });

@@ -4,7 +4,7 @@ import type { Entry } from '../../../src/raft/types.js';
 import { decodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { errorOf } from '../../../src/util/errors.js';
 import { catchUpMs } from '../conditions.js';
-import type { Plan, RevisionsPlan } from '../plan.js';
+import type { HistoryPlan, Plan, RevisionsPlan } from '../plan.js';
 import { Prng } from '../prng.js';
 import { REVISION_PREFIX } from '../requests.js';
 import { SafetyViolation } from '../safety.js';
@@ -12,6 +12,8 @@ import type { ClusterCopy, SimCluster } from '../simCluster.js';
 import type { VirtualTime } from '../simHost.js';
 import type { Trace } from '../trace.js';
 import { ExpiryCheck } from './expiryCheck.js';
+import { HISTORY_PREFIX, holdLeases, manageHistory, writeVersions } from './historyWriters.js';
+import { readThePast } from './pastReader.js';
 import { RevisionClient, type RevisionEvent, type RevisionWorld } from './revisionClient.js';
 import { SimWatcher, type Position } from './simWatcher.js';
 import { StoreHistory } from './storeHistory.js';
@@ -39,7 +41,7 @@ const POSITIONS_AROUND_COPY = 16;
 /** Far above any log index, as after `surfstore recover`. */
 const RECOVERED_REVISION = 1e15;
 
-/** The clients and the checks of the condition `revisions`. */
+/** The clients and the checks of the conditions `revisions` and `history`. */
 export class RevisionWorkload implements RevisionWorld {
   readonly history = new StoreHistory();
   readonly counts: RevisionCounts;
@@ -88,6 +90,7 @@ export class RevisionWorkload implements RevisionWorld {
     for (let left = holders; left > 0; left -= 1) this.write(holdLocks(this.client()));
     if (holders > 0) this.write(leaseAndPurge(this.client()));
     for (let left = watchers; left > 0; left -= 1) this.watch(this.client(), prefix);
+    if (this.plan.history !== undefined) this.startHistory(this.plan.history, prefix);
     if (recoverAtMs !== undefined) this.cluster.after(recoverAtMs, () => this.write(this.recover()));
     this.poll();
   }
@@ -114,6 +117,7 @@ export class RevisionWorkload implements RevisionWorld {
       'keys expire after healing',
       () => this.history.latest.expiries.size === 0,
     );
+    await until(withinMs + LEASE_MS, 'leases expire after healing', () => this.history.latest.leases.size === 0);
     await until(withinMs, 'watchers catch up after healing', () =>
       this.watchers.every((each) => each.isCurrent),
     );
@@ -131,6 +135,14 @@ export class RevisionWorkload implements RevisionWorld {
 
   fail(error: unknown): void {
     this.cluster.violation ??= errorOf(error);
+  }
+
+  private startHistory({ bytes, readers, holders }: HistoryPlan, transactions: string): void {
+    const prefixes = [REVISION_PREFIX, transactions, HISTORY_PREFIX, `${HISTORY_PREFIX}a`];
+    this.write(manageHistory(this.client(), bytes));
+    this.write(writeVersions(this.client()));
+    for (let left = holders; left > 0; left -= 1) this.write(holdLeases(this.client()));
+    for (let left = readers; left > 0; left -= 1) this.write(readThePast(this.client(), prefixes));
   }
 
   private client(): RevisionClient {
@@ -183,8 +195,10 @@ export class RevisionWorkload implements RevisionWorld {
     // A replayed write keeps its time, because the copies may hold an uncommitted entry that expires it.
     const atMs = (isReplayed ? restored?.history.atIndex(entry.index)?.atMs : undefined) ?? this.time.nowMs;
     history.add(entry, result.startsWith('applied'), cluster.effects.reference, atMs);
-    if (!isReplayed && result === 'applied' && decodeCommand(entry.command)?.type === 'expireKeys')
-      this.count('keys expired', this.expiry.checkExpired(before));
+    const type = !isReplayed && result === 'applied' ? decodeCommand(entry.command)?.type : undefined;
+    if (type === 'expireKeys') this.count('keys expired', this.expiry.checkExpired(before));
+    if (type === 'expireLeases')
+      for (const hadElection of this.expiry.checkExpiredLeases(before)) this.count(hadElection ? 'expired after an election' : 'expired');
   }
 
   private poll(): void {
@@ -192,10 +206,23 @@ export class RevisionWorkload implements RevisionWorld {
     this.cancelPoll = time.after(POLL_MS, () => this.poll());
     this.expiry.poll(time.nowMs);
     this.checkNumbering();
+    if (this.plan.history !== undefined) this.checkLeasedKeys();
     if (this.copied !== undefined || this.isHealed || time.nowMs < (this.plan.rollback?.copyAtMs ?? Infinity))
       return;
     const copy = cluster.copy();
     this.copied = copy && { copy, positions: this.positions.length };
+  }
+
+  private checkLeasedKeys(): void {
+    for (const { id, process } of this.cluster.places) {
+      if (process === undefined) continue;
+      const { keys, leases } = process.state;
+      for (const key of keys.names()) {
+        const lease = keys.recordOf(key)?.lease;
+        if (lease !== undefined && !leases.has(lease))
+          throw new SafetyViolation('the keys of a lease vanish together', `${key} outlives lease ${lease} on server ${id}`);
+      }
+    }
   }
 
   /** Every server has the revision and the horizons that the reference had after the same entry. */

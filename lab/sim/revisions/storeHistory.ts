@@ -8,6 +8,7 @@ import { hashOf } from '../trace.js';
 /** The store after one entry, according to the reference. */
 export interface StoreState {
   readonly index: number;
+  readonly term: number;
   readonly revision: number;
   /** When the first server applied the entry, in true time. */
   readonly atMs: number;
@@ -24,7 +25,7 @@ export interface StoreState {
 }
 
 const EMPTY: StoreState = {
-  ...{ index: 0, revision: 0, atMs: 0, logHash: 0 },
+  ...{ index: 0, term: 0, revision: 0, atMs: 0, logHash: 0 },
   records: { files: new Map(), keys: new Map() },
   expiries: new Map(),
   leases: new Map(),
@@ -51,12 +52,17 @@ export class StoreHistory {
     return this.byRevision.get(revision);
   }
 
+  /** The later states, oldest first. */
+  after({ index }: StoreState): StoreState[] {
+    return this.byIndex.slice(index + 1);
+  }
+
   /** The reference has applied the next entry. */
   add({ index, term, command }: Entry, isApplied: boolean, reference: Reference, atMs: number): void {
     const { latest } = this;
     const state: StoreState = {
       ...latest,
-      ...{ index, revision: reference.revision, atMs, logHash: hashOf([latest.logHash, term, command]) },
+      ...{ index, term, revision: reference.revision, atMs, logHash: hashOf([latest.logHash, term, command]) },
       leases: new Map(reference.leases),
       past: { files: keptBy(reference.past.files), keys: keptBy(reference.past.keys) },
       ...(isApplied ? { ...contentsOf(reference), timelines: timelinesAfter(latest, command) } : {}),

@@ -64,10 +64,11 @@ class CallScope {
   }
 
   /** Like {@link run}, for a wait that does not count towards the deadline. */
-  async runUntimed(call: PendingCall<unknown>): Promise<void> {
+  async runUntimed<T>(call: PendingCall<T>): Promise<T> {
     const startedMs = this.clock.now();
-    await this.run(call);
+    const result = await this.run(call);
     this.endsAtMs += this.clock.now() - startedMs;
+    return result;
   }
 }
 
@@ -114,9 +115,10 @@ export class ChangeReader {
     const scope = this.scopeOf(limits);
     const waitEndsAtMs = clock.now() + waitMs;
     let { cursor } = query;
+    let unchangedUntil = 0;
     await this.read(scope);
     for (let isConfirmed = true; ;) {
-      const asked = { ...query, cursor };
+      const asked = { ...query, cursor, unchangedUntil };
       const need = withServiceErrors(() => needOf(state, asked));
       if (!state.changes[of].isPrepared(need)) {
         await scope.runUntimed(this.index(of, need));
@@ -139,7 +141,8 @@ export class ChangeReader {
       if (leftMs <= 0 && isConfirmed) return page;
       // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
       isConfirmed = leftMs <= 0;
-      await (isConfirmed ? this.read(scope) : scope.runUntimed(waiters.wait(of, prefix, leftMs, isExact)));
+      if (isConfirmed) await this.read(scope);
+      else unchangedUntil = await scope.runUntimed(waiters.wait(of, prefix, leftMs, isExact));
     }
   }
 

@@ -15,7 +15,7 @@ const WAITING_MAX = 1_000;
 const UNRELATED_CHANGES_MAX = 1_000;
 
 interface WaiterParts {
-  readonly changes: Readonly<Record<NameSpace, Pick<ChangeIndex, 'onChange'>>>;
+  readonly changes: Readonly<Record<NameSpace, Pick<ChangeIndex, 'onChange' | 'revision'>>>;
   readonly clock: Clock;
   /** Runs a callback after the entries that are being applied. */
   readonly defer: (callback: () => void) => void;
@@ -38,7 +38,8 @@ export class ChangeWaiters {
   };
   private readonly changeCounts = { files: 0, keys: 0 };
   private readonly all = new Set<Waiter>();
-  private due: Set<Waiter>[] = [];
+  /** The groups to wake, each with the last revision that cannot have changed its names. */
+  private readonly due = new Map<Set<Waiter>, number>();
 
   constructor(private readonly parts: WaiterParts) {}
 
@@ -49,10 +50,11 @@ export class ChangeWaiters {
 
   /**
    * Resolves when a name with this prefix may have changed, or after `timeoutMs`. The caller must check which.
+   * The result is a revision up to which no such name has changed during the wait, or 0 if that is not known.
    * @param isExact waits only for the name `prefix` itself
    * @throws ServiceError at once if too many calls wait; as a rejection when this server goes down
    */
-  wait(of: NameSpace, prefix: string, timeoutMs: number, isExact = false): PendingCall<void> {
+  wait(of: NameSpace, prefix: string, timeoutMs: number, isExact = false): PendingCall<number> {
     const { changes, clock, requireRunning } = this.parts;
     requireRunning();
     if (this.size >= WAITING_MAX)
@@ -65,10 +67,10 @@ export class ChangeWaiters {
     prefixes.set(prefix, group);
     changes[of].onChange ??= (name) => this.changed(of, name);
     let cancel = (): void => undefined;
-    const promise = new Promise<void>((resolve, reject) => {
+    const promise = new Promise<number>((resolve, reject) => {
       const waiter: Waiter = (error) => {
         cancel();
-        if (error === undefined) resolve();
+        if (error === undefined) resolve(this.due.get(group) ?? changes[of].revision ?? 0);
         else reject(error);
       };
       const cancelTimer = clock.schedule(timeoutMs, () => waiter());
@@ -102,20 +104,20 @@ export class ChangeWaiters {
   private changed(of: NameSpace, name: string | undefined): void {
     this.changeCounts[of] = (this.changeCounts[of] + 1) % UNRELATED_CHANGES_MAX;
     const wakesAll = name === undefined || this.changeCounts[of] === 0;
+    const before = name === undefined ? 0 : (this.parts.changes[of].revision ?? 1) - 1;
     for (const prefix of this.byPrefix[of].keys())
-      if (wakesAll || name.startsWith(prefix)) this.makeDue(this.byPrefix[of], prefix);
-    for (const each of wakesAll ? this.byName[of].keys() : [name]) this.makeDue(this.byName[of], each);
+      if (wakesAll || name.startsWith(prefix)) this.makeDue(this.byPrefix[of], prefix, before);
+    for (const each of wakesAll ? this.byName[of].keys() : [name]) this.makeDue(this.byName[of], each, before);
   }
 
-  private makeDue(groups: Map<string, Set<Waiter>>, name: string): void {
+  private makeDue(groups: Map<string, Set<Waiter>>, name: string, unchangedUntil: number): void {
     const group = groups.get(name);
     groups.delete(name);
-    if (group !== undefined && this.due.push(group) === 1) this.parts.defer(() => this.wakeDue());
+    if (group !== undefined && this.due.set(group, unchangedUntil).size === 1) this.parts.defer(() => this.wakeDue());
   }
 
   private wakeDue(): void {
-    const { due } = this;
-    this.due = [];
-    for (const group of due) for (const waiter of [...group]) waiter();
+    for (const group of this.due.keys()) for (const waiter of [...group]) waiter();
+    this.due.clear();
   }
 }

@@ -24,7 +24,7 @@ export class LeaseTimer extends ExpiryTimer {
   private cancelCheck: (() => void) | undefined;
 
   constructor(
-    private readonly state: Pick<ServiceState, 'leases' | 'keys'>,
+    private readonly state: Pick<ServiceState, 'leases' | 'keys' | 'revisions'>,
     private readonly raft: Pick<
       RaftNode<CommandResult>,
       'isLeader' | 'knownLeader' | 'status' | 'propose' | 'read'
@@ -83,7 +83,8 @@ export class LeaseTimer extends ExpiryTimer {
 
   private checkContact(hasContact: boolean): void {
     const before = this.contact;
-    const now = { term: this.raft.status.core.term, atMs: this.clock.now() };
+    // An election counts from its first entry, because a new leader may first apply grants and renewals of earlier terms.
+    const now = { term: this.state.revisions.appliedTerm, atMs: this.clock.now() };
     this.contact = hasContact ? now : undefined;
     if (hasContact && (before?.term !== now.term || now.atMs - before.atMs > OUTAGE_MS))
       this.extend((ttlMs) => Math.max(GRACE_MS, ttlMs / 2));

@@ -33,6 +33,11 @@ export interface ChangeQuery {
   readonly at?: Moment | undefined;
   /** Lists the names at one revision, and then reports every change, instead of only the newest state of each name. */
   readonly isEveryChange?: boolean | undefined;
+  /**
+   * From a wait on this server: no selected name has changed between the cursor and this revision. A reader of every
+   * change therefore does not need the history up to there, which other names may have displaced in the meantime.
+   */
+  readonly unchangedUntil?: number;
 }
 
 /** The current record of a name. A name that does not exist has revision 0. */
@@ -80,7 +85,7 @@ function historyPage(
 ): ChangePage {
   const { of, isEveryChange = false } = query;
   const { current } = state.revisions;
-  const since = cursor?.since ?? revisionOfMoment(state, [of], query.at ?? current);
+  const since = cursor === undefined ? revisionOfMoment(state, [of], query.at ?? current) : Math.max(cursor.since, query.unchangedUntil ?? 0);
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
   if (isListing || !isKept || since < retention.horizon) requireReadable(state, of, since);

@@ -23,7 +23,6 @@ import {
   growthOfSteps,
   isWrite,
   writtenStep,
-  needsHistoryLevel,
 } from './transaction.js';
 
 interface UpdateFile extends Deduplicated {
@@ -282,7 +281,6 @@ const transact: Definition<Transact, RequestResult> = {
   label: ({ steps }) => `transact ${steps.length}`,
   apply: (state, { steps, epoch }) => {
     if (epoch !== undefined && epoch !== state.epoch.current) return 'epochMoved';
-    if (state.level.current < HISTORY_LEVEL && steps.some(needsHistoryLevel)) return 'none';
     const changesFiles = steps.some((step) => changesFile(state, step));
     const result = applySteps(state, steps);
     if (changesFiles && result.startsWith('applied')) state.filesChanged();

@@ -39,9 +39,8 @@ export class CopyOnWriteMap<Value> {
   }
 
   delete(key: string): boolean {
-    const before = this.slots.get(key);
-    if (before === undefined) return false;
-    this.setAside(key, before);
+    const before = this.views.size === 0 ? undefined : this.slots.get(key);
+    if (before !== undefined) this.setAside(key, before);
     return this.slots.delete(key);
   }
 

@@ -268,7 +268,7 @@ export class FileMetadata implements StatePart<readonly unknown[] | Forgotten | 
     return historyRecords(
       'files',
       this.history,
-      ({ version, hashList: v, revision: r }) => (r === undefined ? { version, v } : { version, v, r }),
+      ({ version, hashList: v, revision: r }) => [r === undefined ? { version, v } : { version, v, r }],
       emptyAt,
     );
   }

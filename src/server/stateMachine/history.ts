@@ -1,4 +1,3 @@
-import { REMOVED_KEYS_MAX } from '../../protocol/history.js';
 import type { NamedChange } from '../../protocol/records.js';
 import type { Revised } from './changeIndex.js';
 import type { Revisions } from './revisions.js';
@@ -8,8 +7,8 @@ import { firstOf } from './sortedSet.js';
 
 /** The memory of a change and of its date, besides the record that the change has replaced. */
 const CHANGE_BYTES = 96;
-/** A few milliseconds of work. */
-const FREED_PER_SLICE = 10_000;
+/** A few milliseconds of work. Each entry frees a slice, which is more names than an entry can create. */
+const FREED_PER_SLICE = 4_000;
 
 /** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
 export interface Change<Stored> extends NamedChange {
@@ -125,7 +124,7 @@ export class History<Stored extends Revised> {
 
   /** Called after each entry. Drops the oldest revisions until the budget is met, but never the newest one. */
   settle(revision: number): void {
-    const { state, queue, head } = this;
+    const { state, queue } = this;
     const newest = queue.at(-1)?.revision;
     if (newest === revision) state.isUndated = true;
     while (this.total > state.bytesMax) {
@@ -135,7 +134,7 @@ export class History<Stored extends Revised> {
       this.dropBefore(oldest + 1);
       state.isFull = true;
     }
-    if (this.freed < this.head) this.free(Math.min(this.head - head, REMOVED_KEYS_MAX));
+    if (this.freed < this.head) this.free();
   }
 
   /** Changes the settings at this revision. A history that is turned on begins there. */
@@ -149,7 +148,7 @@ export class History<Stored extends Revised> {
     state.horizon = revision;
   }
 
-  /** Raises the compaction revision. The changes of that revision itself stay. */
+  /** Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones. */
   compact(revision: number): void {
     const { state } = this;
     if (revision <= state.compacted) return;
@@ -157,7 +156,6 @@ export class History<Stored extends Revised> {
     state.isFull = false;
     // Without a date at or after the compaction revision, no time could be read.
     state.isUndated = this.isKept && (state.isUndated || this.timeOf(revision) === undefined);
-    if (state.hold !== null && state.hold.revision < revision) state.hold = null;
   }
 
   /** Concurrent holds merge into one that covers them all. False if the revision cannot be read any more. */
@@ -244,10 +242,10 @@ export class History<Stored extends Revised> {
   }
 
   /** Releases a slice of the compacted changes, which no reader can see any more. */
-  free(atLeast = 0): void {
+  free(): void {
     const { queue } = this;
     for (
-      const end = Math.min(this.head, this.freed + Math.max(atLeast, FREED_PER_SLICE));
+      const end = Math.min(this.head, this.freed + FREED_PER_SLICE);
       this.freed < end;
       this.freed += 1
     ) {

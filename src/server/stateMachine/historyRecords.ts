@@ -12,8 +12,9 @@ export type HistoryRecord = Fields & { readonly history: NameSpace };
 
 /** How the replaced records of files, or of keys, are stored. */
 export interface VersionCodec<Stored> {
-  write(record: Stored, isShared: boolean): Fields;
-  /** Undefined if the change has replaced nothing. Changes arrive in order. @throws SnapshotError */
+  /** The members for the record of the change. The leading items of a long list come first, in records with `part`. */
+  write(record: Stored, isShared: boolean): Iterable<Fields>;
+  /** Undefined for a part, or if the change has replaced nothing. Records arrive in order. @throws SnapshotError */
   read(name: string, fields: Fields): Stored | undefined;
 }
 
@@ -34,7 +35,8 @@ export function historyRecords<Stored extends Revised>(
     yield { history: of, retention };
     for (const date of dates) yield { history: of, date };
     for (const { name, revision, previous, isShared } of changes)
-      yield { history: of, name, changed: revision, ...(previous && write(previous, isShared)) };
+      for (const fields of previous === undefined ? [{}] : write(previous, isShared))
+ yield { history: of, name, changed: revision, ...fields };
   })();
 }
 
@@ -62,10 +64,12 @@ export class HistoryLoader<Stored extends Revised> {
       this.revision = retention.compacted;
     } else if (revision !== undefined && isDate(date)) this.dates.push(date);
     else if (typeof name === 'string' && isRevision(changed) && changed >= (revision ?? Infinity)) {
+      const previous = this.read(name, record);
+      if ('part' in record) return;
       this.history.add(
         name,
         changed,
-        this.read(name, record),
+previous,
         table.current(name) !== undefined,
         'shared' in record,
       );

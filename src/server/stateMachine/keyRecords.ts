@@ -13,7 +13,6 @@ import {
   extended,
   withMetadata,
   storedOf,
-  valueOf,
 } from './storedValue.js';
 
 /** A long list is split into snapshot records of about this JSON length. A longer item gets a record of its own. */
@@ -114,24 +113,43 @@ function metadataIn({ r, ttl, at, created, version, lease, encoding }: Fields): 
 }
 
 /** A list that was only extended is stored as its sizes. With its items, a snapshot would grow quadratically. */
-export function pastKeyFields(stored: StoredValue, isShared: boolean): Fields {
-  const content =
-    isShared && 'list' in stored
-      ? { shared: [stored.list.length, stored.list.chars, stored.list.bytes] }
-      : { v: valueOf(stored, false) };
-  return { ...content, ...metadataFields(stored) };
+export function* pastKeyFields(stored: StoredValue, isShared: boolean): Generator<Fields, void, undefined> {
+  const metadata = metadataFields(stored);
+  if (!('list' in stored)) {
+    yield { v: stored.value, ...metadata };
+    return;
+  }
+  const { items, length, chars, bytes } = stored.list;
+  if (isShared) {
+    yield { shared: [length, chars, bytes], ...metadata };
+    return;
+  }
+  let from = 0;
+  for (let to = endOfPart(items, 0, length); to < length; to = endOfPart(items, from, length)) {
+    yield { part: items.slice(from, to) };
+    from = to;
+  }
+  yield { v: items.slice(from, length), ...metadata };
 }
 
 /** Reads {@link pastKeyFields}. A shared list gets the items of the next version of its key that has items of its own. */
 export function pastKeyReader(keys: SizedMap<StoredValue>): VersionCodec<StoredValue>['read'] {
   const sharing = new Map<string, List[]>();
+  let parts: StoredValue | undefined;
+  const afterParts = (value: unknown): StoredValue => {
+    if (parts === undefined) return storedOf(value as JsonValue);
+    if (!('list' in parts) || !Array.isArray(value)) throw new SnapshotError('a record of the snapshot is not a valid part of a past list');
+    return { list: extended(parts.list, value as JsonValue[]) };
+  };
   return (key, fields) => {
-    const { v, shared } = fields;
+    const { v, shared, part } = fields;
+    if (part !== undefined) parts = afterParts(part);
     if (v === undefined && shared === undefined) return undefined;
     const metadata = metadataIn(fields);
     const [length, chars, bytes] = Array.isArray(shared) ? (shared as unknown[]) : [];
     if (metadata !== undefined && v !== undefined) {
-      const stored = storedOf(v as JsonValue);
+      const stored = afterParts(v);
+      parts = undefined;
       for (const list of sharing.get(key) ?? []) list.items = itemsIn(stored);
       sharing.delete(key);
       return withMetadata(stored, metadata);

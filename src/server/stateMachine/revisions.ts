@@ -52,6 +52,11 @@ export class Revisions implements StatePart<RevisionsRecord> {
     return this.index() + (this.numbering?.offset ?? 0);
   }
 
+  /** The term of the last entry that this process has applied. */
+  get appliedTerm(): number {
+    return this.term;
+  }
+
   /** The revision of a stored file or key. A record that was written before revisions were enabled stores none. */
   of(record: { readonly revision?: number | undefined }): number {
     return record.revision ?? this.numbering?.first ?? 0;

@@ -21,6 +21,7 @@ import { Revisions, type RevisionsRecord } from './revisions.js';
 import { StateChecksums, type ResultsRecord } from './stateChecksums.js';
 import { Sessions, type SessionRecord } from './sessions.js';
 import { measure } from './sizes.js';
+import { needsHistoryLevel } from './transaction.js';
 
 /** Overrides constants of the state machine, for tests. All servers of a cluster must have the same limits. */
 export interface StateLimits {
@@ -129,6 +130,8 @@ export class ServiceState implements StateMachine<CommandResult> {
       return 'none';
     }
     const { index } = entry;
+    // For release 0.4 such a transaction is not a command, so it must not change a session either.
+    if (this.level.current < HISTORY_LEVEL && command.type === 'transact' && command.steps.some(needsHistoryLevel)) return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
     if (command.request === undefined) return definitionOf(command).apply(this, command, index);
     return this.sessions.once({ request: command.request, print, index }, () =>

@@ -5,6 +5,9 @@ const RUN_MAX = 512;
 export class SortedSet<Item extends object | string> {
   /** Non-empty sorted runs in ascending order. */
   private readonly runs: Item[][] = [];
+  /** The result of the last search: a run, and a position in that run. */
+  private place = 0;
+  private at = 0;
 
   /** @param isBefore a strict order; two items are the same if neither is before the other */
   constructor(private readonly isBefore: (a: Item, b: Item) => boolean) {}
@@ -14,42 +17,61 @@ export class SortedSet<Item extends object | string> {
   }
 
   add(item: Item): void {
-    const { place, run, at, isFound } = this.find(item);
-    if (isFound) return;
-    if (this.runs.length === 0) this.runs.push(run);
-    run.splice(at, 0, item);
-    if (run.length > RUN_MAX) this.runs.splice(place + 1, 0, run.splice(RUN_MAX / 2));
+    if (this.find(item)) return;
+    const { runs, place, at } = this;
+    const run = (runs[place] ??= []);
+    if (at === run.length) run.push(item);
+    else run.splice(at, 0, item);
+    if (run.length > RUN_MAX) runs.splice(place + 1, 0, run.splice(RUN_MAX / 2));
   }
 
   delete(item: Item): void {
-    const { place, run, at, isFound } = this.find(item);
-    if (!isFound) return;
-    run.splice(at, 1);
-    if (run.length === 0) this.runs.splice(place, 1);
+    if (!this.find(item)) return;
+    const { runs, place, at } = this;
+    const run = runs[place] ?? [];
+    if (at === 0) run.shift();
+    else run.splice(at, 1);
+    if (run.length === 0) runs.splice(place, 1);
   }
 
   /** The items that are not before `first`, in order. The set must not change during the iteration. */
   *from(first: Item): Generator<Item, void, undefined> {
-    const { place, run, at } = this.find(first);
-    yield* run.slice(at);
-    for (let next = place + 1; next < this.runs.length; next += 1) yield* this.runs[next] ?? [];
+    this.find(first);
+    const { runs, place, at } = this;
+    yield* runs[place]?.slice(at) ?? [];
+    for (let next = place + 1; next < runs.length; next += 1) yield* runs[next] ?? [];
   }
 
-  /** The position of the item, or where it would be inserted. */
-  private find(item: Item): { place: number; run: Item[]; at: number; isFound: boolean } {
+  /**
+   * Moves to the position of the item, or to where it would be inserted, and returns whether the set has the item.
+   * Items that are deleted in their order, or added at the end, need no search: one entry may bring many thousands.
+   */
+  private find(item: Item): boolean {
+    const { runs, isBefore } = this;
+    if (runs[this.place]?.[this.at] === item) return true;
+    const lastRun = runs[runs.length - 1] ?? [];
+    const last = lastRun[lastRun.length - 1];
+    if (last === undefined || !isBefore(last, item)) return this.search(item);
+    this.place = runs.length - 1;
+    this.at = lastRun.length;
+    return false;
+  }
+
+  private search(item: Item): boolean {
     const { runs, isBefore } = this;
     const isReached = (other: Item | undefined): boolean => other === undefined || !isBefore(other, item);
-    const place = firstOf(runs.length - 1, (index) => isReached(runs[index]?.at(-1)));
-    const run = runs[place] ?? [];
-    const at = firstOf(run.length, (index) => isReached(run[index]));
-    const found = run[at];
-    return { place, run, at, isFound: found !== undefined && !isBefore(item, found) };
+    this.place = firstOf(runs.length - 1, (index) => isReached(runs[index]?.at(-1)));
+    const run = runs[this.place] ?? [];
+    this.at = firstOf(run.length, (index) => isReached(run[index]));
+    const found = run[this.at];
+    return found !== undefined && !isBefore(item, found);
   }
 }
 
 /** The first index below `end` from which the condition holds; `end` when there is none. */
 export function firstOf(end: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, end];
+  let low = 0;
+  let high = end;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (holds(middle)) high = middle;

@@ -59,18 +59,18 @@ export function storedOf(value: JsonValue): StoredValue {
 export function withMetadata(stored: StoredValue, metadata: KeyMetadata): StoredValue {
   const { revision, created, version, expiry, lease, encoding } = metadata;
   if (revision === undefined) return stored;
-  let revised: StoredValue;
+  // With a spread, V8 would give each record a hidden class of its own, which makes every access slow.
+  if ((expiry ?? lease ?? encoding) !== undefined)
+    return 'list' in stored
+      ? { list: stored.list, revision, created, version, expiry, lease, encoding }
+      : { value: stored.value, bytes: stored.bytes, revision, created, version, expiry, lease, encoding };
   if (version === undefined)
-    revised =
-      'list' in stored
+    return       'list' in stored
         ? { list: stored.list, revision }
         : { value: stored.value, bytes: stored.bytes, revision };
-  else
-    revised =
-      'list' in stored
+  return       'list' in stored
         ? { list: stored.list, revision, created, version }
         : { value: stored.value, bytes: stored.bytes, revision, created, version };
-  return (expiry ?? lease ?? encoding) === undefined ? revised : { ...revised, expiry, lease, encoding };
 }
 
 export function bytesOfStored(key: string, stored: StoredValue): number {
