@@ -16,7 +16,8 @@ info:
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low or
     lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference.md).
 
-    Only `/keys/{key}` evaluates `If-Match` and `If-None-Match` in a POST or DELETE. Any other such condition, and
+    Only `/keys`, `/values` and `/files` evaluate `If-Match` and `If-None-Match` in a write.
+    Any other such condition, and
     `If-Unmodified-Since`, is refused with 400, and a `Host` outside `--allowed-hosts` with 421.
 
     HEAD works like GET, and so does OPTIONS at `/livez`, `/readyz` and `/leader`. Other methods are answered with 405 and the methods that exist, other paths with 404, requests
@@ -237,6 +238,7 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/Records'
+        '410': { $ref: '#/components/responses/Gone' }
         '400':
           $ref: '#/components/responses/BadRequest'
         '413':
@@ -269,7 +271,7 @@ paths:
         '400':
           $ref: '#/components/responses/BadRequest'
         '410':
-          description: '`cursorRefused`: the cursor is too old, or from another history. Drop the copy and list again.'
+          description: '`cursorRefused` or `compacted`: the cursor is too old, or from another history. Drop the copy and list again.'
           content:
             text/plain:
               schema:
@@ -302,6 +304,7 @@ paths:
             application/json:
               schema:
                 $ref: '#/components/schemas/TransactionOutcome'
+        '410': { $ref: '#/components/responses/Gone' }
         '400':
           $ref: '#/components/responses/BadRequest'
         '409':
@@ -322,6 +325,422 @@ paths:
           $ref: '#/components/responses/NotJson'
         '503':
           $ref: '#/components/responses/Unavailable'
+  /delete-prefix:
+    post:
+      tags: [revisions]
+      operationId: deletePrefix
+      summary: Atomically deletes the keys with a prefix
+      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [prefix]
+              properties:
+                prefix: { type: string }
+                all: { type: boolean, description: Must be true for the empty prefix. }
+                request: { description: As in a transaction. }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Deleted' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /versions:
+    post:
+      tags: [revisions]
+      operationId: getVersions
+      summary: The versions of one file or key, newest first
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [of, name]
+              properties:
+                of: { type: string, enum: [files, keys] }
+                name: { type: string }
+                before: { $ref: '#/components/schemas/Revision' }
+                limit: { type: integer, minimum: 1, maximum: 10000, default: 1000 }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/VersionPage' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /history:
+    post:
+      tags: [revisions]
+      operationId: getHistory
+      summary: The budget, size and oldest revision of each history
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              properties:
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/HistoryStatus' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /history/keep:
+    post:
+      tags: [revisions]
+      operationId: keepHistory
+      summary: Changes the given budgets, or the retention time of files
+      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              properties:
+                files_bytes: { type: integer, minimum: 0, maximum: 1073741824 }
+                keys_bytes: { type: integer, minimum: 0, maximum: 1073741824 }
+                files_for_ms: { type: integer }
+                request: { description: As in a transaction. }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/HistoryStatus' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /history/compact:
+    post:
+      tags: [revisions]
+      operationId: compactHistory
+      summary: Discards the history before a moment, by default all of it
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              properties:
+                of: { type: string, enum: [files, keys] }
+                at: { $ref: '#/components/schemas/Moment' }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/HistoryStatus' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /history/hold:
+    post:
+      tags: [revisions]
+      operationId: holdHistory
+      summary: Keeps a moment readable while these names are reverted
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [of, at]
+              properties:
+                of: { type: string, enum: [files, keys] }
+                prefix: { type: string }
+                name: { type: string }
+                at: { $ref: '#/components/schemas/Moment' }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Hold' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /leases:
+    post:
+      tags: [revisions]
+      operationId: getLeases
+      summary: A page of leases, or one lease with its keys
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              properties:
+                id: { $ref: '#/components/schemas/LeaseId' }
+                after: { $ref: '#/components/schemas/LeaseId' }
+                limit: { type: integer, minimum: 1, maximum: 10000, default: 1000 }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/LeasePage' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /leases/grant:
+    post:
+      tags: [revisions]
+      operationId: grantLease
+      summary: Grants a lease
+      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [ttl_ms]
+              properties:
+                ttl_ms: { type: integer, minimum: 1000, maximum: 86400000 }
+                request: { description: As in a transaction. }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Lease' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /leases/renew:
+    post:
+      tags: [revisions]
+      operationId: renewLease
+      summary: Restarts the time to live of a lease
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [id]
+              properties:
+                id: { $ref: '#/components/schemas/LeaseId' }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Lease' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /leases/revoke:
+    post:
+      tags: [revisions]
+      operationId: revokeLease
+      summary: Removes a lease with its keys
+      parameters: [{ $ref: '#/components/parameters/IdempotencyKey' }]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [id]
+              properties:
+                id: { $ref: '#/components/schemas/LeaseId' }
+                request: { description: As in a transaction. }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Deleted' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /values/{key}:
+    parameters:
+        - { $ref: '#/components/parameters/Key' }
+        - { $ref: '#/components/parameters/TimeoutMs' }
+    get:
+      tags: [revisions]
+      operationId: getValue
+      summary: Reads the value of a key as plain bytes
+      parameters:
+        - { name: at, in: query, schema: { $ref: '#/components/schemas/Moment' } }
+      responses:
+        '200':
+          description: The stored bytes, or the JSON text of any other value.
+          headers:
+            ETag: { $ref: '#/components/headers/ETag' }
+          content:
+            application/octet-stream: { schema: { type: string, format: binary } }
+            text/plain: { schema: { type: string } }
+            application/json: { schema: {} }
+        '304': { description: The revision is that of `If-None-Match`. }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '404': { $ref: '#/components/responses/NoSuchName' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    put:
+      tags: [revisions]
+      operationId: putValue
+      summary: Stores the body, of any content type, as the value of a key
+      parameters:
+        - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/IfMatch' }
+        - { $ref: '#/components/parameters/IfNoneMatch' }
+        - { name: lease, in: query, schema: { $ref: '#/components/schemas/LeaseId' } }
+        - { name: ttl_ms, in: query, schema: { type: integer } }
+      requestBody:
+        content:
+          application/octet-stream: { schema: { type: string, format: binary } }
+      responses:
+        '204':
+          description: Stored.
+          headers:
+            ETag: { $ref: '#/components/headers/ETag' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    delete:
+      tags: [revisions]
+      operationId: deleteValue
+      summary: Deletes a key
+      parameters:
+        - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/IfMatch' }
+        - { $ref: '#/components/parameters/IfNoneMatch' }
+      responses:
+        '204': { description: Deleted. }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '404': { $ref: '#/components/responses/NoSuchName' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /files/{name}:
+    parameters:
+        - { name: name, in: path, required: true, schema: { type: string } }
+        - { $ref: '#/components/parameters/TimeoutMs' }
+    get:
+      tags: [revisions]
+      operationId: getFile
+      summary: Reads the content of a file as plain bytes
+      parameters:
+        - { name: at, in: query, schema: { $ref: '#/components/schemas/Moment' } }
+      responses:
+        '200':
+          description: The content. If a later block is lost, the connection is cut.
+          headers:
+            ETag: { $ref: '#/components/headers/ETag' }
+          content:
+            application/octet-stream: { schema: { type: string, format: binary } }
+        '304': { description: The revision is that of `If-None-Match`. }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '404': { $ref: '#/components/responses/NoSuchName' }
+        '410': { $ref: '#/components/responses/Gone' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    put:
+      tags: [revisions]
+      operationId: putFile
+      summary: Stores the body, of any content type, as the content of a file
+      parameters:
+        - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/IfMatch' }
+        - { $ref: '#/components/parameters/IfNoneMatch' }
+      requestBody:
+        content:
+          application/octet-stream: { schema: { type: string, format: binary } }
+      responses:
+        '204':
+          description: Stored.
+          headers:
+            ETag: { $ref: '#/components/headers/ETag' }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+        '507': { $ref: '#/components/responses/StoreFull' }
+    delete:
+      tags: [revisions]
+      operationId: deleteFile
+      summary: Deletes a file
+      parameters:
+        - { $ref: '#/components/parameters/IdempotencyKey' }
+        - { $ref: '#/components/parameters/IfMatch' }
+        - { $ref: '#/components/parameters/IfNoneMatch' }
+      responses:
+        '204': { description: Deleted. }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '404': { $ref: '#/components/responses/NoSuchName' }
+        '409': { $ref: '#/components/responses/NotCurrent' }
+        '412': { $ref: '#/components/responses/ConditionFailed' }
+        '422': { $ref: '#/components/responses/RequestReused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /messages:
     post:
       tags: [messages]
@@ -591,6 +1010,26 @@ paths:
                     type: integer
         '503':
           $ref: '#/components/responses/BlocksUnavailable'
+  /blocks/history:
+    get:
+      tags: [blocks]
+      operationId: getReplacedVersions
+      summary: A page of the old versions of files, whose blocks are still needed
+      parameters:
+        - { name: after, in: query, description: The `next` of the previous page., schema: { type: integer } }
+      responses:
+        '200':
+          description: The page.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [versions, next]
+                properties:
+                  versions: { $ref: '#/components/schemas/RecordList' }
+                  next: { type: integer, nullable: true }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /blocks/collection:
     post:
       tags: [blocks]
@@ -645,6 +1084,7 @@ paths:
                         type: integer
                       removedBytes:
                         type: integer
+                      droppedVersions: { type: integer }
                       failed:
                         type: integer
                         description: Blocks and folders that were left alone because of an error; only where there are any.
@@ -912,6 +1352,26 @@ components:
         text/plain:
           schema:
             type: string
+    NoSuchName:
+      description: 'There is no such key or file.'
+      content:
+        text/plain: { schema: { type: string } }
+    NotCurrent:
+      description: '`staleRequest`, `sessionExpired` or `epochMoved`.'
+      content:
+        text/plain: { schema: { type: string } }
+    Gone:
+      description: '`compacted`: the history does not reach back that far; or `leaseNotFound`.'
+      content:
+        text/plain: { schema: { type: string } }
+    RequestReused:
+      description: 'The request id was used for a different request before; nothing was done.'
+      content:
+        text/plain: { schema: { type: string } }
+    StoreFull:
+      description: '`blockStoreFull`.'
+      content:
+        text/plain: { schema: { type: string } }
     TooLarge:
       description: The body, or what would be stored or returned, is larger than the server allows.
       content:
@@ -1012,7 +1472,7 @@ components:
     Record:
       type: object
       required: [name, revision]
-      description: A file has `version` and `hashlist`, a key has `value`, and a name that does not exist has `removed`.
+      description: A file has `hashlist`, a key has `value`, and a name that does not exist has `removed`.
       properties:
         name:
           type: string
@@ -1027,6 +1487,10 @@ components:
         ttl_ms:
           type: integer
           description: The time to live that the key was written with.
+        created: { $ref: '#/components/schemas/Revision' }
+        lease: { $ref: '#/components/schemas/LeaseId' }
+        encoding: { type: string, enum: [base64], description: The value is the Base64 of bytes. }
+        time: { type: string, description: Only at `/versions`. }
         removed:
           type: boolean
           enum: [true]
@@ -1038,6 +1502,7 @@ components:
       type: object
       additionalProperties: false
       properties:
+        at: { $ref: '#/components/schemas/Moment' }
         files:
           $ref: '#/components/schemas/ListOfStrings'
         keys:
@@ -1077,6 +1542,8 @@ components:
           minimum: 1
           maximum: 10000
           default: 1000
+        at: { $ref: '#/components/schemas/Moment' }
+        every_change: { type: boolean, description: Skips no intermediate value. Needs history. }
         wait_ms:
           type: integer
           minimum: 0
@@ -1101,8 +1568,8 @@ components:
       type: object
       additionalProperties: false
       description: |
-        Names either a `file` or a `key`, and has at most one action: `hashlist`, `value`, `delete` or `renew`. Without
-        an action it only checks its condition.
+        Names either a `file` or a `key`, and has at most one action: `hashlist`, `value`, `restore`, `delete` or `renew`.
+        Without an action it only checks its condition.
       properties:
         file:
           type: string
@@ -1129,6 +1596,9 @@ components:
         delete:
           type: boolean
           enum: [true]
+        restore: { $ref: '#/components/schemas/Revision' }
+        lease: { $ref: '#/components/schemas/LeaseId' }
+        encoding: { type: string, enum: [base64], description: The value is the Base64 of bytes. }
         renew:
           type: boolean
           enum: [true]
@@ -1163,6 +1633,60 @@ components:
         failed:
           type: integer
           description: The position, from 0, of the first step whose condition has failed.
+    Moment:
+      description: A revision, or a time in ISO 8601 with its zone. Needs history (docs/history.md).
+      oneOf: [{ type: integer }, { type: string }]
+    LeaseId: { type: string, description: A number of up to 63 bits. }
+    Deleted:
+      type: object
+      required: [deleted]
+      properties:
+        deleted: { type: integer }
+    VersionPage:
+      type: object
+      required: [versions, more, oldest]
+      properties:
+        versions: { $ref: '#/components/schemas/RecordList' }
+        more: { type: boolean }
+        oldest: { $ref: '#/components/schemas/Revision' }
+    HistoryUsage:
+      type: object
+      required: [bytes_max, bytes, changes, oldest]
+      properties:
+        bytes_max: { type: integer }
+        bytes: { type: integer }
+        changes: { type: integer }
+        oldest: { $ref: '#/components/schemas/Revision' }
+        oldest_time: { type: string }
+    HistoryStatus:
+      type: object
+      required: [revision, files, keys, files_for_ms]
+      properties:
+        revision: { $ref: '#/components/schemas/Revision' }
+        files: { $ref: '#/components/schemas/HistoryUsage' }
+        keys: { $ref: '#/components/schemas/HistoryUsage' }
+        files_for_ms: { type: integer }
+    Hold:
+      type: object
+      required: [revision, for_ms]
+      properties:
+        revision: { $ref: '#/components/schemas/Revision' }
+        for_ms: { type: integer }
+    Lease:
+      type: object
+      required: [id, ttl_ms]
+      properties:
+        id: { $ref: '#/components/schemas/LeaseId' }
+        ttl_ms: { type: integer }
+        left_ms: { type: integer }
+        key_count: { type: integer }
+        keys: { $ref: '#/components/schemas/ListOfStrings' }
+    LeasePage:
+      type: object
+      required: [leases, more]
+      properties:
+        leases: { type: array, items: { $ref: '#/components/schemas/Lease' } }
+        more: { type: boolean }
     Message:
       type: object
       required: [type]
@@ -1230,6 +1754,7 @@ components:
               properties:
                 key:
                   type: string
+                encoding: { type: string, enum: [base64], description: The value is the Base64 of bytes. }
                 value: {}
             - $ref: '#/components/schemas/Session'
             - $ref: '#/components/schemas/KeyPage'

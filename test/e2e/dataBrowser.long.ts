@@ -12,7 +12,8 @@ import { axeProblems } from '../lab/playground/raftPage.js';
 const WRITER = 'writer-0123456789abcdef0123456789';
 const READER = 'reader-0123456789abcdef0123456789';
 const LIMITED = 'limited-0123456789abcdef0123456789';
-const TOKENS = `peer peer-0123456789abcdef0123456789 servers\nwrite ${WRITER} editor\nread ${READER} viewer\nwrite:keys=app-a/,read:keys=shared/,write:files=app-a/ ${LIMITED} app-a\n`;
+const PEER = 'peer-0123456789abcdef0123456789';
+const TOKENS = `peer ${PEER} servers\nwrite ${WRITER} editor\nread ${READER} viewer\nwrite:keys=app-a/,read:keys=shared/,write:files=app-a/ ${LIMITED} app-a\n`;
 
 describe('the data browser of the dashboard', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -375,4 +376,42 @@ describe('the data browser of the dashboard', function () {
     await sees('Not saved.');
     await check('the editor');
   });
+
+  for (const [who, token] of [
+    ['a writer', WRITER],
+    ['a limited token', LIMITED],
+  ] as const)
+    for (const [of, root] of [
+      ['files', '/files/'],
+      ['keys', '/values/'],
+    ] as const)
+      it(`lets ${who} download, restore and undelete versions of ${of}`, async () => {
+        await fetch(`${origin}/history/keep`, {
+          method: 'POST',
+          headers: { Authorization: `Bearer ${PEER}`, 'Content-Type': 'application/json' },
+          body: JSON.stringify({ [`${of}_bytes`]: 1_000_000 }),
+        });
+        const name = `app-a/${who}.txt`;
+        for (const text of ['first draft', 'second draft']) await send('PUT', root + name, Buffer.from(text));
+        const tab = await openAs(token);
+        await open(`${of}?name=${name}`, tab);
+        const [saved] = await Promise.all([
+          tab.waitForEvent('download'),
+          button(/^Download revision/, tab)
+            .nth(1)
+            .click(),
+        ]);
+        expect(readFileSync(await saved.path(), 'utf8')).to.equal('first draft');
+        await button(/^Restore/, tab).click();
+        await sees('Restored revision', tab);
+        expect(await send('GET', root + name)).to.equal('first draft');
+        await send('DELETE', root + name);
+        await button(/^Undelete/, tab).waitFor();
+        expect(await axeProblems(tab)).to.deep.equal([]);
+        await tab.screenshot({ path: `/tmp/s-${of}.png` });
+        await button(/^Undelete/, tab).click();
+        await button('Edit', tab).waitFor();
+        expect(await send('GET', root + name)).to.equal('first draft');
+        await tab.context().close();
+      });
 });

@@ -7,6 +7,7 @@ import {
   temporaryFile,
 } from '../../../../lab/cluster/cluster.js';
 import { exchangeRaw } from '../../../../lab/cluster/xmlrpcServer.js';
+import { HISTORY_BYTES, type GrantedLease, type LeasePage } from '../../../../src/protocol/history.js';
 import { pageLevels } from '../../../../src/server/api/http/pages.js';
 import { messageLevels } from '../../../../src/server/api/jsonLines/jsonMessages.js';
 import { Dashboard } from '../../../../src/server/dashboard/dashboard.js';
@@ -23,6 +24,7 @@ describe('a token that is limited to app-a/', function () {
   let cluster: Cluster;
   let leader: number;
   let everyCall: string[];
+  let lease: string;
   let planted: unknown;
 
   async function ask(id: number, token: string, [line, body, ...headers]: Request): Promise<string> {
@@ -62,8 +64,14 @@ describe('a token that is limited to app-a/', function () {
       startMs: LONG_TIMEOUT_MS,
     });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
+    await json(
+      leader,
+      'operate',
+      post('/history/keep', { files_bytes: HISTORY_BYTES, keys_bytes: HISTORY_BYTES }),
+    );
+    ({ id: lease } = await json<GrantedLease>(leader, 'app-b', post('/leases/grant', { ttl_ms: 3_600_000 })));
     const steps = PLANTED.flatMap((name) => [
-      { key: name, value: ['planted-value'] },
+      { key: name, value: ['planted-value'], lease },
       { file: name, hashlist: ['planted-hash'] },
     ]);
     await json(leader, 'write', post('/transactions', { steps }));
@@ -135,6 +143,28 @@ describe('a token that is limited to app-a/', function () {
           ],
           true,
         ));
+
+      it('can neither see, join nor revoke the lease of another prefix', async () => {
+        await expectAll(
+          [
+            post('/leases', { id: lease }),
+            post('/leases/revoke', { id: lease }),
+            [`PUT /values/app-a/k?lease=${lease}`],
+          ],
+          true,
+          /planted|app-b/,
+        );
+        const { id: own } = await json<GrantedLease>(
+          id(),
+          'app-a',
+          post('/leases/grant', { ttl_ms: 600_000 }),
+        );
+        await expectAll([[`PUT /values/app-a/leased?lease=${own}`]], false);
+        expect(
+          (await json<LeasePage>(id(), 'app-a', post('/leases', {}))).leases.map((each) => each.id),
+        ).to.deep.equal([own]);
+        expect(await json(id(), 'app-a', post('/leases/revoke', { id: own }))).to.deep.equal({ deleted: 1 });
+      });
 
       it('gains nothing from the cursor of another token', async () => {
         for (const of of ['files', 'keys'])

@@ -14,11 +14,14 @@ export function post(path: string, body: object, ...headers: string[]): Request 
 }
 
 const spaces = ['files', 'keys'];
-const records = (name: string): Json[] => spaces.map((of) => ({ [of]: ['app-a/other', name] }));
+const records = (name: string): Json[] =>
+  spaces.flatMap((of) => [{}, { at: 1 }].map((at) => ({ [of]: ['app-a/other', name], ...at })));
 const feeds = (name: string): Json[] =>
   spaces.flatMap((of): Json[] => [
     { of, prefix: name },
     { of, name },
+    { of, name, every_change: true },
+    { of, prefix: name, at: 1 },
   ]);
 const transactions = (name: string): Json[] =>
   (
@@ -29,11 +32,29 @@ const transactions = (name: string): Json[] =>
       { key: name, ifRevision: 1, renew: true },
       { key: name, delete: true },
       { file: name },
+      { file: name, restore: 1 },
       { file: name, ifRevision: 0 },
       { file: name, hashlist: ['h'] },
       { file: name, delete: true },
     ] as Json[]
   ).map((step) => ({ steps: [{ key: 'app-a/other', value: '1' }, step] }));
+
+/** The operations that are both a method and a path. */
+const operations: [string, string, (name: string) => Json[]][] = [
+  ['getrecords', '/records', records],
+  ['getchanges', '/feed', feeds],
+  ['transact', '/transactions', transactions],
+  ['getversions', '/versions', (name) => spaces.map((of) => ({ of, name }))],
+  ['holdhistory', '/history/hold', (prefix) => spaces.map((of) => ({ of, prefix, at: 1 }))],
+  ['deleteprefix', '/delete-prefix', (prefix) => [{ prefix }]],
+];
+const operationsWithoutName: [string, string, Record<string, Json>][] = [
+  ['gethistory', '/history', {}],
+  ['getleases', '/leases', {}],
+  ['grantlease', '/leases/grant', { ttl_ms: 600_000 }],
+  ['renewlease', '/leases/renew', { id: '2' }],
+  ['revokelease', '/leases/revoke', { id: '2' }],
+];
 
 /** The parameters of the calls of each method that takes a name. */
 const methods: Record<string, (name: string) => Json[][]> = {
@@ -47,9 +68,12 @@ const methods: Record<string, (name: string) => Json[][]> = {
     ],
   ],
   tester_getversion: (name) => [[name]],
-  getrecords: (name) => records(name).map((each) => [each]),
-  getchanges: (name) => feeds(name).map((each) => [each]),
-  transact: (name) => transactions(name).map((each) => [each]),
+  ...Object.fromEntries(
+    operations.map(([method, , argumentsOf]) => [
+      method,
+      (name: string) => argumentsOf(name).map((each) => [each]),
+    ]),
+  ),
 };
 
 /** With its slashes as they are, encoded, and with every character encoded. */
@@ -88,9 +112,25 @@ export const callsWithName: Record<string, (name: string) => Request[]> = {
     ...atKey('GET', name, '', '?consistency=local'),
   ],
   'DELETE /keys/*': (name) => atKey('DELETE', name),
-  'POST /records': (name) => records(name).map((body) => post('/records', body as object)),
-  'POST /feed': (name) => feeds(name).map((body) => post('/feed', body as object)),
-  'POST /transactions': (name) => transactions(name).map((body) => post('/transactions', body as object)),
+  ...Object.fromEntries(
+    operations.map(([, path, argumentsOf]) => [
+      `POST ${path}`,
+      (name: string) => argumentsOf(name).map((body) => post(path, body as object)),
+    ]),
+  ),
+  ...Object.fromEntries(
+    ['PUT', 'GET', 'DELETE'].flatMap((method) =>
+      ['values', 'files'].map((root) => [
+        `${method} /${root}/*`,
+        (name: string) =>
+          spellings(name).flatMap((each) =>
+            conditions.map((headers): Request => [`${method} /${root}/${each}`, '', ...headers]),
+          ),
+      ]),
+    ),
+  ),
+  'GET /ui/versions': (name) =>
+    spaces.map((of) => [`GET /ui/versions?of=${of}&name=${encodeURIComponent(name)}`]),
   'GET /ui/record': (name) =>
     spaces.map((of) => [`GET /ui/record?of=${of}&name=${encodeURIComponent(name)}`]),
   'GET /ui/blocks': (name) => [[`GET /ui/blocks?name=${encodeURIComponent(name)}`]],
@@ -124,6 +164,12 @@ export const otherCalls: Record<string, Request[]> = {
       'system.listMethods',
       'system.getCapabilities',
     ].map((method) => [method, [rpc(method)]]),
+  ),
+  ...Object.fromEntries(
+    operationsWithoutName.flatMap(([method, path, argument]) => [
+      [`surfstore.${method}`, [rpc(method, argument)]],
+      [`POST ${path}`, [post(path, argument)]],
+    ]),
   ),
   'system.methodHelp': [rpc('system.methodHelp', 'ping')],
   'system.methodSignature': [rpc('system.methodSignature', 'ping')],
