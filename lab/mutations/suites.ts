@@ -96,12 +96,22 @@ const revisions = mochaSuite(
   'revisions',
   [
     'src/server/revisions/',
-    ...['change', 'cursor', 'removedNames', 'revisions', 'transaction'].map(
-      (name) => `src/server/stateMachine/${name}`,
-    ),
+    ...[
+      'change',
+      'cursor',
+      'history',
+      'keyRecords',
+      'lease',
+      'pastReads',
+      'removedNames',
+      'revisions',
+      'transaction',
+    ].map((name) => `src/server/stateMachine/${name}`),
   ],
   [
-    ...['transaction', 'changeFeed', 'revisions'].map((name) => `test/server/stateMachine/${name}.test.ts`),
+    ...['transaction', 'changeFeed', 'revisions', 'history', 'historyModel'].map(
+      (name) => `test/server/stateMachine/${name}.test.ts`,
+    ),
     'test/server/revisions',
     'test/lab/sim/revisions.test.ts',
   ],
@@ -133,9 +143,16 @@ export const explorer: Suite = {
   },
 };
 
-/** The simulator with the condition `revisions`. Like the explorer, it runs only on request. */
+/** The simulator with the conditions `revisions` and `history`. Like the explorer, it runs only on request. */
 export function revisionSimulator(seeds: number): Suite {
-  const args = ['lab/sim/main.ts', '--no-shrink', '--with', 'revisions,levels', '--seeds', String(seeds)];
+  const args = [
+    'lab/sim/main.ts',
+    '--no-shrink',
+    '--with',
+    'revisions,history,levels',
+    '--seeds',
+    String(seeds),
+  ];
   return simulator('revision simulator', args);
 }
 

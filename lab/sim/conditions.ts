@@ -69,7 +69,8 @@ export function withConditions(plan: Plan, conditions: readonly Condition[], ran
   if (has('handOvers')) wider = withLeadershipTransfers(wider, random.fork(TRANSFERS_FORK));
   if (has('levels')) wider = withLevels(wider, random.fork(LEVELS_FORK));
   if (has('diskless')) wider = withDiskless(wider, random.fork(DISKLESS_FORK));
-  if (has('revisions') || has('history')) wider = withRevisions(wider, random.fork(REVISIONS_FORK), has('history'));
+  if (has('revisions') || has('history'))
+    wider = withRevisions(wider, random.fork(REVISIONS_FORK), has('history'));
   if (has('members')) wider = withMembershipChanges(wider, random.fork(MEMBERS_FORK));
   return has('liveness') ? { ...wider, isLivenessJudged: true } : wider;
 }
@@ -320,7 +321,13 @@ function withRevisions(plan: Plan, random: Prng, hasHistory: boolean): Plan {
       ...(random.chance(0.4)
         ? { rollback: { copyAtMs: anyTime(), forMs: random.between(3_000, 8_000) } }
         : {}),
-      ...(hasHistory && { history: { bytes: random.pick([500, 4_000, 20_000]), readers: random.between(1, 3), holders: random.between(1, 3) } }),
+      ...(hasHistory && {
+        history: {
+          bytes: random.pick([500, 4_000, 20_000]),
+          readers: random.between(1, 3),
+          holders: random.between(1, 3),
+        },
+      }),
     },
   };
 }

@@ -139,7 +139,7 @@ export class Liveness {
     this.awaitsMembers = servers.some(({ isLost, isNewcomer }) => isLost || isNewcomer);
     this.configurationsKey = keyOf(current);
     this.formMajorities(current);
-    // An older version cannot read a configuration.
+    // An older version may be unable to read a configuration, or the level that follows.
     const isConfigured = current.some(({ index }) => index > 0);
     const counting = servers.filter(
       (server) =>

@@ -11,7 +11,14 @@ import {
 import type { Command, KeyValueChange } from '../../src/server/stateMachine/commandTable.js';
 import { decodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState } from '../../src/server/stateMachine/serviceState.js';
-import type { KeyRecord, KeyStep, NamedChange, NamedRecord, NameSpace, Step } from '../../src/protocol/records.js';
+import type {
+  KeyRecord,
+  KeyStep,
+  NamedChange,
+  NamedRecord,
+  NameSpace,
+  Step,
+} from '../../src/protocol/records.js';
 import { ReferenceHistory } from './referenceHistory.js';
 import { changeIn } from './voters.js';
 
@@ -115,7 +122,8 @@ export class Reference {
     if (command.type === 'raiseEpoch') return { result: this.raise(command.epoch), isEffective: false };
     if (this.level < 3 && [...LEVEL_3_CHANGES, ...LEVEL_3_MAINTENANCE].includes(command.type))
       return { result: 'refused', isEffective: false };
-    if (this.level < 3 && command.type === 'transact' && command.steps.some(isLevel3Step)) return NOTHING_DONE;
+    if (this.level < 3 && command.type === 'transact' && command.steps.some(isLevel3Step))
+      return NOTHING_DONE;
     if (!isChange(command)) return { result: this.maintain(command, entry.term), isEffective: false };
     if (command.type === 'transact' && this.level < 2) return { result: 'refused', isEffective: false };
     return command.request === undefined ? this.run(command) : this.once(command, command.request, entry);
@@ -135,7 +143,8 @@ export class Reference {
       this.level = command.level;
       if (this.level < 2) return 'applied';
       this.offset = Math.max(this.offset, (command.atLeast ?? 0) - this.index);
-      if (this.level >= 3) for (const history of Object.values(this.past)) history.keep(this.revision, command.historyBytes);
+      if (this.level >= 3)
+        for (const history of Object.values(this.past)) history.keep(this.revision, command.historyBytes);
       if (hadRevisions) return 'applied';
       for (const name of this.files.keys()) this.touch(`file ${name}`);
       for (const name of this.keys.keys()) this.touch(`key ${name}`);
@@ -145,7 +154,8 @@ export class Reference {
       if (this.level < 2 || (this.timelineTerm === term && command.atLeast === undefined)) return 'refused';
       this.timelineTerm = term;
       this.offset = Math.max(this.offset, (command.atLeast ?? 0) - this.index);
-      if (command.atLeast !== undefined) for (const history of Object.values(this.past)) history.compact(this.revision);
+      if (command.atLeast !== undefined)
+        for (const history of Object.values(this.past)) history.compact(this.revision);
       return 'applied';
     }
     if (command.type === 'expireKeys') {
@@ -270,7 +280,9 @@ export class Reference {
         return `applied:${this.revision}`;
       }
       case 'kvDeletePrefix':
-        return this.deleteAll([...this.keys.keys()].filter((key) => key.startsWith(command.prefix)).sort(byCodePoints));
+        return this.deleteAll(
+          [...this.keys.keys()].filter((key) => key.startsWith(command.prefix)).sort(byCodePoints),
+        );
       case 'keepHistory':
         this.past.files.keep(this.revision, command.files_bytes, command.files_for_ms);
         this.past.keys.keep(this.revision, command.keys_bytes);
@@ -281,7 +293,9 @@ export class Reference {
         return 'applied';
       case 'revokeLease':
         if (!this.leases.delete(command.id)) return 'missing';
-        return this.deleteAll([...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort());
+        return this.deleteAll(
+          [...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort(),
+        );
     }
   }
 
@@ -321,7 +335,8 @@ export class Reference {
       if (step.restore === undefined) return;
       const old = this.fileAt(step.file, step.restore);
       const hashList = old !== undefined && 'hashlist' in old ? old.hashlist : ['0'];
-      if (this.isLive(step.file) || !TOMBSTONES.includes(JSON.stringify(hashList))) this.writeFile(step.file, hashList);
+      if (this.isLive(step.file) || !TOMBSTONES.includes(JSON.stringify(hashList)))
+        this.writeFile(step.file, hashList);
       return;
     }
     const { key, value } = step;
@@ -379,7 +394,9 @@ export class Reference {
 }
 
 function isChange(command: Command): command is KeyValueChange {
-  return ['updateFile', 'kvPut', 'kvAppend', 'kvDelete', 'transact', ...LEVEL_3_CHANGES].includes(command.type);
+  return ['updateFile', 'kvPut', 'kvAppend', 'kvDelete', 'transact', ...LEVEL_3_CHANGES].includes(
+    command.type,
+  );
 }
 
 function isLevel3Maintenance(command: Command): command is Level3Maintenance {

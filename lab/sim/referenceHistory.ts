@@ -90,7 +90,16 @@ export class ReferenceHistory {
       JSON.stringify([changes.map(({ name, revision }) => [name, revision]), rest]);
     return (
       textOf(history.frozen(), history.bytes, history.dates, bytesMax, forMs, compacted, horizon, hold) ===
-      textOf(this.changes, this.bytes, this.dates, this.budget, this.forMs, this.compacted, this.horizon, this.held)
+      textOf(
+        this.changes,
+        this.bytes,
+        this.dates,
+        this.budget,
+        this.forMs,
+        this.compacted,
+        this.horizon,
+        this.held,
+      )
     );
   }
 }

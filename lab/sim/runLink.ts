@@ -89,7 +89,9 @@ const revisions = objectWith({
   holders: integer(0, ITEMS_MAX),
   thinkMaxMs: ms,
   breaks: share,
-  history: optional(objectWith({ bytes: positive, readers: integer(0, ITEMS_MAX), holders: integer(0, ITEMS_MAX) })),
+  history: optional(
+    objectWith({ bytes: positive, readers: integer(0, ITEMS_MAX), holders: integer(0, ITEMS_MAX) }),
+  ),
   recoverAtMs: optional(ms),
   rollback: optional(objectWith({ copyAtMs: ms, forMs: ms })),
 } satisfies Record<keyof RevisionsPlan, Check>);

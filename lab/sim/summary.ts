@@ -105,7 +105,10 @@ export class Summary {
   private revisionLines(): string[] {
     const { revisions } = this;
     if (revisions === undefined) return [];
-    return Object.entries<readonly string[]>({ ...revisionEvents, ...(this.hasHistory && historyEvents) }).map(
+    return Object.entries<readonly string[]>({
+      ...revisionEvents,
+      ...(this.hasHistory && historyEvents),
+    }).map(
       ([title, events]) =>
         title.padEnd(19) + events.map((event) => `${revisions.get(event) ?? 0} ${event}`).join(', '),
     );

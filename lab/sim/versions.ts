@@ -56,7 +56,8 @@ export function versionOfLevel(
       state: new LevelZeroState(sessionsMax, 1),
       node: (options) => new LevelZeroNode(legacyOptions(options)),
     };
-  const state = level < LEVEL ? new OlderState(sessionsMax, level, limits) : new ServiceState(sessionsMax, limits);
+  const state =
+    level < LEVEL ? new OlderState(sessionsMax, level, limits) : new ServiceState(sessionsMax, limits);
   const nowMs = (): number => host.clock.now();
   return {
     state,
@@ -125,7 +126,11 @@ function without<Fields extends object>(fields: Fields, ...names: readonly strin
 
 /** The state machine of an older release, which stops at anything of a higher level. */
 class OlderState extends ServiceState {
-  constructor(sessionsMax: number, private readonly levelMax: number, limits?: StateLimits) {
+  constructor(
+    sessionsMax: number,
+    private readonly levelMax: number,
+    limits?: StateLimits,
+  ) {
     super(sessionsMax, { ...limits, levelMax });
   }
 
@@ -149,7 +154,8 @@ class LevelTwoNode extends LevelledNode {
   }
 
   override receive(request: RequestMessage, reply: (response: ResponseMessage | null) => void): void {
-    if (canRead(request, 2, [...FIRST_KINDS, 'level', 'level2', 'configuration'])) super.receive(request, reply);
+    if (canRead(request, 2, [...FIRST_KINDS, 'level', 'level2', 'configuration']))
+      super.receive(request, reply);
     else reply(null);
   }
 }

@@ -11,6 +11,7 @@ import { earlyCommits } from './earlyCommits.js';
 import { elections } from './elections.js';
 import { healthMutations } from './health.js';
 import { handOverMutations } from './leadershipTransfer.js';
+import { historyMutations } from './history.js';
 import { httpMutations } from './http.js';
 import { levelMutations } from './levels.js';
 import { memoryMutations } from './memory.js';
@@ -53,5 +54,6 @@ export const allMutations: readonly Mutation[] = [
   ...healthMutations,
   ...levelMutations,
   ...revisionMutations,
+  ...historyMutations,
   ...contractMutations,
 ];

@@ -3,6 +3,7 @@ import type { Mutation } from '../mutation.js';
 const feed = 'src/server/stateMachine/changeFeed.ts';
 const revisions = 'src/server/stateMachine/revisions.ts';
 const keys = 'src/server/stateMachine/keyValue.ts';
+const records = 'src/server/stateMachine/keyRecords.ts';
 const expiry = 'src/server/revisions/expiry.ts';
 
 /** New rows go at the end: a row's position is its id. */
@@ -49,13 +50,13 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   ['an expiry ignores a renewal', keys, '?.expiry?.renewedAt === revision', '?.expiry !== undefined'],
   [
     'a snapshot drops the time to live',
-    keys,
-    'withMetadata(storedOf(value), r, expiry)',
-    'withMetadata(storedOf(value), r, undefined)',
+    records,
+    'withMetadata(storedOf(value), metadata)',
+    'withMetadata(storedOf(value), { ...metadata, expiry: undefined })',
   ],
   [
     'a snapshot drops the time to live of a long list',
-    keys,
+    records,
     '{ ...stored, list: extended(',
     '{ revision: stored.revision, list: extended(',
   ],

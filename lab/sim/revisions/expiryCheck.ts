@@ -33,7 +33,8 @@ export class ExpiryCheck {
    */
   checkExpired(before: StoreState): number {
     const expired = [...before.expiries].filter(([key]) => !this.history.latest.expiries.has(key));
-    for (const [key, { ttlMs, renewedAt }] of expired) this.checkAge('a key never expires early', key, ttlMs, renewedAt);
+    for (const [key, { ttlMs, renewedAt }] of expired)
+      this.checkAge('a key never expires early', key, ttlMs, renewedAt);
     return expired.length;
   }
 

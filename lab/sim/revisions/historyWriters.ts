@@ -20,7 +20,8 @@ export async function manageHistory(client: RevisionClient, bytes: number): Prom
     const atMs = Math.round(world.time.nowMs);
     if (random.chance(0.05)) for (const budget of [0, bytes]) await keep(budget);
     else if (random.chance(0.4)) await client.propose({ type: 'dateHistory', atMs });
-    else if (random.chance(0.3)) await client.propose({ type: 'holdHistory', ...target, untilMs: atMs + 2_000 });
+    else if (random.chance(0.3))
+      await client.propose({ type: 'holdHistory', ...target, untilMs: atMs + 2_000 });
     else if ((await client.propose({ type: 'compact', ...target })) === 'applied') world.count('compactions');
   }
 }
@@ -32,7 +33,10 @@ export async function writeVersions(client: RevisionClient): Promise<void> {
   for (let number = 0; await client.think(); number += 1) {
     const [name, content] = [anyName(client), `${client.name}.${number}`];
     const append: KeyValueChange = { type: 'kvAppend', key: `${HISTORY_PREFIX}a`, items: [content] };
-    const restore: KeyValueChange = { type: 'transact', steps: [{ file: name, restore: recentRevision(client) }] };
+    const restore: KeyValueChange = {
+      type: 'transact',
+      steps: [{ file: name, restore: recentRevision(client) }],
+    };
     const command = random.pick<KeyValueChange>([
       ...[append, append, { ...append, key: name }, restore],
       { type: 'transact', steps: [{ key: name, value: '/w==', encoding: 'base64' }] },
@@ -53,13 +57,17 @@ export async function holdLeases(client: RevisionClient): Promise<void> {
     const [id, ttlMs] = [String(random.between(1, 1e9)), random.pick([1_000, 1_000, 2_000, LEASE_MS])];
     if ((await client.change({ type: 'grantLease', id, ttlMs })) !== 'applied') continue;
     world.count('granted');
-    const keys = [anyName(client), ...[1, 0].map((each) => `${HISTORY_PREFIX}${client.name}.${id.slice(-1)}${each}`)];
+    const keys = [
+      anyName(client),
+      ...[1, 0].map((each) => `${HISTORY_PREFIX}${client.name}.${id.slice(-1)}${each}`),
+    ];
     await client.change({ type: 'transact', steps: keys.map((key) => ({ key, value: [id], lease: id })) });
-    for (let isHeld = true; isHeld && !world.isHealed && random.chance(0.7); ) {
+    for (let isHeld = true; isHeld && !world.isHealed && random.chance(0.7);) {
       await client.sleep(1_000 * random.pick([1 / 3, 1 - 0.02 * random.next(), 1.5 * random.next()]));
       isHeld = (await renew(client, id)) ?? true;
     }
-    if (random.chance(0.3) && (await client.change({ type: 'revokeLease', id })) !== 'missing') world.count('revoked');
+    if (random.chance(0.3) && (await client.change({ type: 'revokeLease', id })) !== 'missing')
+      world.count('revoked');
   }
 }
 

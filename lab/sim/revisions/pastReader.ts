@@ -26,7 +26,11 @@ export async function readThePast(client: RevisionClient, prefixes: readonly str
 }
 
 /** Returns the cursor after the listing, or undefined if the listing could not be completed. */
-async function list(client: RevisionClient, query: ChangeQuery, from: StoreState): Promise<string | undefined> {
+async function list(
+  client: RevisionClient,
+  query: ChangeQuery,
+  from: StoreState,
+): Promise<string | undefined> {
   const records: NamedRecord[] = [];
   let page: ChangePage | undefined;
   do {
@@ -69,11 +73,15 @@ async function nextPage(
       try {
         return { page: await reader.page(query, waitMs, limits) };
       } catch (error) {
-        if (!(error instanceof ServiceError) || !['compacted', 'cursorRefused'].includes(error.kind)) throw error;
+        if (!(error instanceof ServiceError) || !['compacted', 'cursorRefused'].includes(error.kind))
+          throw error;
         if (error.kind === 'cursorRefused') return {};
         const kept = world.history.latest.past[query.of];
         if (kept.budget > 0 && since.revision >= kept[limit])
-          throw new SafetyViolation('a revision that is kept can be read', `${client.name} got ${error.message}`);
+          throw new SafetyViolation(
+            'a revision that is kept can be read',
+            `${client.name} got ${error.message}`,
+          );
         world.count(limit === 'compacted' ? 'listings compacted' : 'feeds compacted');
         return {};
       }
@@ -116,7 +124,9 @@ export function checkChanges(
     const before = of === 'keys' ? [...(states[at - 1] ?? since).records.keys.keys()] : [];
     return [
       ...[...after.values()].filter((record) => record.revision === revision),
-      ...before.filter((name) => !after.has(name)).map((name) => ({ name, revision, removed: true as const })),
+      ...before
+        .filter((name) => !after.has(name))
+        .map((name) => ({ name, revision, removed: true as const })),
     ];
   });
   // The states do not show the order within a revision, so that order is taken from the answer.
@@ -125,11 +135,15 @@ export function checkChanges(
   requireEqual(
     'a reader gets every change once and in order',
     records,
-    wanted.filter(({ name }) => name.startsWith(prefix)).sort((a, b) => a.revision - b.revision || placeOf(a) - placeOf(b)),
+    wanted
+      .filter(({ name }) => name.startsWith(prefix))
+      .sort((a, b) => a.revision - b.revision || placeOf(a) - placeOf(b)),
   );
 }
 
 function requireEqual(rule: string, seen: readonly NamedRecord[], wanted: readonly NamedRecord[]): void {
-  const textOf = (records: readonly NamedRecord[]): string => canonicalJson(records.map((each) => ({ ...each })));
-  if (textOf(seen) !== textOf(wanted)) throw new SafetyViolation(rule, `got ${textOf(seen)} instead of ${textOf(wanted)}`);
+  const textOf = (records: readonly NamedRecord[]): string =>
+    canonicalJson(records.map((each) => ({ ...each })));
+  if (textOf(seen) !== textOf(wanted))
+    throw new SafetyViolation(rule, `got ${textOf(seen)} instead of ${textOf(wanted)}`);
 }

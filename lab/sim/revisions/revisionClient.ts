@@ -99,8 +99,10 @@ export class RevisionClient {
 
   /** Waits until the cluster has feature level 3, as the services do before they propose a command of that level. */
   async reachHistoryLevel(): Promise<void> {
-    for (let isReached: boolean | undefined; isReached === undefined; )
-      isReached = await this.attempt(0, ({ reader, limits }) => reader.reachHistoryLevel(limits).then(() => true));
+    for (let isReached: boolean | undefined; isReached === undefined;)
+      isReached = await this.attempt(0, ({ reader, limits }) =>
+        reader.reachHistoryLevel(limits).then(() => true),
+      );
   }
 
   /** Sends a change under one request id until its outcome is known. */

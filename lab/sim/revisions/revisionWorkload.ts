@@ -117,7 +117,11 @@ export class RevisionWorkload implements RevisionWorld {
       'keys expire after healing',
       () => this.history.latest.expiries.size === 0,
     );
-    await until(withinMs + LEASE_MS, 'leases expire after healing', () => this.history.latest.leases.size === 0);
+    await until(
+      withinMs + LEASE_MS,
+      'leases expire after healing',
+      () => this.history.latest.leases.size === 0,
+    );
     await until(withinMs, 'watchers catch up after healing', () =>
       this.watchers.every((each) => each.isCurrent),
     );
@@ -198,7 +202,8 @@ export class RevisionWorkload implements RevisionWorld {
     const type = !isReplayed && result === 'applied' ? decodeCommand(entry.command)?.type : undefined;
     if (type === 'expireKeys') this.count('keys expired', this.expiry.checkExpired(before));
     if (type === 'expireLeases')
-      for (const hadElection of this.expiry.checkExpiredLeases(before)) this.count(hadElection ? 'expired after an election' : 'expired');
+      for (const hadElection of this.expiry.checkExpiredLeases(before))
+        this.count(hadElection ? 'expired after an election' : 'expired');
   }
 
   private poll(): void {
@@ -220,7 +225,10 @@ export class RevisionWorkload implements RevisionWorld {
       for (const key of keys.names()) {
         const lease = keys.recordOf(key)?.lease;
         if (lease !== undefined && !leases.has(lease))
-          throw new SafetyViolation('the keys of a lease vanish together', `${key} outlives lease ${lease} on server ${id}`);
+          throw new SafetyViolation(
+            'the keys of a lease vanish together',
+            `${key} outlives lease ${lease} on server ${id}`,
+          );
       }
     }
   }

@@ -62,7 +62,13 @@ export class StoreHistory {
     const { latest } = this;
     const state: StoreState = {
       ...latest,
-      ...{ index, term, revision: reference.revision, atMs, logHash: hashOf([latest.logHash, term, command]) },
+      ...{
+        index,
+        term,
+        revision: reference.revision,
+        atMs,
+        logHash: hashOf([latest.logHash, term, command]),
+      },
       leases: new Map(reference.leases),
       past: { files: keptBy(reference.past.files), keys: keptBy(reference.past.keys) },
       ...(isApplied ? { ...contentsOf(reference), timelines: timelinesAfter(latest, command) } : {}),

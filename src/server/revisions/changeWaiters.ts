@@ -107,13 +107,15 @@ export class ChangeWaiters {
     const before = name === undefined ? 0 : (this.parts.changes[of].revision ?? 1) - 1;
     for (const prefix of this.byPrefix[of].keys())
       if (wakesAll || name.startsWith(prefix)) this.makeDue(this.byPrefix[of], prefix, before);
-    for (const each of wakesAll ? this.byName[of].keys() : [name]) this.makeDue(this.byName[of], each, before);
+    for (const each of wakesAll ? this.byName[of].keys() : [name])
+      this.makeDue(this.byName[of], each, before);
   }
 
   private makeDue(groups: Map<string, Set<Waiter>>, name: string, unchangedUntil: number): void {
     const group = groups.get(name);
     groups.delete(name);
-    if (group !== undefined && this.due.set(group, unchangedUntil).size === 1) this.parts.defer(() => this.wakeDue());
+    if (group !== undefined && this.due.set(group, unchangedUntil).size === 1)
+      this.parts.defer(() => this.wakeDue());
   }
 
   private wakeDue(): void {

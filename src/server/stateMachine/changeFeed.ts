@@ -85,7 +85,10 @@ function historyPage(
 ): ChangePage {
   const { of, isEveryChange = false } = query;
   const { current } = state.revisions;
-  const since = cursor === undefined ? revisionOfMoment(state, [of], query.at ?? current) : Math.max(cursor.since, query.unchangedUntil ?? 0);
+  const since =
+    cursor === undefined
+      ? revisionOfMoment(state, [of], query.at ?? current)
+      : Math.max(cursor.since, query.unchangedUntil ?? 0);
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
   if (isListing || !isKept || since < retention.horizon) requireReadable(state, of, since);

@@ -12,6 +12,9 @@ const REMOVED_BYTES_MAX = 16 * 1024 * 1024;
 /** A few milliseconds of work among a million names. */
 const NAMES_PER_SLICE = 500;
 
+/** From this many removals in one entry on, rebuilding the order of revisions in slices is better than updating it. */
+const MANY_REMOVALS = 10_000;
+
 /** A stored file or key. It has no revision of its own if it was written before revisions were enabled. */
 export interface Revised {
   readonly revision?: number | undefined;
@@ -25,6 +28,8 @@ export interface ChangeTracker {
   readonly isTracking: boolean;
   /** Called just before a name is written (`exists`) or removed. */
   changing(name: string, before: Revised | undefined, exists: boolean): void;
+  /** Called before one entry removes this many names. */
+  expectRemovals(count: number): void;
 }
 
 /** The files, or the keys. */
@@ -113,6 +118,10 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     }
     if (before?.revision !== undefined) byRevision?.writes.delete({ name, revision: before.revision });
     if (exists) byRevision?.writes.add({ name, revision });
+  }
+
+  expectRemovals(count: number): void {
+    if (count >= MANY_REMOVALS) this.byRevision = undefined;
   }
 
   /** Whether {@link prepare} has no work left. */

@@ -16,14 +16,7 @@ import type { KeyValue } from './keyValue.js';
 import { leaseCommands } from './leaseCommands.js';
 import { isRevision } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
-import {
-  applySteps,
-  areSteps,
-  changesFile,
-  growthOfSteps,
-  isWrite,
-  writtenStep,
-} from './transaction.js';
+import { applySteps, areSteps, changesFile, growthOfSteps, isWrite, writtenStep } from './transaction.js';
 
 interface UpdateFile extends Deduplicated {
   readonly type: 'updateFile';
@@ -124,7 +117,7 @@ const deletePrefix: Definition<DeletePrefix, RequestResult> = {
   apply: ({ keys }, { prefix }) => {
     const names = keys.withPrefix(prefix, REMOVED_KEYS_MAX);
     if (names === undefined) return 'tooLarge';
-    for (const key of names) keys.delete({ key });
+    keys.deleteAll(names);
     return `applied:${names.length}`;
   },
   growth: ({ keys }, { prefix }) =>

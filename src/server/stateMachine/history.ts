@@ -8,7 +8,9 @@ import { firstOf } from './sortedSet.js';
 /** The memory of a change and of its date, besides the record that the change has replaced. */
 const CHANGE_BYTES = 96;
 /** A few milliseconds of work. Each entry frees a slice, which is more names than an entry can create. */
-const FREED_PER_SLICE = 4_000;
+const CHANGES_PER_SLICE = 4_000;
+/** Bounds the work of the reader that comes first. A history with the default budget has fewer changes. */
+const UNLINKED_MAX = 100_000;
 
 /** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
 export interface Change<Stored> extends NamedChange {
@@ -17,6 +19,9 @@ export interface Change<Stored> extends NamedChange {
   /** Whether `previous` is a list that the next version has only extended, so that it takes no space of its own. */
   readonly isShared: boolean;
   readonly bytes: number;
+  /** False for a removal. */
+  readonly exists: boolean;
+  isLinked: boolean;
   /** The adjacent changes of the same name. */
   earlier: Change<Stored> | undefined;
   later: Change<Stored> | undefined;
@@ -61,15 +66,18 @@ export interface Versioned<Stored> {
 /**
  * The recent changes of the files, or of the keys: a queue in the order of revisions, with a chain for each name. A
  * read at a past revision is the current state with the later changes undone.
+ *
+ * The chains are derived from the queue. They are built for readers and in the background, so that a write only appends.
  */
 export class History<Stored extends Revised> {
-  /** The names that have changes but no longer exist, which a listing of the past needs. */
-  readonly removedNames = new SortedKeys();
+  private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
   /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
   private queue: (Change<Stored> | undefined)[] = [];
   private head = 0;
   private freed = 0;
+  /** The changes from here on are not in the chains yet. */
+  private linked = 0;
   private total = 0;
   private readonly newest = new Map<string, Change<Stored>>();
 
@@ -97,6 +105,12 @@ export class History<Stored extends Revised> {
     return this.queue.length - this.head;
   }
 
+  /** Includes the names that have changes but no longer exist, which a listing of the past needs. */
+  get removedNames(): SortedKeys {
+    this.link();
+    return this.removed;
+  }
+
   /** The dates from the compaction revision on, oldest first. */
   get dates(): readonly DateMark[] {
     return this.marks.slice(this.firstMarkFrom(this.state.compacted));
@@ -104,15 +118,35 @@ export class History<Stored extends Revised> {
 
   /** Records a change. @param exists false for a removal */
   add(name: string, revision: number, previous: Stored | undefined, exists: boolean, isShared = false): void {
-    const earlier = this.newest.get(name);
     const bytes = this.bytesToReplace(name, isShared ? undefined : previous);
-    const change: Change<Stored> = { name, revision, previous, isShared, bytes, earlier, later: undefined };
-    if (earlier !== undefined) earlier.later = change;
-    if (!exists) this.removedNames.add(name);
-    else if (previous === undefined && earlier !== undefined) this.removedNames.delete(name);
-    this.newest.set(name, change);
-    this.queue.push(change);
+    this.queue.push({
+      name,
+      revision,
+      previous,
+      isShared,
+      bytes,
+      exists,
+      isLinked: false,
+      earlier: undefined,
+      later: undefined,
+    });
     this.total += bytes;
+  }
+
+  /** Adds the newest changes to the chains of their names. */
+  link(most = Infinity): void {
+    const { queue, newest, removed } = this;
+    for (const end = Math.min(queue.length, this.linked + most); this.linked < end; this.linked += 1) {
+      const change = queue[this.linked];
+      if (change === undefined) continue;
+      const { name } = change;
+      change.isLinked = true;
+      change.earlier = newest.get(name);
+      if (change.earlier !== undefined) change.earlier.later = change;
+      if (!change.exists) removed.add(name);
+      else if (change.earlier?.exists === false) removed.delete(name);
+      newest.set(name, change);
+    }
   }
 
   /** The growth of the history by a change that replaces this record. */
@@ -134,7 +168,8 @@ export class History<Stored extends Revised> {
       this.dropBefore(oldest + 1);
       state.isFull = true;
     }
-    if (this.freed < this.head) this.free();
+    if (queue.length - this.linked > UNLINKED_MAX) this.link(CHANGES_PER_SLICE);
+    if (this.freed < this.head) this.release();
   }
 
   /** Changes the settings at this revision. A history that is turned on begins there. */
@@ -214,13 +249,16 @@ export class History<Stored extends Revised> {
   }
 
   /** The record that a change wrote; undefined for a removal. */
-  writtenBy({ name, later }: Change<Stored>): Stored | undefined {
+  writtenBy(change: Change<Stored>): Stored | undefined {
+    this.link();
+    const { name, later } = change;
     return later === undefined ? this.table.current(name) : later.previous;
   }
 
   /** Newest first. */
   *changesOf(name: string): Generator<Change<Stored>, void, undefined> {
     const { compacted } = this.state;
+    this.link();
     for (
       let each = this.newest.get(name);
       each !== undefined && each.revision >= compacted;
@@ -241,20 +279,25 @@ export class History<Stored extends Revised> {
     return this.queue.slice(this.positionOf(revision)) as Change<Stored>[];
   }
 
-  /** Releases a slice of the compacted changes, which no reader can see any more. */
+  /** A slice of background work: frees compacted changes, and links new changes. */
   free(): void {
+    this.release();
+    this.link(CHANGES_PER_SLICE);
+  }
+
+  /** Releases a slice of the compacted changes, which no reader can see any more. */
+  private release(): void {
     const { queue } = this;
-    for (
-      const end = Math.min(this.head, this.freed + FREED_PER_SLICE);
-      this.freed < end;
-      this.freed += 1
-    ) {
+    for (const end = Math.min(this.head, this.freed + CHANGES_PER_SLICE); this.freed < end; this.freed += 1) {
       const change = queue[this.freed];
-      if (change !== undefined) this.unlink(change);
+      if (change?.isLinked === true) this.unlink(change);
       queue[this.freed] = undefined;
     }
-    if (2 * this.freed > queue.length)
-      [this.queue, this.head, this.freed] = [queue.slice(this.freed), this.head - this.freed, 0];
+    if (2 * this.freed <= queue.length) return;
+    this.queue = queue.slice(this.freed);
+    this.head -= this.freed;
+    this.linked -= this.freed;
+    this.freed = 0;
   }
 
   private unlink(change: Change<Stored>): void {
@@ -263,7 +306,7 @@ export class History<Stored extends Revised> {
     if (later !== undefined) later.earlier = undefined;
     else {
       this.newest.delete(name);
-      this.removedNames.delete(name);
+      if (!change.exists) this.removed.delete(name);
     }
   }
 
@@ -278,6 +321,7 @@ export class History<Stored extends Revised> {
       this.state.horizon = each.revision;
     }
     this.state.compacted = revision;
+    this.linked = Math.max(this.linked, this.head);
   }
 
   private positionOf(revision: number): number {

@@ -36,7 +36,7 @@ export function historyRecords<Stored extends Revised>(
     for (const date of dates) yield { history: of, date };
     for (const { name, revision, previous, isShared } of changes)
       for (const fields of previous === undefined ? [{}] : write(previous, isShared))
- yield { history: of, name, changed: revision, ...fields };
+        yield { history: of, name, changed: revision, ...fields };
   })();
 }
 
@@ -66,13 +66,8 @@ export class HistoryLoader<Stored extends Revised> {
     else if (typeof name === 'string' && isRevision(changed) && changed >= (revision ?? Infinity)) {
       const previous = this.read(name, record);
       if ('part' in record) return;
-      this.history.add(
-        name,
-        changed,
-previous,
-        table.current(name) !== undefined,
-        'shared' in record,
-      );
+      this.history.add(name, changed, previous, table.current(name) !== undefined, 'shared' in record);
+      this.history.link();
       this.revision = changed;
     } else
       throw new SnapshotError(

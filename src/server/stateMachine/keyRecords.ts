@@ -138,7 +138,8 @@ export function pastKeyReader(keys: SizedMap<StoredValue>): VersionCodec<StoredV
   let parts: StoredValue | undefined;
   const afterParts = (value: unknown): StoredValue => {
     if (parts === undefined) return storedOf(value as JsonValue);
-    if (!('list' in parts) || !Array.isArray(value)) throw new SnapshotError('a record of the snapshot is not a valid part of a past list');
+    if (!('list' in parts) || !Array.isArray(value))
+      throw new SnapshotError('a record of the snapshot is not a valid part of a past list');
     return { list: extended(parts.list, value as JsonValue[]) };
   };
   return (key, fields) => {

@@ -184,6 +184,21 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     return this.keys.delete(key) ? 'applied' : 'missing';
   }
 
+  /** Fastest for keys that are in order. */
+  deleteAll(keys: readonly string[]): void {
+    this.tracker?.expectRemovals(keys.length);
+    for (const key of keys) this.delete({ key });
+  }
+
+  /** Removes the keys of a lease, and returns their number. */
+  deleteLeased(lease: string): number {
+    // The order is part of the history, so it must not depend on how this server has received the keys.
+    const keys = [...this.leasedTo(lease)].sort();
+    this.keys.leased.delete(lease);
+    this.deleteAll(keys);
+    return keys.length;
+  }
+
   /** Restarts the time to live of a key that has one. This is not a change of the key, so its revision stays. */
   renew(key: string): void {
     const stored = this.keys.get(key);

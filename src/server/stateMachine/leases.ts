@@ -63,13 +63,11 @@ export class Leases implements StatePart<LeaseRecord> {
 
   /** Removes a lease with all its keys, and returns their number. */
   revoke(id: string): number {
-    // The order is part of the history, so it must not depend on how this server has received the keys.
-    const keys = [...this.keys.leasedTo(id)].sort();
-    for (const key of keys) this.keys.delete({ key });
+    const count = this.keys.deleteLeased(id);
     this.leases.delete(id);
     this.ids.delete(id);
     this.onExpiryChanged?.(id);
-    return keys.length;
+    return count;
   }
 
   /** By how much {@link revoke} would shrink the state. */

@@ -28,10 +28,7 @@ export class RemovedNames {
 
   delete(name: string): void {
     const revision = this.revisions.get(name);
-    if (revision === undefined) return;
-    this.revisions.delete(name);
-    this.order.delete({ name, revision });
-    this.bytes -= bytesOfRecord(name, 0);
+    if (revision !== undefined) this.drop({ name, revision });
   }
 
   /** Drops the oldest names until the list fits. The order does not depend on how this server received the names. */
@@ -39,8 +36,14 @@ export class RemovedNames {
     while (this.bytes > bytesMax) {
       const oldest = this.order.first;
       if (oldest === undefined) return;
-      this.delete(oldest.name);
+      this.drop(oldest);
       this.horizon = oldest.revision;
     }
+  }
+
+  private drop(removal: NamedChange): void {
+    this.revisions.delete(removal.name);
+    this.order.delete(removal);
+    this.bytes -= bytesOfRecord(removal.name, 0);
   }
 }

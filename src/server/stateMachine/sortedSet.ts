@@ -49,6 +49,8 @@ export class SortedSet<Item extends object | string> {
   private find(item: Item): boolean {
     const { runs, isBefore } = this;
     if (runs[this.place]?.[this.at] === item) return true;
+    this.place = this.at = 0;
+    if (this.first === item) return true;
     const lastRun = runs[runs.length - 1] ?? [];
     const last = lastRun[lastRun.length - 1];
     if (last === undefined || !isBefore(last, item)) return this.search(item);

@@ -65,12 +65,12 @@ export function withMetadata(stored: StoredValue, metadata: KeyMetadata): Stored
       ? { list: stored.list, revision, created, version, expiry, lease, encoding }
       : { value: stored.value, bytes: stored.bytes, revision, created, version, expiry, lease, encoding };
   if (version === undefined)
-    return       'list' in stored
-        ? { list: stored.list, revision }
-        : { value: stored.value, bytes: stored.bytes, revision };
-  return       'list' in stored
-        ? { list: stored.list, revision, created, version }
-        : { value: stored.value, bytes: stored.bytes, revision, created, version };
+    return 'list' in stored
+      ? { list: stored.list, revision }
+      : { value: stored.value, bytes: stored.bytes, revision };
+  return 'list' in stored
+    ? { list: stored.list, revision, created, version }
+    : { value: stored.value, bytes: stored.bytes, revision, created, version };
 }
 
 export function bytesOfStored(key: string, stored: StoredValue): number {

@@ -3,7 +3,7 @@ import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
 import { runPlan } from '../../../lab/sim/run.js';
 import { pinnedPlan } from './pinnedPlan.js';
 
-describe('simulated servers of three feature levels', function () {
+describe('simulated servers of several feature levels', function () {
   this.timeout(60_000);
 
   for (const seed of [1, 2])

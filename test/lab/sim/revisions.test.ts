@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import type { Fault } from '../../../lab/sim/faults.js';
 import { noSnapshots } from '../../../lab/sim/generatePlan.js';
 import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
-import type { Plan } from '../../../lab/sim/plan.js';
+import type { HistoryPlan, Plan } from '../../../lab/sim/plan.js';
 import { runPlan, type RunResult } from '../../../lab/sim/run.js';
 import { Summary } from '../../../lab/sim/summary.js';
 import { pinnedPlan } from './pinnedPlan.js';
@@ -10,7 +10,7 @@ import { pinnedPlan } from './pinnedPlan.js';
 const options = { checkHistory: checkClientHistory };
 
 /** Each server is cut off in turn while watchers wait, and the leader crashes late in the life of some keys. */
-function busyPlan(seed: number): Plan {
+function busyPlan(seed: number, history?: HistoryPlan): Plan {
   const isolations = [0, 1, 2].map((id): Fault => ({
     kind: 'isolate',
     targets: [id],
@@ -26,7 +26,7 @@ function busyPlan(seed: number): Plan {
     waitingCallsMax: 100,
     clients: [],
     revisions: {
-      ...{ writers: 2, watchers: 6, holders: 2, thinkMaxMs: 300, breaks: 0.05 },
+      ...{ writers: 2, watchers: 6, holders: 2, thinkMaxMs: 300, breaks: 0.05, history },
       ...{ recoverAtMs: 4_000, rollback: { copyAtMs: 14_000, forMs: 3_000 } },
     },
     faults: [...isolations, { kind: 'crash', targets: ['leader'], atMs: 15_500, forMs: 400 }],
@@ -57,5 +57,20 @@ describe('the simulator with the condition revisions', function () {
 
   it('gives the same events for the same plan', async () => {
     expect((await runPlan(busyPlan(1), options)).traceHash).to.equal(results[0]?.traceHash);
+  });
+});
+
+describe('the simulator with the condition history', () => {
+  it('finds nothing wrong, and exercises everything that its summary counts', async () => {
+    const summary = new Summary();
+    const upgrade = pinnedPlan(2, { conditions: ['history', 'levels'], servers: 3 });
+    for (const plan of [busyPlan(1, { bytes: 4_000, readers: 6, holders: 6 }), upgrade]) {
+      const result = await runPlan(plan, options);
+      expect(result.violation?.message).to.equal(undefined);
+      summary.add(result);
+    }
+    const lines = summary.text().match(/^(?:history|leases) .*/gm);
+    expect(lines).to.have.length(3);
+    for (const line of lines ?? []) expect(line).not.to.match(/ 0 /);
   });
 });

@@ -76,6 +76,28 @@ class Server {
 
 const errorOf = (call: Promise<unknown>) => call.then(String, String);
 
+describe('a waiting reader of every change', () => {
+  /** The answer after these commands, from a history that keeps only the newest revision. */
+  async function answerAfter(...commands: readonly Command[]) {
+    const server = new Server({ type: 'raiseLevel', level: 3, historyBytes: 1 });
+    const { cursor } = await server.page({ isEveryChange: true });
+    const call = server.page({ isEveryChange: true, cursor }, 1_000);
+    await turn();
+    apply(server.state, ...commands);
+    server.clock.pass(1_000);
+    return (await call).records.map(({ name }) => name);
+  }
+
+  it('is not affected when changes under other prefixes are compacted', async () => {
+    expect(await answerAfter(put('b', 1), put('b', 2))).to.deep.equal([]);
+    expect(await answerAfter(put('b', 1), put('a', 2))).to.deep.equal(['a']);
+  });
+
+  it('is told when a change under its own prefix is compacted', async () => {
+    expect(await errorOf(answerAfter(put('a', 1), put('b', 2)))).to.contain('compacted');
+  });
+});
+
 describe('reading a change feed', () => {
   it('opens one timeline, however many listings follow', async () => {
     const server = new Server(enableRevisions, put('a', 1));

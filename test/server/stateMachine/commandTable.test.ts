@@ -56,7 +56,9 @@ describe('the table of commands', () => {
   it('gives each command the effect that the second implementation gives it, and the growth that it announced', () => {
     const [state, reference] = [new ServiceState(100), new Reference(100)];
     // The lease has expired by the time of its revocation, so it is granted again.
-    const commands = Object.entries(examples).flatMap(([type, [text]]) => type === 'revokeLease' ? [GRANT, text] : [text]);
+    const commands = Object.entries(examples).flatMap(([type, [text]]) =>
+      type === 'revokeLease' ? [GRANT, text] : [text],
+    );
     for (const [place, command] of commands.entries()) {
       const entry = { index: place + 1, term: 1, kind: 'command', command } as const;
       const bytes = state.bytes + state.growthBy(command);

@@ -3,7 +3,8 @@ import { SINGLE, type HashList } from '../../../src/protocol/command.js';
 import type { Command, KeyValueChange } from '../../../src/server/stateMachine/commandTable.js';
 import { ServiceState, type StateLimits } from '../../../src/server/stateMachine/serviceState.js';
 import { bytesOfRecord } from '../../../src/server/stateMachine/sizes.js';
-import type { Step } from '../../../src/protocol/records.js';
+import { changePage, type ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
+import type { NamedRecord, Step } from '../../../src/protocol/records.js';
 import { allOf, append, apply, install, put, remove } from './serviceStates.js';
 
 export const enableRevisions: Command = { type: 'raiseLevel', level: 2 };
@@ -23,6 +24,30 @@ export function revisedState(...commands: readonly Command[]): ServiceState {
   const state = newState();
   apply(state, enableRevisions, ...commands);
   return state;
+}
+
+/** A state machine at level 3 with this budget and an open timeline. The first of the commands has revision 3. */
+export function stateWithHistory(historyBytes: number, ...commands: readonly Command[]): ServiceState {
+  const state = newState();
+  apply(
+    state,
+    { type: 'raiseLevel', level: 3, historyBytes },
+    { type: 'beginTimeline', id: 't' },
+    ...commands,
+  );
+  return state;
+}
+
+/** The records of the pages up to the first page without `more`, and the cursor of that page. */
+export function allPages(
+  state: ServiceState,
+  query: ChangeQuery,
+): { records: readonly NamedRecord[]; cursor: string } {
+  const page = changePage(state, query);
+  if (page === undefined) throw new Error('no timeline is open');
+  if (!page.more) return page;
+  const { records, cursor } = allPages(state, { ...query, cursor: page.cursor });
+  return { records: [...page.records, ...records], cursor };
 }
 
 /** Another server that has loaded a snapshot of this state. */

@@ -1,0 +1,64 @@
+import type { Mutation } from '../mutation.js';
+
+const history = 'src/server/stateMachine/history.ts';
+const feed = 'src/server/stateMachine/changeFeed.ts';
+const keys = 'src/server/stateMachine/keyValue.ts';
+const timer = 'src/server/revisions/leaseTimer.ts';
+
+/** New rows go at the end: a row's position is its id. */
+const bugs: readonly (readonly [title: string, file: string, find: string, replace: string])[] = [
+  [
+    'a past listing omits the names that were removed since',
+    history,
+    'if (!change.exists) removed.add(name);',
+    'if (!change.exists) removed.delete(name);',
+  ],
+  [
+    'the feed of every change repeats a revision',
+    'src/server/stateMachine/pastReads.ts',
+    'changesFrom(since + 1)',
+    'changesFrom(since)',
+  ],
+  ['the feed of every change skips compacted changes silently', feed, 'since < retention.horizon', 'false'],
+  ['a lease leaves a key behind', keys, 'this.deleteAll(keys);', 'this.deleteAll(keys.slice(0, 2));'],
+  [
+    'a lease is timed at half its time to live',
+    'src/server/revisions/expiry.ts',
+    '+ expiry.ttlMs }',
+    "+ expiry.ttlMs / ('grant' in this.keys ? 2 : 1) }",
+  ],
+  ['an election does not extend a lease', timer, 'Math.max(GRACE_MS, ttlMs / 2)', '0'],
+  [
+    'a renewal is answered before its commit',
+    'src/server/revisions/leaseRenewals.ts',
+    'await this.next.done;',
+    '',
+  ],
+  [
+    'a waiting reader skips the change that wakes it',
+    'src/server/revisions/changeWaiters.ts',
+    '.revision ?? 1) - 1',
+    '.revision ?? 0)',
+  ],
+  ['a lease expires without a confirmed majority', timer, 'await raft.read().promise;', ''],
+  [
+    'every election extends a lease',
+    'src/server/revisions/expiry.ts',
+    'deadline.isExtended === true || ',
+    '',
+  ],
+  [
+    'a loaded history gives an appended list the items of the current value',
+    'src/server/stateMachine/keyRecords.ts',
+    'list.items = itemsIn(stored);',
+    'void list;',
+  ],
+];
+
+/** Bugs in history and leases. */
+export const historyMutations: readonly Mutation[] = bugs.map(([title, file, find, replace], at) => ({
+  id: `hi${at + 1}`,
+  title,
+  source: 'ours',
+  edits: [{ file, find, replace }],
+}));
