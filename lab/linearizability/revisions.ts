@@ -98,9 +98,18 @@ function replay(applied: readonly Placed<Transaction>[], store: ReplayedStore): 
   return undefined;
 }
 
+/** A key's `created` and `version` depend on when the cluster reached feature level 3, which a history does not tell. */
+function withoutCounts(record: NamedRecord): NamedRecord {
+  if (!('value' in record)) return record;
+  const copy = { ...record };
+  delete copy.created;
+  delete copy.version;
+  return copy;
+}
+
 function checkRead(read: Read, store: ReplayedStore): Result | undefined {
   const compare = (of: NameSpace, seen: NamedRecord): Result | undefined => {
-    const [text, wanted] = [textOf(seen), textOf(store.recordAt(of, seen.name, read.revision))];
+    const [text, wanted] = [textOf(withoutCounts(seen)), textOf(store.recordAt(of, seen.name, read.revision))];
     if (text === wanted) return undefined;
     return violation(
       `${labelOf(read)} has ${text} at revision ${read.revision}, but the transactions up to that revision give ${wanted}`,

@@ -394,9 +394,9 @@ export const snapshotMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/stateMachine/fileMetadata.ts',
-        find: '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    return {',
+        find: '    const files = new SizedMap<FileRecord>(bytesOfFile);',
         replace:
-          '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    this.files = files;\n    return {',
+          '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    this.files = files;',
       },
     ],
   },

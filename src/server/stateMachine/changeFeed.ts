@@ -109,6 +109,7 @@ function historyPage(
 /** What to pass to `ChangeIndex.prepare`, so that {@link changePage} is fast. @throws CursorError */
 export function needOf(state: ServiceState, query: ChangeQuery): IndexNeed {
   const needsOrder = query.isExact !== true;
+  if (state.changes[query.of].hasBacklog) return { since: state.revisions.current, isListing: false };
   if (query.cursor === undefined) return { since: state.revisions.current, isListing: needsOrder };
   const { since, after } = usableCursor(state, query.cursor, query);
   return {

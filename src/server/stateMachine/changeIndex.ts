@@ -12,8 +12,11 @@ const REMOVED_BYTES_MAX = 16 * 1024 * 1024;
 /** A few milliseconds of work among a million names. */
 const NAMES_PER_SLICE = 500;
 
-/** From this many removals in one entry on, rebuilding the order of revisions in slices is better than updating it. */
+/** From this many removals in one entry on, the index is updated later and in slices, so that heartbeats continue. */
 const MANY_REMOVALS = 10_000;
+
+/** A few milliseconds of work, and more names than an entry can create. */
+const BACKLOG_PER_SLICE = 2_000;
 
 /** A stored file or key. It has no revision of its own if it was written before revisions were enabled. */
 export interface Revised {
@@ -75,6 +78,8 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   /** Called for each name that is about to change, or without a name if any may have changed. */
   onChange: ((name?: string) => void) | undefined;
   private removed = new RemovedNames();
+  /** The removals, and with revision 0 the creations, that `removed` does not reflect yet, from `next` on. */
+  private backlog: { readonly changes: NamedChange[]; next: number } | undefined;
   private byName: NameOrder | undefined;
   private byRevision: RevisionOrder | undefined;
 
@@ -96,38 +101,64 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
 
   /** {@link changesAfter} is complete only for a revision that is not below this. */
   get horizon(): number {
+    this.catchUp(Infinity);
     return this.removed.horizon;
   }
 
-  /** The size of the removed names, which snapshots contain although the state's size does not count them. */
+  /** Whether reading {@link horizon} would first have to complete the work of a large removal. */
+  get hasBacklog(): boolean {
+    return this.backlog !== undefined;
+  }
+
+  /** The approximate size of the removed names, which snapshots contain although the state's size does not count them. */
   get removedBytes(): number {
     return this.removed.bytes;
   }
 
   changing(name: string, before: Revised | undefined, exists: boolean): void {
-    const { byName, byRevision, removed } = this;
+    const { byName, byRevision, backlog } = this;
     if (!exists) byName?.names.delete(name);
     else if (before === undefined) byName?.names.add(name);
     if (!this.revisions.isEnabled) return;
     this.onChange?.(name);
     const revision = this.revisions.current;
-    if (before === undefined) removed.delete(name);
-    if (!exists) {
-      removed.add(name, revision);
-      removed.trim(this.removedBytesMax);
+    if (before === undefined || !exists) {
+      const change = { name, revision: exists ? 0 : revision };
+      if (backlog === undefined) this.updateRemoved(change);
+      else backlog.changes.push(change);
     }
     if (before?.revision !== undefined) byRevision?.writes.delete({ name, revision: before.revision });
     if (exists) byRevision?.writes.add({ name, revision });
   }
 
   expectRemovals(count: number): void {
-    if (count >= MANY_REMOVALS) this.byRevision = undefined;
+    if (count < MANY_REMOVALS) return;
+    this.catchUp(Infinity);
+    this.backlog = { changes: [], next: 0 };
+    this.byRevision = undefined;
+  }
+
+  /** Continues the work that a large removal has left. Whatever reads the removed names completes that work first. */
+  catchUp(most = BACKLOG_PER_SLICE): void {
+    const { backlog } = this;
+    if (backlog === undefined) return;
+    for (const change of backlog.changes.slice(backlog.next, backlog.next + most)) this.updateRemoved(change);
+    backlog.next += most;
+    if (backlog.next >= backlog.changes.length) this.backlog = undefined;
+  }
+
+  private updateRemoved({ name, revision }: NamedChange): void {
+    if (revision === 0) this.removed.delete(name);
+    else {
+      this.removed.add(name, revision);
+      this.removed.trim(this.removedBytesMax);
+    }
   }
 
   /** Whether {@link prepare} has no work left. */
   isPrepared({ since, isListing }: IndexNeed): boolean {
     const isSorted = this.byName !== undefined && this.byName.pending === undefined;
-    return (isSorted || !isListing) && (this.byRevision?.since ?? Infinity) <= since;
+    return this.backlog === undefined && (isSorted || !isListing) && (this.byRevision?.since ?? Infinity) <= since;
   }
 
   /**
@@ -135,6 +166,10 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
    * between the slices. This is only an optimization: those methods finish whatever work remains.
    */
   *prepare({ since, isListing }: IndexNeed): Sliced<void> {
+    while (this.backlog !== undefined) {
+      this.catchUp();
+      yield;
+    }
     yield* this.writesSince(since);
     if (isListing) yield* this.sortedNames();
   }
@@ -146,6 +181,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
 
   /** The names whose last change, which may be their removal, is after this revision; in the order of revisions. */
   *changesAfter(revision: number): Generator<NamedChange, void, undefined> {
+    this.catchUp(Infinity);
     const first = { name: '', revision: revision + 1 };
     const removals = this.removed.order.from(first);
     let removal = removals.next();
@@ -158,6 +194,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   }
 
   records(): Iterator<unknown> {
+    this.catchUp(Infinity);
     const { space, horizon } = this;
     const horizons: RemovalRecord[] = horizon === 0 ? [] : [{ removed: space, horizon }];
     return chained([
@@ -182,6 +219,7 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
       },
       install: () => {
         this.removed = removed;
+        this.backlog = undefined;
         [this.byName, this.byRevision] = [undefined, undefined];
         this.onChange?.();
       },

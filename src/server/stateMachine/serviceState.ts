@@ -114,6 +114,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (this.level.current >= HISTORY_LEVEL) {
       this.files.history.settle(this.revisions.current);
       this.keys.history.settle(this.revisions.current);
+      this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
     return result;

@@ -3,7 +3,8 @@ import { REMOVED_KEYS_MAX } from '../../../src/protocol/history.js';
 import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
 import { versionAt, versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { allPages, copyOf, revisedState, stateWithHistory, transact } from './revisedStates.js';
+import { completed } from '../../../src/wire/slices/sliced.js';
+import { allPages, copyOf, keepingRemoved, newState, revisedState, stateWithHistory, transact } from './revisedStates.js';
 import { allOf, append, apply, numbered, put, remove } from './serviceStates.js';
 
 const keys = { of: 'keys', prefix: '', limit: 1 } as const;
@@ -95,6 +96,23 @@ describe('the commands of feature level 3', () => {
     const state = revisedState();
     expect(apply(state, numbered('me', 1, transact({ file: 'a', restore: 1 })))).to.deep.equal(['none']);
     expect(state.sessions.size).to.equal(0);
+  });
+
+  it('remember the same removed names after a large deletion, whenever a server completes that work', () => {
+    const limits = keepingRemoved(9_000);
+    const [eager, lazy, reading] = [newState(limits), newState(limits), newState(limits)];
+    const steps = Array.from({ length: 10_000 }, (_, at) => ({ key: `a${at}`, value: 1 }));
+    for (const state of [eager, lazy, reading]) {
+      apply(state, { type: 'raiseLevel', level: 3 }, transact(...steps), { type: 'kvDeletePrefix', prefix: 'a' });
+      if (state === eager) completed(state.changes.keys.prepare({ since: 3, isListing: false }));
+      apply(state, transact(...steps.slice(-2)), remove('a9999'));
+      expect(state.changes.keys.hasBacklog).to.equal(state !== eager);
+    }
+    expect(allOf(lazy.snapshot(10_000))).to.deep.equal(allOf(eager.snapshot(10_000)));
+    expect([...reading.changes.keys.changesAfter(3)]).to.deep.equal([
+      { name: 'a9998', revision: 4 },
+      { name: 'a9999', revision: 5 },
+    ]);
   });
 
   it('limit the keys of a lease and of a deleted prefix, and keep a feed complete across the largest deletion', () => {
