@@ -85,7 +85,10 @@ function historyPage(
 ): ChangePage {
   const { of, isEveryChange = false } = query;
   const { current } = state.revisions;
-  const since = cursor === undefined ? revisionOfMoment(state, [of], query.at ?? current) : Math.max(cursor.since, query.unchangedUntil ?? 0);
+  const since =
+    cursor === undefined
+      ? revisionOfMoment(state, [of], query.at ?? current)
+      : Math.max(cursor.since, query.unchangedUntil ?? 0);
   const isListing = cursor === undefined || cursor.after !== undefined;
   const { isKept, retention } = state[of].history;
   if (isListing || !isKept || since < retention.horizon) requireReadable(state, of, since);
@@ -106,6 +109,7 @@ function historyPage(
 /** What to pass to `ChangeIndex.prepare`, so that {@link changePage} is fast. @throws CursorError */
 export function needOf(state: ServiceState, query: ChangeQuery): IndexNeed {
   const needsOrder = query.isExact !== true;
+  if (state.changes[query.of].hasBacklog) return { since: state.revisions.current, isListing: false };
   if (query.cursor === undefined) return { since: state.revisions.current, isListing: needsOrder };
   const { since, after } = usableCursor(state, query.cursor, query);
   return {

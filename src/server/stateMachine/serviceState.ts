@@ -114,6 +114,7 @@ export class ServiceState implements StateMachine<CommandResult> {
     if (this.level.current >= HISTORY_LEVEL) {
       this.files.history.settle(this.revisions.current);
       this.keys.history.settle(this.revisions.current);
+      this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
     return result;
@@ -131,7 +132,12 @@ export class ServiceState implements StateMachine<CommandResult> {
     }
     const { index } = entry;
     // For release 0.4 such a transaction is not a command, so it must not change a session either.
-    if (this.level.current < HISTORY_LEVEL && command.type === 'transact' && command.steps.some(needsHistoryLevel)) return 'none';
+    if (
+      this.level.current < HISTORY_LEVEL &&
+      command.type === 'transact' &&
+      command.steps.some(needsHistoryLevel)
+    )
+      return 'none';
     if ((definitionOf(command).needsLevel ?? 0) > this.level.current) return 'refused';
     if (command.request === undefined) return definitionOf(command).apply(this, command, index);
     return this.sessions.once({ request: command.request, print, index }, () =>
