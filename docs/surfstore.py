@@ -14,6 +14,8 @@ class Client:
 
     def __init__(self, servers, deadline=30):
         """servers: 'HOST:PORT' or URLs, separated by commas. Reads SURFSTORE_TOKEN and SURFSTORE_CA."""
+        if ":" not in servers and (os.path.isfile(servers) or servers.endswith(".txt")):
+            raise ValueError(f"{servers} names a file; give the addresses of the servers, such as 'localhost:9001'")
         token, ca = (os.environ.get(name, "").strip() for name in ("SURFSTORE_TOKEN", "SURFSTORE_CA"))
         scheme = "https" if ca or "https://" in servers.lower() else "http"
         hosts = [server.strip().split("://")[-1].split("/")[0] for server in servers.split(",")]
@@ -25,8 +27,8 @@ class Client:
         self.deadline, self.current = deadline, 0
 
     def call(self, path, **body):
-        """Calls records, feed or transactions. After TimeoutError, a transaction may have been applied."""
-        if path == "transactions":
+        """Calls a path such as records or transactions. After TimeoutError, a write may have been applied."""
+        if path in ("transactions", "delete-prefix", "history/keep", "leases/grant", "leases/revoke"):
             body["request"] = str(uuid.uuid4())  # all attempts share it, so they take effect once
         data = json.dumps({**body, "timeout_ms": 2000}).encode()
         wait = body.get("wait_ms", 0) / 1000

@@ -3,6 +3,7 @@ import { HttpClient, HttpError } from '../wire/http/client.js';
 import { lineOf } from '../wire/http/idleTimeoutRequest.js';
 import { addressOf, endpointOf, type Endpoint } from '../wire/net/connections.js';
 import { errorKindOf, errorTable, ServiceError, type FailureOutcome } from '../protocol/errors.js';
+import { HISTORY_LEVEL } from '../protocol/history.js';
 import { REVISIONS_LEVEL, type Step } from '../protocol/records.js';
 import type { RequestId, JsonValue, KeyPage } from '../protocol/command.js';
 import {
@@ -191,12 +192,31 @@ export interface RecordCall {
   readonly waitMs?: number;
 }
 
+/** The paths that release 0.4 lacks, each with a member of its result. */
+const HISTORY_PATHS = {
+  '/delete-prefix': 'deleted',
+  '/versions': 'versions',
+  '/history': 'revision',
+  '/history/keep': 'revision',
+  '/history/compact': 'revision',
+  '/history/hold': 'revision',
+  '/leases': 'leases',
+  '/leases/grant': 'id',
+  '/leases/renew': 'id',
+  '/leases/revoke': 'deleted',
+} as const;
+
+/** How release 0.4 refuses the members that later releases have added to its calls. */
+const NEWER_MEMBER =
+  /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding))"/;
+
 /** A member that every result of a path has. */
 const RESULT_MEMBERS = {
   '/sessions': 'clientId',
   '/records': 'revision',
   '/feed': 'cursor',
   '/transactions': 'applied',
+  ...HISTORY_PATHS,
 } as const;
 
 /** The HTTP connections for calls that use revisions, and for their sessions. */
@@ -222,7 +242,10 @@ export class RecordConnections implements Carrier<RecordCall, MessageAnswer> {
       if (!(error instanceof HttpError)) throw error;
       return { failure: denialOf(error) ?? lostCall(error) };
     }
-    if (page.status === 404) return { failure: missingPath(server, path) };
+    if (page.status === 404)
+      return { failure: olderServer(server, path, path in HISTORY_PATHS ? HISTORY_LEVEL : REVISIONS_LEVEL) };
+    if (page.status === 400 && NEWER_MEMBER.test(page.text))
+      return { failure: olderServer(server, 'history, leases or binary values', HISTORY_LEVEL) };
     if (page.status !== 200 && page.status !== 201) return { failure: failedCall(page) };
     const result = parsed(page.text);
     if (!isObject(result) || !(RESULT_MEMBERS[path] in result)) throw unexpected(`a result of ${path}`);
@@ -257,11 +280,11 @@ export function transactionCall(
   return (request) => ({ path: '/transactions', members, request });
 }
 
-/** A server of an earlier release. The other servers may have the path, so they are asked too. */
-function missingPath(server: ServerInfo, path: string): Failure {
+/** A server of an earlier release. The other servers may support the call, so they are asked too. */
+function olderServer(server: ServerInfo, missing: string, level: number): Failure {
   const error = new ServiceError(
     'levelTooLow',
-    `server ${server.id} at ${addressOf(server)} has no ${path}; upgrade all servers, and wait until the cluster has reached feature level ${REVISIONS_LEVEL}`,
+    `server ${server.id} at ${addressOf(server)} has no ${missing}; upgrade all servers, and wait until the cluster has reached feature level ${level}`,
   );
   return { ...serviceFailure(error.kind, error, 'notDone'), remedy: 'retry' };
 }

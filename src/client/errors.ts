@@ -55,7 +55,7 @@ shareAcrossBuilds(ClientError, 'ClientError');
 
 /**
  * Returns whether a call of a {@link MetadataClient}, or a call about the members, failed because a server runs an
- * earlier release, or because the cluster has not reached feature level 2 yet.
+ * earlier release, or because the cluster has not reached the feature level of the call yet.
  */
 export function isUnsupported(error: unknown): boolean {
   return isRefusedWith(error, 'levelTooLow');
@@ -67,6 +67,19 @@ export function isUnsupported(error: unknown): boolean {
  */
 export function isCursorRefused(error: unknown): boolean {
   return isRefusedWith(error, 'cursorRefused');
+}
+
+/**
+ * Returns whether a call failed because it needs history that has been compacted, or because the cluster keeps no
+ * history. The message names the oldest revision available.
+ */
+export function isCompacted(error: unknown): boolean {
+  return isRefusedWith(error, 'compacted');
+}
+
+/** Returns whether a call failed because its lease has expired, was revoked, or never existed. */
+export function isLeaseNotFound(error: unknown): boolean {
+  return isRefusedWith(error, 'leaseNotFound');
 }
 
 const CONFLICT = 'conflict: ';

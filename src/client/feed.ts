@@ -46,10 +46,11 @@ const CHASED_PAGES_MAX = 10;
 /** The wait of each long poll. A server that stops responding is abandoned after this time plus `attemptMs`. */
 export const POLL_MS = 10_000;
 
-/** All pages after a cursor, without end. Without a cursor, and whenever one is refused, a new listing begins. */
+/** All pages after a cursor, without end. A listing begins without a cursor and, if `mayRelist`, whenever one is refused. */
 export async function* followPages<R extends NamedRecord>(
   read: PageReader<R>,
   cursor: string | undefined,
+  mayRelist = true,
 ): AsyncGenerator<FollowedPage<R>, never> {
   let mayWait = false;
   /** The store's revision when the reader began to catch up, and the number of pages with only later changes. */
@@ -59,7 +60,7 @@ export async function* followPages<R extends NamedRecord>(
     try {
       page = await read(cursor, mayWait);
     } catch (error) {
-      if (cursor === undefined || !isCursorRefused(error)) throw error;
+      if (!mayRelist || cursor === undefined || !isCursorRefused(error)) throw error;
       [cursor, mayWait, chase] = [undefined, false, undefined];
       continue;
     }

@@ -3,7 +3,7 @@
  *
  * - {@link KeyValueClient} stores JSON values under keys.
  * - {@link SurfStoreClient} reads and updates the file map, controls single servers, and changes the members.
- * - {@link MetadataClient} has transactions, watches and locks, for both files and keys.
+ * - {@link MetadataClient} has transactions, watches and history, for both files and keys, and locks and leases.
  *
  * Each client takes [the address of any server](#addresses), finds the leader, and retries through leader changes until
  * the operation's deadline. A retried write takes effect only once. An operation that fails rejects with a
@@ -31,12 +31,22 @@ export type { OperationOptions } from './operation.js';
 export {
   MetadataClient,
   type ChangeQuery,
+  type HistoryQuery,
   type MetadataClientOptions,
   type TransactionOptions,
 } from './metadataClient.js';
 export type { RecordOf, WatchBatch } from './feed.js';
+export type { Lease } from './lease.js';
 export type { Lock, LockOptions } from './lock.js';
-export { ClientError, isConflict, isCursorRefused, isUnsupported, type ClientErrorCode } from './errors.js';
+export {
+  ClientError,
+  isCompacted,
+  isConflict,
+  isCursorRefused,
+  isLeaseNotFound,
+  isUnsupported,
+  type ClientErrorCode,
+} from './errors.js';
 export type { MemberChangeOptions } from './operation.js';
 export type { ClusterMember, ClusterMembers } from '../protocol/members.js';
 export type { ServerInfo } from './leaderFinder.js';
@@ -63,3 +73,13 @@ export type {
   Step,
   TransactionOutcome,
 } from '../protocol/records.js';
+export type {
+  GrantedLease,
+  HistorySettings,
+  HistoryStatus,
+  HistoryUsage,
+  LeaseInfo,
+  LeasePage,
+  Moment,
+  VersionPage,
+} from '../protocol/history.js';

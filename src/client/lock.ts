@@ -1,5 +1,5 @@
 // A lock is a key with a time to live, which its holder renews. The key's revision is the fencing token.
-import { clearTimeout, performance, setTimeout } from '../util/realTime.js';
+import { performance } from '../util/realTime.js';
 import type { JsonValue } from '../protocol/command.js';
 import {
   TTL_MS_MAX,
@@ -13,12 +13,10 @@ import { disposable } from './cancellation.js';
 import { ClientError, conflict } from './errors.js';
 import { followPages, POLL_MS, type FollowedPage, type RecordOf } from './feed.js';
 import { LIMITS, warnOfArguments, warnOnce } from './ignoredArguments.js';
+import { KeepAlive, USABLE_SHARE } from './keepAlive.js';
 import type { OperationOptions } from './operation.js';
 import { described } from './values.js';
 
-/** A holder gives up after this share of the time to live, which leaves it the rest to stop its work. */
-const USABLE_SHARE = 4 / 5;
-const RENEWAL_SHARE = 1 / 6;
 /** A long poll takes this share of the time until the deadline, so that the server has the rest to confirm its read. */
 const POLL_SHARE = 1 / 2;
 
@@ -80,7 +78,7 @@ export interface LockClient {
     options: OperationOptions,
   ): Promise<ChangePage<RecordOf<'keys'>>>;
   /** The locks that the client ends when it is closed. */
-  readonly held: Set<HeldLock>;
+  readonly held: Set<KeepAlive>;
 }
 
 /** @throws TypeError */
@@ -118,7 +116,7 @@ export async function acquireLock(client: LockClient, key: string, options: Lock
       throw conflict('deadline', `the lock ${JSON.stringify(key)} has another holder`);
     }
     if (performance.now() < sentAt + ttlMs * USABLE_SHARE) {
-      const lock = new HeldLock(client, key, outcome.revision, ttlMs, options.onRenewal, sentAt);
+      const lock = heldLock(client, key, outcome.revision, options, sentAt);
       // Nothing waits for a cluster that has just failed to renew the lock.
       return disposable(lock, async () => lock.signal.aborted || lock.release());
     }
@@ -162,83 +160,31 @@ export function isTimeout(error: unknown): boolean {
   return error instanceof ClientError && (error.code === 'deadline' || error.code === 'noLeader');
 }
 
-function warnIfPermanent({ name, ttl_ms: ttlMs }: KeyRecord): void {
-  if (ttlMs === undefined)
+function warnIfPermanent({ name, ttl_ms: ttlMs, lease }: KeyRecord): void {
+  if ((ttlMs ?? lease) === undefined)
     warnOnce(
       `MetadataClient.lock waits until the key ${JSON.stringify(name)} is deleted: it is an ordinary key that never expires`,
     );
 }
 
-export class HeldLock implements Lock {
-  private readonly controller = new AbortController();
-  private renewal: NodeJS.Timeout | undefined;
-  private expiry: NodeJS.Timeout | undefined;
-  /** Why the last renewal has failed, if it has. */
-  private failure: unknown;
-
-  /** @param sentAt when the write of the key was first sent */
-  constructor(
-    private readonly client: LockClient,
-    private readonly key: string,
-    readonly revision: number,
-    private readonly ttlMs: number,
-    private readonly onRenewal: LockOptions['onRenewal'],
-    sentAt: number,
-  ) {
-    this.countFrom(sentAt);
-    client.held.add(this);
-  }
-
-  get signal(): AbortSignal {
-    return this.controller.signal;
-  }
-
-  readonly release = async (...args: [options?: OperationOptions]): Promise<boolean> => {
+function heldLock(
+  client: LockClient,
+  key: string,
+  revision: number,
+  { ttlMs, onRenewal }: LockOptions,
+  sentAt: number,
+): Lock {
+  const renew = async (limits: OperationOptions): Promise<string | undefined> => {
+    const { applied } = await client.transact([{ key, ifRevision: revision, renew: true }], limits);
+    return applied ? undefined : 'its key has expired, or was changed';
+  };
+  const name = `the lock ${JSON.stringify(key)}`;
+  const keepAlive = new KeepAlive({ name, ttlMs, renew, onRenewal }, client.held, sentAt);
+  const release: Lock['release'] = async (...args) => {
     warnOfArguments('Lock.release', args, [1, LIMITS]);
     const [options = {}] = args;
-    this.end('was released');
-    const step = { key: this.key, ifRevision: this.revision, delete: true } as const;
-    return (await this.client.transact([step], options)).applied;
+    keepAlive.end('was released');
+    return (await client.transact([{ key, ifRevision: revision, delete: true }], options)).applied;
   };
-
-  /** Stops the renewals and aborts the signal. @param what completes the sentence "the lock ..." */
-  end(what: string, cause?: unknown): void {
-    clearTimeout(this.renewal);
-    clearTimeout(this.expiry);
-    this.client.held.delete(this);
-    this.controller.abort(new Error(`the lock ${JSON.stringify(this.key)} ${what}`, { cause }));
-  }
-
-  /** The servers count from the moment at which they apply a write or a renewal, which is never earlier. */
-  private countFrom(sentAt: number): void {
-    // In a task of its own, an exception or a release by the callback cannot leave the timers half set.
-    void Promise.resolve().then(() => this.onRenewal?.(sentAt + this.ttlMs - performance.now()));
-    const elapsedMs = performance.now() - sentAt;
-    clearTimeout(this.expiry);
-    this.failure = undefined;
-    this.expiry = setTimeout(
-      () => this.end(`is lost: it could not be renewed within ${this.ttlMs} ms`, this.failure),
-      Math.max(0, this.ttlMs * USABLE_SHARE - elapsedMs),
-    );
-    this.renewAfter(this.ttlMs * RENEWAL_SHARE - elapsedMs);
-  }
-
-  private renewAfter(delayMs: number): void {
-    this.renewal = setTimeout(() => void this.renew(), Math.max(0, delayMs));
-  }
-
-  private async renew(): Promise<void> {
-    const { key, revision, signal } = this;
-    const sentAt = performance.now();
-    try {
-      const limits = { deadlineMs: Number.POSITIVE_INFINITY, signal };
-      const { applied } = await this.client.transact([{ key, ifRevision: revision, renew: true }], limits);
-      if (!applied) this.end('is lost: its key has expired, or was changed');
-      else if (!signal.aborted) this.countFrom(sentAt);
-    } catch (error) {
-      // The lock is valid until its time is up, and a refusal may be temporary, as while tokens are rotated.
-      this.failure = error;
-      if (!signal.aborted) this.renewAfter(this.ttlMs / 10);
-    }
-  }
+  return { revision, signal: keepAlive.signal, release };
 }

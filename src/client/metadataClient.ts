@@ -1,4 +1,12 @@
 import type {
+  GrantedLease,
+  HistorySettings,
+  HistoryStatus,
+  LeasePage,
+  Moment,
+  VersionPage,
+} from '../protocol/history.js';
+import type {
   ChangePage,
   KeyStep,
   NameSpace,
@@ -27,7 +35,9 @@ import {
   type WatchBatch,
 } from './feed.js';
 import { LIMITS, warnInMethods } from './ignoredArguments.js';
-import { acquireLock, type HeldLock, type Lock, type LockClient, type LockOptions } from './lock.js';
+import type { KeepAlive } from './keepAlive.js';
+import { acquireLease, type Lease } from './lease.js';
+import { acquireLock, requireTimeToLive, type Lock, type LockClient, type LockOptions } from './lock.js';
 import type { OperationOptions } from './operation.js';
 import {
   resolveOptions,
@@ -35,7 +45,7 @@ import {
   type ClusterLocation,
   type SurfStoreClientOptions,
 } from './options.js';
-import { described, isPlainObject } from './values.js';
+import { described, isPlainObject, jsonOf } from './values.js';
 
 /** The options of a {@link MetadataClient} with the complete list of servers. */
 export type MetadataClientOptions = SurfStoreClientOptions;
@@ -70,6 +80,20 @@ interface OneName {
   readonly name?: string | undefined;
 }
 
+/** @inline */
+interface Names {
+  readonly files?: readonly string[] | undefined;
+  readonly keys?: readonly string[] | undefined;
+}
+
+/** Makes a listing or a watch read the history. Repeat these members with each cursor. */
+export interface HistoryQuery {
+  /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */
+  readonly at?: Moment | undefined;
+  /** Reports every change after the listing, instead of only the newest state of each name. */
+  readonly everyChange?: boolean | undefined;
+}
+
 /** The options of {@link MetadataClient.transact}. */
 export interface TransactionOptions extends OperationOptions {
   /** As in {@link SurfStoreClient.updateFileNamed}. */
@@ -78,12 +102,17 @@ export interface TransactionOptions extends OperationOptions {
   readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
 }
 
+interface Deleted {
+  readonly deleted: number;
+}
+
 /** A failed lock waits this long for the removal of its key, because the program may exit as soon as the call rejects. */
 const UNDO_WAIT_MS = 250;
 
 /**
  * A client for the calls that use [revisions](../../docs/revisions.md): consistent reads of several files and keys, listings, change
- * feeds, transactions and locks. The cluster must be at feature level 2; see {@link isUnsupported}.
+ * feeds, transactions and locks. The cluster must be at feature level 2, and at level 3 for history, leases, binary
+ * values and the deletion of a prefix; see {@link isUnsupported}.
  *
  * @example
  * ```ts
@@ -101,7 +130,7 @@ const UNDO_WAIT_MS = 250;
  */
 export class MetadataClient {
   private readonly caller: ClusterCaller<RecordCall, MessageAnswer>;
-  private readonly locks = new Set<HeldLock>();
+  private readonly held = new Set<KeepAlive>();
 
   /**
    * Connects on the first operation, and finds the other servers then.
@@ -127,12 +156,15 @@ export class MetadataClient {
   }
 
   /** Reads up to 1,000 files and keys, all as of one revision. The read is linearizable. */
-  async getRecords(
-    names: { readonly files?: readonly string[] | undefined; readonly keys?: readonly string[] | undefined },
-    options: OperationOptions = {},
-  ): Promise<Records> {
-    const members = membersOf(requireObject(names, "{ keys: ['a'] }"));
-    return (await this.caller.read({ path: '/records', members }, options)) as unknown as Records;
+  getRecords(names: Names, options?: OperationOptions): Promise<Records>;
+  /** With `at`, reads the records of a past moment; see {@link isCompacted}. */
+  getRecords(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    names: Names & { readonly at?: Moment | undefined },
+    options?: OperationOptions,
+  ): Promise<Records>;
+  async getRecords(names: Names, options: OperationOptions = {}): Promise<Records> {
+    return this.read('/records', requireObject(names, "{ keys: ['a'] }"), options);
   }
 
   /**
@@ -151,14 +183,21 @@ export class MetadataClient {
     query: ChangeQuery<Of> & OneName,
     options?: OperationOptions,
   ): Promise<ChangePage<RecordOf<Of>>>;
+  /** With `at` or `everyChange`, reads the history; see {@link isCompacted}. */
+  getChanges<Of extends NameSpace>(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    query: ChangeQuery<Of> & OneName & HistoryQuery,
+    options?: OperationOptions,
+  ): Promise<ChangePage<RecordOf<Of>>>;
   async getChanges<Of extends NameSpace>(
-    query: ChangeQuery<Of> & OneName,
+    query: ChangeQuery<Of> & OneName & HistoryQuery,
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
-    const { waitMs = 0, ...others } = requireObject(query, "{ of: 'keys' }");
+    const { waitMs = 0, everyChange, ...others } = requireObject(query, "{ of: 'keys' }");
     if (!Number.isInteger(waitMs) || waitMs < 0)
       throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
-    const call = { path: '/feed', members: membersOf(others) } as const;
+    const members = membersOf({ every_change: everyChange === false ? undefined : everyChange, ...others });
+    const call = { path: '/feed', members } as const;
     try {
       const page = await (waitMs === 0
         ? this.caller.read(call, options)
@@ -213,6 +252,16 @@ export class MetadataClient {
     // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
     query: WatchQuery<Of> & OneName,
   ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
+  /**
+   * With `everyChange`, yields each change once and in order, after a listing of the present or of the moment `at`. Such
+   * a watch never lists again.
+   *
+   * @throws {@link ClientError} for which {@link isCompacted} or {@link isCursorRefused} is true if changes were missed
+   */
+  watch<Of extends NameSpace>(
+    // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
+    query: WatchQuery<Of> & OneName & HistoryQuery,
+  ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
   watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
     return cancellable(
       (signal) => untilAborted(batchesOf(this.follow({ ...query, signal }))),
@@ -234,19 +283,152 @@ export class MetadataClient {
         (await this.caller.write(transactionCall(steps), limits)) as TransactionOutcome,
       transactOrUndo: (...args) => this.transactOrUndo(...args),
       getChanges: (query, limits) => this.getChanges({ of: 'keys', name: key, ...query }, limits),
-      held: this.locks,
+      held: this.held,
     };
     return acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
   }
 
   /**
-   * Ends all running and future operations with `aborted`, ends all watches, and closes the connections. Locks are no
-   * longer renewed, and their keys expire; release them first. A {@link lock} whose write is in flight keeps the
+   * Atomically deletes up to 100,000 keys that begin with the prefix. An empty prefix needs the option `all`.
+   *
+   * @returns the number of deleted keys
+   */
+  async deletePrefix(
+    prefix: string,
+    options: OperationOptions & { readonly all?: boolean | undefined } = {},
+  ): Promise<number> {
+    return (await this.write<Deleted>('/delete-prefix', { prefix, all: options.all }, options)).deleted;
+  }
+
+  /** Reads a page of the versions of one name, newest first; with `before`, only those below that revision. */
+  async getVersions<Of extends NameSpace>(
+    query: {
+      readonly of: Of;
+      readonly name: string;
+      readonly before?: number | undefined;
+      readonly limit?: number | undefined;
+    },
+    options: OperationOptions = {},
+  ): Promise<VersionPage<RecordOf<Of>>> {
+    return this.read('/versions', requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+  }
+
+  /** Reads the budget, the size and the oldest revision of the history of files, and of keys. */
+  async getHistory(options: OperationOptions = {}): Promise<HistoryStatus> {
+    return this.read('/history', {}, options);
+  }
+
+  /** Changes how much history the cluster keeps. Needs the permission `operate`. */
+  async keepHistory(settings: HistorySettings, options: OperationOptions = {}): Promise<HistoryStatus> {
+    return this.write('/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
+  }
+
+  /**
+   * Discards the history before `at`; with `{}`, the whole history of both files and keys. Needs the permission `operate`.
+   *
+   * @throws TypeError if a member is `undefined`, so that a limit is never dropped by mistake
+   */
+  async compactHistory(
+    query: { readonly of?: NameSpace; readonly at?: Moment },
+    options: OperationOptions = {},
+  ): Promise<HistoryStatus> {
+    jsonOf(requireObject(query, "{ of: 'keys', at: 120 }"), 'query');
+    return this.writeIdempotent('/history/compact', query, options);
+  }
+
+  /**
+   * Keeps the moment `at` readable for `for_ms`, while the caller reverts a prefix or a name to it. The history may grow
+   * to twice its budget meanwhile, and a revert that needs more is refused. To renew the hold, pass its `revision` as `at`.
+   */
+  async holdHistory(
+    query: {
+      readonly of: NameSpace;
+      readonly prefix?: string | undefined;
+      readonly name?: string | undefined;
+      readonly at: Moment;
+    },
+    options: OperationOptions = {},
+  ): Promise<{ readonly revision: number; readonly for_ms: number }> {
+    return this.writeIdempotent('/history/hold', requireObject(query, "{ of: 'files', at: 120 }"), options);
+  }
+
+  /**
+   * Grants a lease, and renews it after each sixth of `ttlMs`. The keys of a lease are deleted together when the lease
+   * expires or is revoked. The options limit only the grant.
+   *
+   * @example
+   * ```ts
+   * import { MetadataClient } from 'surfstore';
+   *
+   * const client = new MetadataClient('localhost:9001');
+   * const lease = await client.lease(10_000);
+   * await client.transact([{ key: 'workers/1', value: 'ready', lease: lease.id }]);
+   * console.log(await lease.revoke()); // -> true
+   * client.close();
+   * ```
+   */
+  async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
+    return acquireLease(this, this.held, ttlMs, options);
+  }
+
+  /** Grants a lease that the caller must renew. `ttlMs` is from 1,000 to 86,400,000. */
+  async grantLease(ttlMs: number, options: OperationOptions = {}): Promise<GrantedLease> {
+    return this.write('/leases/grant', { ttl_ms: requireTimeToLive(ttlMs) }, options);
+  }
+
+  /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
+  async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
+    return this.writeIdempotent('/leases/renew', { id }, options);
+  }
+
+  /**
+   * Deletes a lease with its keys; see {@link isLeaseNotFound}.
+   *
+   * @returns the number of deleted keys
+   */
+  async revokeLease(id: string, options: OperationOptions = {}): Promise<number> {
+    return (await this.write<Deleted>('/leases/revoke', { id }, options)).deleted;
+  }
+
+  /** Reads a page of leases or, with `id`, one lease with its keys. */
+  async getLeases(
+    query: {
+      readonly id?: string | undefined;
+      readonly after?: string | undefined;
+      readonly limit?: number | undefined;
+    } = {},
+    options: OperationOptions = {},
+  ): Promise<LeasePage> {
+    return this.read('/leases', requireObject(query, '{ limit: 100 }'), options);
+  }
+
+  /**
+   * Ends all running and future operations with `aborted`, ends all watches, and closes the connections. Locks and
+   * leases are no longer renewed, and their keys expire; release or revoke them first.
+   * A {@link lock} whose write is in flight keeps the
    * connections open for up to 3 s, in order to remove its key.
    */
   close(): void {
     this.caller.close();
-    for (const lock of this.locks) lock.end('is lost: the client was closed');
+    for (const each of this.held) each.end('is lost: the client was closed');
+  }
+
+  private read<Result>(path: RecordCall['path'], query: object, options: OperationOptions): Promise<Result> {
+    return this.caller.read({ path, members: membersOf(query) }, options) as Promise<Result>;
+  }
+
+  private write<Result>(path: RecordCall['path'], query: object, options: OperationOptions): Promise<Result> {
+    const members = membersOf(query);
+    return this.caller.write((request) => ({ path, members, request }), options) as Promise<Result>;
+  }
+
+  /** For the calls that take no request id, because a repetition does no harm. */
+  private writeIdempotent<Result>(
+    path: RecordCall['path'],
+    query: object,
+    options: OperationOptions,
+  ): Promise<Result> {
+    return this.caller.writeNamed({ path, members: membersOf(query) }, options) as Promise<Result>;
   }
 
   private async transactOrUndo(step: KeyStep, options: OperationOptions): Promise<TransactionOutcome> {
@@ -267,11 +449,15 @@ export class MetadataClient {
   private follow<Of extends NameSpace>({
     signal,
     ...query
-  }: WatchQuery<Of>): AsyncIterable<FollowedPage<RecordOf<Of>>> {
+  }: WatchQuery<Of> & HistoryQuery): AsyncIterable<FollowedPage<RecordOf<Of>>> {
+    const maySkip = query.everyChange !== true;
+    if (maySkip && query.at !== undefined)
+      throw new TypeError('a watch that begins at a past moment needs everyChange: true');
     const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
     return followPages(
       (cursor, mayWait) => this.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
       query.cursor,
+      maySkip,
     );
   }
 }
@@ -282,6 +468,17 @@ warnInMethods('MetadataClient', MetadataClient.prototype, {
   transact: [2, [...LIMITS, 'epoch', 'request']],
   watch: [1],
   lock: [2, [...LIMITS, 'ttlMs', 'value', 'onWait', 'onRenewal']],
+  deletePrefix: [2, [...LIMITS, 'all']],
+  getHistory: [1, LIMITS],
+  getVersions: [2, LIMITS],
+  keepHistory: [2, LIMITS],
+  compactHistory: [2, LIMITS],
+  holdHistory: [2, LIMITS],
+  lease: [2, LIMITS],
+  grantLease: [2, LIMITS],
+  renewLease: [2, LIMITS],
+  revokeLease: [2, LIMITS],
+  getLeases: [2, LIMITS],
   close: [0],
 });
 
@@ -301,5 +498,8 @@ function requireObject<T>(argument: T, example: string): T {
 
 /** Unknown members are sent too, so that the server refuses a misspelled one. */
 function membersOf(query: object): string {
+  // NaN and an invalid Date would be sent as null, which reads the present.
+  if ('at' in query && JSON.stringify(query.at) === 'null')
+    throw new TypeError(`at must be a revision or a time, not ${described(query.at)}`);
   return JSON.stringify(query).slice(1, -1);
 }
