@@ -1,7 +1,8 @@
 import { type Command, InvalidArgumentError } from 'commander';
-import { type FileInfo, SurfStoreClient } from '../client/index.js';
+import { type FileInfo, type Moment, SurfStoreClient } from '../client/index.js';
 import { requireCarried } from '../client/values.js';
 import { serverOf } from '../config/clusterFile.js';
+import { isTombstone } from '../protocol/hashLists.js';
 import { XmlRpcDouble } from '../wire/xmlrpc/index.js';
 import { messageOf } from '../util/errors.js';
 import {
@@ -13,24 +14,32 @@ import {
   print,
   withClientOf,
   terminalText,
+  warn,
 } from './command.js';
 import { getFile, listFiles } from './fileListing.js';
 import { givenHashes, type ValueFlags } from './givenValues.js';
 import { noSuchFile, storedVersion } from './hints.js';
+import { atOption } from './moment.js';
 import { table } from './table.js';
 
 type Format = 'table' | 'json';
 
+const TOMBSTONE_NOTE =
+  'the hash 0 marks a deleted file; undelete restores a file that is still in the history';
+
 export function fileCommands(program: Command): void {
   addOutputFlags(clientCommand(program, 'files', 'list all files: name, version, hashes'))
     .option('--prefix <prefix>', 'only files whose names begin with this')
-    .action((config: string, flags: { timeout: number; output: Format; prefix?: string }) =>
+    .addOption(atOption())
+    .action((config: string, flags: { timeout: number; output: Format; prefix?: string; at?: Moment }) =>
       withClient(config, flags.timeout, async (session) => {
-        const files = [...(await listFiles(session, flags.timeout, flags.prefix ?? ''))].sort(([a], [b]) =>
-          a < b ? -1 : 1,
+        const files = [...(await listFiles(session, flags.timeout, flags.prefix ?? '', flags.at))].sort(
+          ([a], [b]) => (a < b ? -1 : 1),
         );
         if (flags.output === 'json') print(JSON.stringify(Object.fromEntries(files.map(jsonFile))));
         else if (files.length > 0) print(table(['NAME', 'VERSION', 'HASHES'], files.map(fileRow)));
+        if (flags.output !== 'json' && files.some(([, file]) => isTombstone(file.hashList)))
+          warn(TOMBSTONE_NOTE);
       }),
     );
   addOutputFlags(
@@ -45,6 +54,7 @@ export function fileCommands(program: Command): void {
           if (file === undefined) throw await noSuchFile(session.cluster, name, 'get');
           if (output === 'json') print(JSON.stringify(jsonFile([name, file])[1]));
           else print([String(file.version), ...hashes(file)].map((line) => terminalText(line)).join('\n'));
+          if (output !== 'json' && isTombstone(file.hashList)) warn(TOMBSTONE_NOTE);
         }),
     );
   clientCommand(program, 'update', 'set the hashes of a file; VERSION must be the stored version plus 1')
@@ -97,6 +107,11 @@ export function faultCommands(program: Command): void {
     .argument('<server>', 'id of a server, or "all"')
     .action((config: string, which: string, { timeout }: { timeout: number }) =>
       withClient(config, timeout, async ({ cluster, client }) => {
+        if (!/^(?:all|leader|-?\d*)$/.test(which))
+          throw new CommandError(
+            `restore takes the id of a crashed server, or "all", not ${JSON.stringify(which)}; for a file use undelete or revert, and for a backup use backup restore`,
+            EXIT.usage,
+          );
         const servers = which === 'all' ? cluster.servers : [serverOf(cluster, which)];
         const failures: string[] = [];
         for (const { id } of servers) {

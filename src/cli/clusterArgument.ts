@@ -138,7 +138,12 @@ export function withDefaultCluster(command: Command, operands: string[], isEscap
 function mayBeMeantAsCluster(command: Command, [first = '', , third = '']: readonly string[]): boolean {
   const name = command.name();
   if (name === 'update') return CLUSTER_FILE_NAME.test(first) && /^\d+$/.test(third);
-  return CLUSTER_FILE_NAME.test(first) && (name === 'put' || name === 'lock');
+  return CLUSTER_FILE_NAME.test(first) && ['put', 'set', 'lock'].includes(name);
+}
+
+/** Whether {@link findCluster} would look for servers with this text, instead of refusing it. */
+export function mayBeCluster(text: string): boolean {
+  return existsSync(text) || parseServerAddresses(text) !== undefined;
 }
 
 function defaultCluster(): string {

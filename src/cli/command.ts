@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { SurfStoreClientOptions } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
@@ -82,6 +83,31 @@ export function warn(line: string): void {
 /** Prints lines on stdout. Untrusted text that is not JSON must pass {@link terminalText} first, to stay on its line. */
 export function print(text: string): void {
   process.stdout.write(`${process.stdout.isTTY ? terminalLines(text, true) : text}\n`);
+}
+
+/** Prints each item as a line of JSON, no faster than the reader takes them. */
+export async function printJsonLines(items: Iterable<object>): Promise<void> {
+  for (const item of items) {
+    print(JSON.stringify(item));
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
+  }
+}
+
+/** Anybody may have written the bytes, so on a terminal only their tabs and line breaks act as control characters. */
+export async function printBytes(blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): Promise<void> {
+  const { stdout } = process;
+  const decoder = new TextDecoder();
+  for await (const block of blocks) {
+    const output = stdout.isTTY
+      ? decoder.decode(block, { stream: true }).replaceAll(/[^\t\r\n]+/g, (text) => terminalText(text))
+      : block;
+    if (!stdout.write(output)) await once(stdout, 'drain');
+  }
+}
+
+export function parseCount(text: string): number {
+  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
+  return Number(text);
 }
 
 const unitsMs: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };

@@ -1,18 +1,26 @@
 // Commands for the content of one file: put, cat and rm.
-import { once } from 'node:events';
 import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
-import { SurfStoreClient } from '../client/index.js';
+import { type Moment, SurfStoreClient } from '../client/index.js';
 import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { standardInput, treatOutputAs } from '../server/process/stdio.js';
 import { carried } from './clientCommands.js';
-import { clientCommand, CommandError, EXIT, print, terminalText, withClientOf } from './command.js';
+import {
+  clientCommand,
+  CommandError,
+  EXIT,
+  print,
+  printBytes,
+  terminalText,
+  withClientOf,
+} from './command.js';
 import { FileContents } from './fileContents.js';
 import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { noSuchFile } from './hints.js';
+import { atOption, missingAt } from './moment.js';
 import { withProgress } from './progress.js';
 
 /** A hash list of this length fits into one request. Larger files get larger blocks. */
@@ -20,6 +28,7 @@ const BLOCKS_MAX = 50_000;
 
 interface Flags {
   readonly timeout: number;
+  readonly at?: Moment;
 }
 
 /** What `put` reads. */
@@ -41,8 +50,9 @@ export function contentCommands(program: Command): void {
     });
   clientCommand(program, 'cat', 'print the content of a file, verified against its hashes')
     .argument('<name>', 'file name', fileName)
-    .action((config: string, name: string, { timeout }: Flags) =>
-      withContents(config, timeout, (contents) => cat(contents, name)),
+    .addOption(atOption())
+    .action((config: string, name: string, { timeout, at }: Flags) =>
+      withContents(config, timeout, (contents) => cat(contents, name, at)),
     );
   clientCommand(program, 'rm', 'delete a file')
     .argument('<name>', 'file name', fileName)
@@ -53,12 +63,12 @@ export function contentCommands(program: Command): void {
     );
 }
 
-function fileName(text: string): string {
+export function fileName(text: string): string {
   if (text === '') throw new InvalidArgumentError('A file name cannot be empty.');
   return carried(text);
 }
 
-function withContents(
+export function withContents(
   config: string,
   timeoutMs: number,
   action: (contents: FileContents) => Promise<void>,
@@ -135,17 +145,10 @@ async function* blocksOf(chunks: AsyncIterable<Buffer>, blockBytes: number): Asy
   if (heldBytes > 0 || isEmpty) yield Buffer.concat(held);
 }
 
-async function cat(contents: FileContents, name: string): Promise<void> {
-  const blocks = await contents.read(name);
-  if (blocks === undefined) throw await noSuchFile(contents.cluster, name, 'get');
+async function cat(contents: FileContents, name: string, at: Moment | undefined): Promise<void> {
+  const blocks = await contents.read(name, at);
+  if (blocks === undefined)
+    throw at === undefined ? await noSuchFile(contents.cluster, name, 'get') : missingAt('files', name, at);
   treatOutputAs('stream');
-  const { stdout } = process;
-  const decoder = new TextDecoder();
-  for await (const block of blocks) {
-    // Anybody may have written the file, so on a terminal only its tabs and line breaks act as control characters.
-    const output = stdout.isTTY
-      ? decoder.decode(block, { stream: true }).replaceAll(/[^\t\r\n]+/g, (text) => terminalText(text))
-      : block;
-    if (!stdout.write(output)) await once(stdout, 'drain');
-  }
+  await printBytes(blocks);
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
-import type { SurfStoreClient } from '../client/index.js';
+import type { Moment, SurfStoreClient } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { keyOf } from '../protocol/blocks.js';
 import { contentIn } from '../protocol/hashLists.js';
@@ -50,9 +50,14 @@ export class FileContents {
   }
 
   /** The verified blocks of a file, or undefined if the file does not exist. @throws CommandError */
-  async read(name: string): Promise<AsyncIterable<Uint8Array> | undefined> {
-    const file = await getFile(this.session, this.timeoutMs, name);
-    const content = file === undefined ? null : contentIn(file.hashList);
+  async read(name: string, at?: Moment): Promise<AsyncIterable<Uint8Array> | undefined> {
+    const file = await getFile(this.session, this.timeoutMs, name, at);
+    return file && this.readList(name, file.hashList);
+  }
+
+  /** Like {@link read}, for a hash list that is already known. */
+  readList(name: string, hashList: unknown): AsyncIterable<Uint8Array> | undefined {
+    const content = contentIn(hashList);
     if (content === null) return undefined;
     if ('reason' in content)
       throw new CommandError(
@@ -65,8 +70,34 @@ export class FileContents {
   async write(name: string, blocks: AsyncIterable<Buffer>): Promise<number> {
     // Read first, so that a missing leader or an invalid name is reported before the upload.
     let version = await this.nextVersion(name);
+    const commit = await this.upload(name, blocks);
+    while (!(await commit(version))) version = requireNewer(await this.nextVersion(name), version);
+    return version;
+  }
+
+  /** Writes exactly this version, which is a deletion if there are no blocks. False if another client was faster. */
+  async writeVersion(name: string, version: number, blocks: readonly Uint8Array[]): Promise<boolean> {
+    if (blocks.length === 0) return (await this.update(name, version, null, undefined)) === 'applied';
+    return (await this.upload(name, blocks))(version);
+  }
+
+  /** False if the file does not exist. @throws CommandError */
+  async delete(name: string): Promise<boolean> {
+    for (let version = 0; ;) {
+      const file = await getFile(this.session, this.timeoutMs, name);
+      if (file === undefined || contentIn(file.hashList) === null) return false;
+      version = requireNewer(file.version + 1, version);
+      if ((await this.update(name, version, null, undefined)) === 'applied') return true;
+    }
+  }
+
+  /** Stores the blocks. Returns a function that tries to write the file's entry with a version. */
+  private async upload(
+    name: string,
+    blocks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<(version: number) => Promise<boolean>> {
     const hashes: string[] = [];
-    const group = new Map<string, Buffer>();
+    const group = new Map<string, Uint8Array>();
     let epoch: number | undefined;
     const sendGroup = async (): Promise<void> => {
       const known = await this.limited(this.store.storedBlocks([...group.keys()]));
@@ -82,22 +113,13 @@ export class FileContents {
       if (group.set(hash, block).size === BLOCKS_AT_ONCE) await sendGroup();
     }
     if (group.size > 0) await sendGroup();
-    for (;;) {
-      const result = await this.update(name, version, hashes, epoch);
-      if (result === 'applied') return version;
-      if (result === 'epochMoved') epoch = await this.epochWith(hashes);
-      else version = requireNewer(await this.nextVersion(name), version);
-    }
-  }
-
-  /** False if the file does not exist. @throws CommandError */
-  async delete(name: string): Promise<boolean> {
-    for (let version = 0; ;) {
-      const file = await getFile(this.session, this.timeoutMs, name);
-      if (file === undefined || contentIn(file.hashList) === null) return false;
-      version = requireNewer(file.version + 1, version);
-      if ((await this.update(name, version, null, undefined)) === 'applied') return true;
-    }
+    return async (version) => {
+      for (;;) {
+        const result = await this.update(name, version, hashes, epoch);
+        if (result !== 'epochMoved') return result === 'applied';
+        epoch = await this.epochWith(hashes);
+      }
+    };
   }
 
   private async *blocksOf(name: string, content: Content): AsyncIterable<Uint8Array> {

@@ -4,6 +4,7 @@ import {
   isUnsupported,
   MetadataClient,
   type FileInfo,
+  type Moment,
   type RecordOf,
   type SurfStoreClient,
 } from '../client/index.js';
@@ -11,8 +12,7 @@ import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { hashListToXml } from '../server/api/xmlrpc/fileXml.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
 import type { Session } from './command.js';
-
-const PAGE_RECORDS = 10_000;
+import { listRecords } from './records.js';
 
 type Files = Map<string, FileInfo>;
 
@@ -21,18 +21,13 @@ export async function listFiles(
   session: Session<SurfStoreClient>,
   deadlineMs: number,
   prefix: string,
+  at?: Moment,
 ): Promise<Files> {
-  const all = await readFiles(session, deadlineMs, async (client) => {
-    const files: Files = new Map();
-    for (let cursor: string | undefined, more = true; more;) {
-      const page = await client.getChanges({ of: 'files', prefix, cursor, limit: PAGE_RECORDS });
-      apply(files, page.records);
-      ({ cursor, more } = page);
-    }
-    return files;
-  }).catch((error: unknown) => {
+  const all = await readFiles(session, deadlineMs, at, async (client) =>
+    filesIn((await listRecords(client, { of: 'files', prefix, at })).records.values()),
+  ).catch((error: unknown) => {
     // A limited token may not follow the feed of all files, but the map lists the files that it may read.
-    if (prefix === '' && error instanceof ClientError && error.code === 'denied')
+    if (prefix === '' && at === undefined && error instanceof ClientError && error.code === 'denied')
       return session.client.getFileInfoMap();
     throw error;
   });
@@ -43,9 +38,10 @@ export async function getFile(
   session: Session<SurfStoreClient>,
   deadlineMs: number,
   name: string,
+  at?: Moment,
 ): Promise<FileInfo | undefined> {
-  const files = await readFiles(session, deadlineMs, async (client) =>
-    apply(new Map(), (await client.getRecords({ files: [name] })).files),
+  const files = await readFiles(session, deadlineMs, at, async (client) =>
+    filesIn((await client.getRecords({ files: [name], at })).files),
   );
   return files.get(name);
 }
@@ -57,13 +53,14 @@ export async function getFile(
 async function readFiles(
   { cluster, client }: Session<SurfStoreClient>,
   deadlineMs: number,
+  at: Moment | undefined,
   byRevision: (client: MetadataClient) => Promise<Files>,
 ): Promise<Files> {
   const { id } = await client.findLeader();
   const { clusterLevel = 0, programLevel = 0 } = await client.status(id).catch(() => NO_LEVELS);
   const metadata = new MetadataClient({ servers: cluster.servers, deadlineMs });
   try {
-    if (clusterLevel >= REVISIONS_LEVEL) return await byRevision(metadata);
+    if (at !== undefined || clusterLevel >= REVISIONS_LEVEL) return await byRevision(metadata);
     return await client.getFileInfoMap().catch((error: unknown) => {
       if (programLevel < REVISIONS_LEVEL || !(error instanceof ClientError) || error.code !== 'refused')
         throw error;
@@ -78,10 +75,10 @@ async function readFiles(
 
 const NO_LEVELS = { clusterLevel: 0, programLevel: 0 };
 
-function apply(files: Files, records: readonly RecordOf<'files'>[]): Files {
+function filesIn(records: Iterable<RecordOf<'files'>>): Files {
+  const files: Files = new Map();
   for (const record of records)
-    if ('removed' in record) files.delete(record.name);
-    else
+    if (!('removed' in record))
       files.set(record.name, {
         version: record.version,
         hashList: hashListToXml(record.hashlist) as ParsedValue,

@@ -1,9 +1,10 @@
 import { fstatSync } from 'node:fs';
 import { notJson, outsideStrings } from '../server/service/commands.js';
-import type { JsonValue } from '../client/index.js';
+import { valueOfBytes } from '../server/service/revisionInput.js';
+import type { JsonValue, KeyStep } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import { CommandError, EXIT, warn } from './command.js';
-import { nameOf, readInput } from './inputFile.js';
+import { nameOf, readBytes, readInput } from './inputFile.js';
 
 /** The flags that say where the values of a command come from, other than its arguments. */
 export interface ValueFlags {
@@ -33,6 +34,29 @@ export async function givenValue(
   if (text === undefined || more.length > 0)
     throw new CommandError(`with --json there must be one value, got ${texts.length}`, EXIT.usage);
   return givenItem(text, flags);
+}
+
+/** The value that `set` stores: the argument, or the exact bytes of the file. @throws CommandError */
+export async function givenPlainValue(
+  text: string | undefined,
+  { file }: ValueFlags,
+  config: string,
+): Promise<Pick<KeyStep, 'value' | 'encoding'>> {
+  if (text !== undefined && file === undefined) {
+    warnedOf([text]);
+    return { value: text };
+  }
+  if (text !== undefined || file === undefined)
+    throw new CommandError(
+      'after the cluster and the key, give the value either as an argument or by --file',
+      EXIT.usage,
+    );
+  const bytes = await readBytes(file, config);
+  if (bytes.length > 0) return valueOfBytes(bytes);
+  throw new CommandError(
+    `${nameOf(file)} is empty; nothing was written; for an empty value, give the argument ''`,
+    EXIT.usage,
+  );
 }
 
 /** The item that `append` adds: the argument, as it is or as JSON. @throws CommandError */

@@ -1,4 +1,4 @@
-// Reads the text that `--file` names.
+// Reads the input that `--file` names.
 import { createReadStream } from 'node:fs';
 import { BODY_BYTES_LIMIT, serverFlags } from '../config/flags.js';
 import { decodeText } from '../config/savedText.js';
@@ -20,13 +20,26 @@ export function nameOf(file: string): string {
  * @throws CommandError
  */
 export async function readInput(file: string, config?: string): Promise<string> {
+  const text = decodeText(await readBytes(file, config, bytesSentAtLeast));
+  // A command that failed before the pipe, or a file that was not saved, must not empty a key.
+  if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
+  if (!text.includes('\0')) return text;
+  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
+}
+
+/** Like {@link readInput}, without decoding. */
+export async function readBytes(
+  file: string,
+  config: string | undefined,
+  bytesSent = (chunk: Buffer): number => chunk.length,
+): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let [read, sent] = [0, 0];
   let limit: number | undefined;
   for await (const chunk of chunksOf(file)) {
     chunks.push(chunk);
     read += chunk.length;
-    sent += bytesSentAtLeast(chunk);
+    sent += bytesSent(chunk);
     if (sent > serverFlags.bodyBytesMax.default && config !== undefined)
       limit ??= await requestLimitOf(config);
     // Exit code 1, as when a server refuses the request.
@@ -36,11 +49,7 @@ export async function readInput(file: string, config?: string): Promise<string> 
           'of the servers): split it, or store it as a file with put; nothing was written',
       );
   }
-  const text = decodeText(Buffer.concat(chunks));
-  // A command that failed before the pipe, or a file that was not saved, must not empty a key.
-  if (text.trim() === '') throw new CommandError(`${nameOf(file)} is empty; nothing was written`, EXIT.usage);
-  if (!text.includes('\0')) return text;
-  throw new CommandError(`${nameOf(file)} is not plain text: save it as text in UTF-8`, EXIT.usage);
+  return Buffer.concat(chunks);
 }
 
 async function* chunksOf(file: string): AsyncIterable<Buffer> {

@@ -1,19 +1,29 @@
 import { once } from 'node:events';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { revisionMismatch } from '../client/errors.js';
-import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient } from '../client/index.js';
+import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient, type Moment } from '../client/index.js';
 import { shown } from '../config/savedText.js';
 import { treatOutputAs } from '../server/process/stdio.js';
+import { counted } from '../util/format.js';
 import {
   clientCommand,
   CommandError,
+  EXIT,
+  parseCount,
   parseTimeToLive,
   print,
+  printBytes,
+  printJsonLines,
+  warn,
   terminalText,
   withClientOf,
 } from './command.js';
-import { givenItem, givenValue, type ValueFlags } from './givenValues.js';
+import { givenItem, givenPlainValue, givenValue, type ValueFlags } from './givenValues.js';
 import { noSuchKey } from './hints.js';
+import { parseLeaseId } from './leaseCommand.js';
+import { logCommand } from './logCommand.js';
+import { atOption, missingAt } from './moment.js';
+import { listRecords } from './records.js';
 import { withMetadataClient } from './revisionCommands.js';
 
 interface Flags extends ValueFlags {
@@ -21,6 +31,11 @@ interface Flags extends ValueFlags {
   readonly revision?: boolean;
   readonly ifRevision?: number;
   readonly ttl?: number;
+  readonly lease?: string;
+  readonly at?: Moment;
+  readonly raw?: boolean;
+  readonly prefix?: boolean;
+  readonly all?: boolean;
 }
 
 interface ListFlags extends Flags {
@@ -30,26 +45,66 @@ interface ListFlags extends Flags {
 
 export function kvCommands(program: Command): void {
   const kv = program.command('kv').description('list, read and change keys');
+  getCommand(kv);
+  writeCommands(kv);
+  listCommand(kv);
+  deleteCommand(kv);
+  logCommand(kv, 'keys');
+}
+
+function getCommand(kv: Command): void {
   clientCommand(kv, 'get', 'show the value of a key, as JSON')
     .argument('<key>', 'name of the key')
     .option('--revision', 'print the revision of the key on a line before the value')
-    .option('--json', 'has no effect: the value is always printed as JSON')
-    .action((config: string, key: string, { timeout, revision }: Flags) =>
-      revision === true
-        ? printRecord(config, timeout, key)
-        : withClientOf(KeyValueClient, config, timeout, async ({ cluster, client }) => {
-            const value = await client.get(key);
-            if (value === undefined) throw await noSuchKey(cluster, key, 'cat');
-            print(JSON.stringify(value));
-          }),
-    );
+    .option('--json', 'has no effect: JSON is the default')
+    .addOption(
+      new Option('--raw', 'print text or bytes exactly as stored, without quotes or a line break').conflicts([
+        'json',
+        'prefix',
+      ]),
+    )
+    .option('--prefix', 'print the record of each key that begins with KEY, as JSON lines')
+    .addOption(atOption())
+    .action((config: string, key: string, flags: Flags) => {
+      if (flags.prefix === true) return printPrefix(config, key, flags);
+      if ((flags.revision ?? flags.raw ?? flags.at) !== undefined) return printRecord(config, key, flags);
+      return withClientOf(KeyValueClient, config, flags.timeout, async ({ cluster, client }) => {
+        const value = await client.get(key);
+        if (value === undefined) throw await noSuchKey(cluster, key, 'cat');
+        print(JSON.stringify(value));
+      });
+    });
+}
+
+function writeCommands(kv: Command): void {
+  clientCommand(kv, 'set', 'store text under a key, or with --file any bytes')
+    .argument('<key>', 'name of the key')
+    .argument('[text]', 'the value')
+    .option('--file <file>', 'store the exact bytes of this file; - is stdin')
+    .addOption(condition())
+    .addOption(timeToLive())
+    .addOption(
+      new Option('--lease <id>', 'remove the key when this lease ends')
+        .argParser(parseLeaseId)
+        .conflicts('ttl'),
+    )
+    .action(async (config: string, key: string, text: string | undefined, flags: Flags) => {
+      const { ttl, lease } = flags;
+      const value = await givenPlainValue(text, flags, config);
+      await transactOn(config, flags, {
+        key,
+        ...value,
+        ...(ttl !== undefined && { ttl_ms: ttl }),
+        ...(lease !== undefined && { lease }),
+      });
+    });
   clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
     .argument('<key>', 'name of the key')
     .argument('[values...]', 'the strings of the list, in order')
     .option('--json', 'take a single value, and parse it as JSON')
     .option('--file <file>', 'read the strings from this file, one on each line, or the JSON; - is stdin')
     .addOption(condition())
-    .option('--ttl <duration>', 'remove the key after this time, from 1s to 24h', parseTimeToLive)
+    .addOption(timeToLive())
     .action(async (config: string, key: string, texts: string[], flags: Flags) => {
       const value = await givenValue(texts, flags, config);
       const { timeout, ifRevision, ttl } = flags;
@@ -65,24 +120,47 @@ export function kvCommands(program: Command): void {
       const item = givenItem(text, flags);
       await withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => client.append(key, item));
     });
+}
+
+function listCommand(kv: Command): void {
   clientCommand(kv, 'list', 'list the keys in order, one on each line')
     .argument('[prefix]', 'only keys that begin with this', '')
     .option('--after <key>', 'only keys that come after this one')
-    .option('--limit <count>', 'at most this many keys (default: all)', count)
+    .option('--limit <count>', 'at most this many keys (default: all)', parseCount)
     .option('--json', 'write each key as a JSON string, so that a key with a line break stays on one line')
     .action((config: string, prefix: string, flags: ListFlags) =>
       withClientOf(KeyValueClient, config, flags.timeout, ({ client }) => printKeys(client, prefix, flags)),
     );
+}
+
+function deleteCommand(kv: Command): void {
   clientCommand(kv, 'delete', 'remove a key and its value')
     .argument('<key>', 'name of the key')
-    .addOption(condition())
-    .action((config: string, key: string, flags: Flags) =>
-      flags.ifRevision === undefined
-        ? withClientOf(KeyValueClient, config, flags.timeout, async ({ cluster, client }) => {
-            if (!(await client.delete(key))) throw await noSuchKey(cluster, key, 'rm');
-          })
-        : transactOn(config, flags, { key, delete: true }),
-    );
+    .addOption(condition().conflicts('prefix'))
+    .option('--prefix', 'atomically remove all keys that begin with KEY')
+    .option('--all', "allow the empty prefix '', which removes every key")
+    .action((config: string, key: string, flags: Flags) => {
+      const { timeout, prefix = false, all = false } = flags;
+      if (all ? !prefix : prefix && key === '')
+        throw new CommandError(
+          "to delete every key, give the empty prefix '' with both --prefix and --all",
+          EXIT.usage,
+        );
+      if (prefix)
+        return withMetadataClient(config, timeout, async (client) =>
+          print(`deleted ${counted(await client.deletePrefix(key, { all }), 'key')}`),
+        );
+      if (flags.ifRevision !== undefined) return transactOn(config, flags, { key, delete: true });
+      return withClientOf(KeyValueClient, config, timeout, async ({ cluster, client }) => {
+        if (!(await client.delete(key))) throw await noSuchKey(cluster, key, 'rm');
+      });
+    });
+}
+
+function timeToLive(): Option {
+  return new Option('--ttl <duration>', 'remove the key after this time, from 1s to 24h').argParser(
+    parseTimeToLive,
+  );
 }
 
 function condition(): Option {
@@ -95,20 +173,37 @@ function condition(): Option {
   });
 }
 
-function printRecord(config: string, deadlineMs: number, key: string): Promise<void> {
-  return withClientOf(MetadataClient, config, deadlineMs, async ({ cluster, client }) => {
-    const [record] = (await client.getRecords({ keys: [key] })).keys;
-    if (record === undefined || 'removed' in record) throw await noSuchKey(cluster, key, 'cat');
-    print(`${record.revision}\n${JSON.stringify(record.value)}`);
+function printRecord(config: string, key: string, { timeout, at, revision, raw }: Flags): Promise<void> {
+  return withClientOf(MetadataClient, config, timeout, async ({ cluster, client }) => {
+    const [record] = (await client.getRecords({ keys: [key], at })).keys;
+    if (record === undefined || 'removed' in record)
+      throw at === undefined ? await noSuchKey(cluster, key, 'cat') : missingAt('keys', key, at);
+    const { value, encoding } = record;
+    if (revision === true) print(String(record.revision));
+    if (raw === true) {
+      await printBytes([Buffer.from(typeof value === 'string' ? value : JSON.stringify(value), encoding)]);
+      if (process.stdout.isTTY) print('');
+    } else {
+      print(JSON.stringify(value));
+      if (encoding !== undefined) warn('the value is binary, and is shown in Base64; --raw prints its bytes');
+    }
   });
 }
 
-/** Runs one step under the condition of the flags, and prints its revision. */
-function transactOn(config: string, { timeout, ifRevision }: Flags, step: KeyStep): Promise<void> {
+function printPrefix(config: string, prefix: string, { timeout, at }: Flags): Promise<void> {
+  return withMetadataClient(config, timeout, async (client) => {
+    const { records } = await listRecords(client, { of: 'keys', prefix, at });
+    treatOutputAs('stream');
+    await printJsonLines([...records.values()].sort((a, b) => (a.name < b.name ? -1 : 1)));
+  });
+}
+
+/** Runs one step under the condition of the flags. With a condition or a time to live, prints the new revision. */
+function transactOn(config: string, { timeout, ifRevision, ttl }: Flags, step: KeyStep): Promise<void> {
   return withMetadataClient(config, timeout, async (client) => {
     const outcome = await client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]);
-    if (outcome.applied) print(String(outcome.revision));
-    else throw new CommandError(revisionMismatch(step.key, ifRevision));
+    if (!outcome.applied) throw new CommandError(revisionMismatch(step.key, ifRevision));
+    if ((ifRevision ?? ttl) !== undefined) print(String(outcome.revision));
   });
 }
 
@@ -129,9 +224,4 @@ async function printKeys(client: KeyValueClient, prefix: string, flags: ListFlag
     left -= keys.length;
     after = next;
   }
-}
-
-function count(text: string): number {
-  if (!/^[1-9]\d{0,14}$/.test(text)) throw new InvalidArgumentError('Write a whole number, at least 1.');
-  return Number(text);
 }

@@ -18,6 +18,7 @@ interface LockFlags {
   readonly timeout: number;
   readonly ttl: number;
   readonly wait?: number;
+  readonly value?: string;
 }
 
 export function lockCommand(program: Command): void {
@@ -34,6 +35,10 @@ export function lockCommand(program: Command): void {
       'give up if the lock is not free within this time; 0s tries once (default: never)',
       parseDuration,
     )
+    .option(
+      '--value <text>',
+      'the value of the key while the lock is held (default: host name and process id)',
+    )
     .action((config: string, key: string, words: string[], flags: LockFlags) =>
       withMetadataClient(config, flags.timeout, (client) => runLocked(client, key, words, flags)),
     );
@@ -43,7 +48,7 @@ async function runLocked(
   client: MetadataClient,
   key: string,
   words: readonly string[],
-  { ttl, wait }: LockFlags,
+  { ttl, wait, value: given }: LockFlags,
 ): Promise<void> {
   if (words[0] === '') throw new CommandError('the command is empty', EXIT.usage);
   const onWait = waitExplainer();
@@ -57,7 +62,7 @@ async function runLocked(
   onStopSignal((name) => onSignal(name));
   const command = new LockedCommand(words);
   const onRenewal = (leftMs: number): void => command.limitTo(leftMs);
-  const value = [`${hostname()} ${process.pid}`];
+  const value = given ?? [`${hostname()} ${process.pid}`];
   let lock: Lock;
   try {
     lock = await acquire(client, key, wait, { ttlMs: ttl, value, signal, onWait, onRenewal });
@@ -79,9 +84,10 @@ async function runLocked(
 /** Says why the command waits, once for each kind of holder. */
 function waitExplainer(): (holder: KeyRecord) => void {
   let wasPermanent: boolean | undefined;
-  return ({ name, value, ttl_ms: ttlMs }) => {
-    if (wasPermanent === (ttlMs === undefined)) return;
-    wasPermanent = ttlMs === undefined;
+  return ({ name, value, ttl_ms: ttlMs, lease }) => {
+    const isPermanent = (ttlMs ?? lease) === undefined;
+    if (wasPermanent === isPermanent) return;
+    wasPermanent = isPermanent;
     warn(
       wasPermanent
         ? `waiting until the key ${shown(name)} is deleted: it is an ordinary key that never expires; choose another name`

@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import type { Command } from 'commander';
 import {
   MetadataClient,
@@ -9,13 +8,14 @@ import {
 } from '../client/index.js';
 import { isTombstone } from '../server/stateMachine/fileMetadata.js';
 import { treatOutputAs } from '../server/process/stdio.js';
-import { clientCommand, CommandError, EXIT, print, withClientOf } from './command.js';
+import { clientCommand, CommandError, EXIT, print, printJsonLines, warn, withClientOf } from './command.js';
 import { givenJsonOrLines } from './givenValues.js';
 
 interface WatchFlags {
   readonly timeout: number;
   readonly keys?: boolean;
   readonly cursor?: string;
+  readonly everyChange?: boolean;
 }
 
 export function revisionCommands(program: Command): void {
@@ -23,13 +23,24 @@ export function revisionCommands(program: Command): void {
     .argument('[prefix]', 'only names that begin with this', '')
     .option('--keys', 'watch keys instead of files')
     .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
-    .action((config: string, prefix: string, { timeout, keys, cursor }: WatchFlags) =>
+    .option('--every-change', 'skip no intermediate value, and fail if the history no longer has a change')
+    .action((config: string, prefix: string, { timeout, keys = false, cursor, everyChange }: WatchFlags) =>
       withMetadataClient(config, timeout, async (client) => {
         treatOutputAs('stream');
         // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
         await client.getRecords({});
-        for await (const batch of client.watch({ of: keys === true ? 'keys' : 'files', prefix, cursor }))
+        for await (const batch of client.watch({
+          of: keys ? 'keys' : 'files',
+          prefix,
+          cursor,
+          everyChange,
+        })) {
+          if (!keys && prefix !== '' && batch.isReset && batch.records.length === 0)
+            warn(
+              `watching files, of which none begins with ${JSON.stringify(prefix)} yet; to watch keys, add --keys`,
+            );
           await printBatch(batch);
+        }
       }),
     );
   clientCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
@@ -67,10 +78,7 @@ export function withMetadataClient(
 }
 
 async function printBatch({ records, revision, cursor, isReset, isComplete }: WatchBatch): Promise<void> {
-  for (const line of [...(isReset ? [{ isReset }] : []), ...records, { revision, cursor, isComplete }]) {
-    print(JSON.stringify(line));
-    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
-  }
+  await printJsonLines([...(isReset ? [{ isReset }] : []), ...records, { revision, cursor, isComplete }]);
 }
 
 /** The body of `POST /transactions`. */

@@ -1,5 +1,5 @@
 import { Command, type ErrorOptions, type ParseOptionsResult } from 'commander';
-import { withDefaultCluster } from './clusterArgument.js';
+import { mayBeCluster, withDefaultCluster } from './clusterArgument.js';
 
 /** The commands that users mean when they type those of similar programs. Commander suggests only by spelling. */
 const MEANT: Readonly<Record<string, readonly string[]>> = {
@@ -18,7 +18,12 @@ const MEANT: Readonly<Record<string, readonly string[]>> = {
   'member remove': ['member rm', 'member delete'],
   'member move': ['member replace', 'member update', 'member mv'],
   'blocks verify': ['blocks check'],
-  'kv put': ['set', 'kv set', 'kv add', 'kv write', 'kv create', 'kv update'],
+  log: ['versions'],
+  revert: ['undo', 'rollback', 'rewind'],
+  'revert --keys': ['kv revert', 'kv undelete'],
+  'lease keep-alive': ['lease renew'],
+  'kv set': ['set'],
+  'kv put': ['kv add', 'kv write', 'kv create', 'kv update'],
   'kv get': ['kv cat', 'kv read', 'kv show'],
   'kv list': ['keys', 'kv ls', 'kv keys'],
   'kv delete': ['kv rm', 'kv del', 'kv remove'],
@@ -37,6 +42,9 @@ export class SurfStoreCommand extends Command {
     if (unknown.length > 0) return { operands, unknown };
     if (this.name() === 'version' && operands.length === 0)
       this.error('version needs the name of a file; for the version of the program, use --version');
+    const hasExtraOperand = (): boolean => operands.length > (mayBeCluster(operands[0] ?? '') ? 2 : 1);
+    if (pathOf(this) === 'kv get' && /(?:^| )--revision \d+(?: |$)/.test(args.join(' ')) && hasExtraOperand())
+      this.error('--revision takes no value; to read a past revision, use kv get KEY --at REVISION');
     const isEscaped = args.includes('--') && args.length - args.indexOf('--') > operands.length;
     return { operands: withDefaultCluster(this, operands, isEscaped), unknown };
   }

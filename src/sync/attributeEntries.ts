@@ -10,7 +10,7 @@ import type { RemoteMap, Store, UpdateResult } from './store.js';
 export type AttributeLines = ReadonlyMap<string, Attributes>;
 
 /** The result of parsing an entry's text. */
-interface ParsedLines {
+export interface ParsedLines {
   readonly lines: AttributeLines;
   /** Lines that are malformed or unsafe to follow. */
   readonly ignored: readonly string[];
@@ -96,10 +96,16 @@ interface EntriesOptions {
 }
 
 /** Enough for a folder of a hundred thousand files. A larger entry is neither read nor written. */
-const TEXT_BYTES_MAX = 32 * 1024 * 1024;
+export const TEXT_BYTES_MAX = 32 * 1024 * 1024;
 
 /** All clients use this block size, so that equal lines produce equal blocks. */
 const BLOCK_BYTES = 65_536;
+
+export function blocksOfEntry(bytes: Uint8Array): Uint8Array[] {
+  const blocks: Uint8Array[] = [];
+  for (let at = 0; at < bytes.length; at += BLOCK_BYTES) blocks.push(bytes.subarray(at, at + BLOCK_BYTES));
+  return blocks;
+}
 
 const nothing: FolderEntry = { lines: new Map(), text: '', problem: undefined };
 
@@ -156,8 +162,7 @@ export class AttributeEntries {
     const bytes = new TextEncoder().encode(formatLines(lines));
     if (bytes.length > TEXT_BYTES_MAX)
       return { reason: 'the folder has too many files for their attributes' };
-    const blocks: Uint8Array[] = [];
-    for (let at = 0; at < bytes.length; at += BLOCK_BYTES) blocks.push(bytes.subarray(at, at + BLOCK_BYTES));
+    const blocks = blocksOfEntry(bytes);
     const content = blocks.length === 0 ? null : blocks.map(hashOf);
     let epoch: number | undefined;
     if (content !== null) {

@@ -133,7 +133,7 @@ describe('command line: the default cluster', () => {
 
 describe('command line: mistakes', () => {
   for (const [line, message] of [
-    ['kv set', 'Did you mean kv put?'],
+    ['kv add', 'Did you mean kv put?'],
     ['ls', 'Did you mean files?'],
     ['statsu', 'Did you mean status?'],
     [

@@ -1,0 +1,134 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { HistoryStatus, MetadataClient, Moment } from '../client/index.js';
+import { HISTORY_BYTES, HISTORY_BYTES_MAX } from '../protocol/history.js';
+import { parseAge } from './age.js';
+import { addOutputFlags, clientCommand, CommandError, EXIT, print, warn } from './command.js';
+import { MOMENT_HELP, parseMoment } from './moment.js';
+import { withMetadataClient } from './revisionCommands.js';
+import { table } from './table.js';
+
+interface Flags {
+  readonly timeout: number;
+  readonly output: 'table' | 'json';
+}
+
+interface KeepFlags extends Flags {
+  readonly files?: number;
+  readonly keys?: number;
+  readonly filesFor?: number;
+}
+
+interface CompactFlags extends Flags {
+  readonly files?: true;
+  readonly keys?: true;
+  readonly before?: Moment;
+  readonly all?: true;
+}
+
+type Units = Readonly<Record<string, number>>;
+
+const SIZE_UNITS: Units = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };
+const AGE_UNITS: Units = { s: 1_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+export function historyCommand(program: Command): void {
+  const history = program.command('history').description('manage how much history of files and keys is kept');
+  addOutputFlags(
+    clientCommand(history, 'status', 'show the size of the history, and its oldest revision'),
+  ).action((config: string, flags: Flags) => printStatus(config, flags, (client) => client.getHistory()));
+  addOutputFlags(
+    clientCommand(history, 'keep', 'set the budgets; without flags, turn on each history that is off'),
+  )
+    .option('--files <size>', 'the budget for files, such as 16MiB; 0 discards their history', parseBudget)
+    .option('--keys <size>', 'the budget for keys, such as 16MiB; 0 discards their history', parseBudget)
+    .option('--files-for <age>', 'how long blocks gc keeps replaced versions, such as 30d or 0s', (text) =>
+      Math.round(parseAge(text)),
+    )
+    .action((config: string, flags: KeepFlags) =>
+      printStatus(config, flags, (client) => keep(client, flags)),
+    );
+  addOutputFlags(clientCommand(history, 'compact', 'discard old versions permanently'))
+    .option('--before <when>', `discard the history before ${MOMENT_HELP}`, parseMoment)
+    .addOption(new Option('--all', 'discard all but the current versions').conflicts('before'))
+    .option('--files', 'only the history of files')
+    .option('--keys', 'only the history of keys')
+    .action((config: string, flags: CompactFlags) => {
+      const { files, keys, before, all } = flags;
+      if ((before ?? all) === undefined)
+        throw new CommandError(
+          'a compaction cannot be undone: give either --before WHEN or --all',
+          EXIT.usage,
+        );
+      return printStatus(config, flags, (client) =>
+        client.compactHistory({
+          ...(files !== keys && { of: files === true ? 'files' : 'keys' }),
+          ...(before !== undefined && { at: before }),
+        }),
+      );
+    });
+}
+
+async function keep(client: MetadataClient, { files, keys, filesFor }: KeepFlags): Promise<HistoryStatus> {
+  if ((files ?? keys ?? filesFor) === undefined) {
+    const now = await client.getHistory();
+    return client.keepHistory({
+      files_bytes: now.files.bytes_max || HISTORY_BYTES,
+      keys_bytes: now.keys.bytes_max || HISTORY_BYTES,
+    });
+  }
+  const status = await client.keepHistory({ files_bytes: files, keys_bytes: keys, files_for_ms: filesFor });
+  if ((filesFor ?? 0) > 0 && status.files.bytes_max === 0)
+    warn('the retention time has no effect until the history of files is turned on: add --files 16MiB');
+  return status;
+}
+
+function printStatus(
+  config: string,
+  { timeout, output }: Flags,
+  call: (client: MetadataClient) => Promise<HistoryStatus>,
+): Promise<void> {
+  return withMetadataClient(config, timeout, async (client) => {
+    const status = await call(client);
+    print(output === 'json' ? JSON.stringify(status) : statusText(status));
+  });
+}
+
+function statusText(status: HistoryStatus): string {
+  const rows = (['files', 'keys'] as const).map((of) => {
+    const { bytes_max: budget, bytes, changes, oldest, oldest_time: time = '-' } = status[of];
+    return budget === 0
+      ? [of, 'off']
+      : [
+          of,
+          withUnit(budget, SIZE_UNITS),
+          withUnit(bytes, SIZE_UNITS),
+          String(changes),
+          String(oldest),
+          time,
+        ];
+  });
+  const retention =
+    status.files_for_ms === 0
+      ? 'none, so blocks gc discards all replaced versions'
+      : withUnit(status.files_for_ms, AGE_UNITS);
+  return [
+    table(['HISTORY', 'BUDGET', 'USED', 'CHANGES', 'OLDEST REVISION', 'OLDEST TIME'], rows),
+    `current revision: ${status.revision}`,
+    `retention time of files: ${retention}`,
+  ].join('\n');
+}
+
+function withUnit(amount: number, units: Units): string {
+  const [unit = '', size = 1] =
+    Object.entries(units).findLast(([, each], at) => at === 0 || each <= amount) ?? [];
+  return `${Number((amount / size).toFixed(1))}${unit}`;
+}
+
+/** A unit is required: a bare 64 would mean bytes, and discard nearly everything. */
+function parseBudget(text: string): number {
+  if (text === '0') return 0;
+  const [, count, unit = ''] = /^(\d+(?:\.\d+)?) ?(\w*B)$/.exec(text) ?? [];
+  const units: Units = { ...SIZE_UNITS, kB: 1e3, MB: 1e6, GB: 1e9 };
+  const bytes = Math.ceil(Number(count) * (units[unit] ?? Number.NaN));
+  if (bytes <= HISTORY_BYTES_MAX) return bytes;
+  throw new InvalidArgumentError('Write a size with its unit, such as 512KiB or 16MiB, up to 1GiB; or 0.');
+}
