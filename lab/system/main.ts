@@ -16,6 +16,7 @@ import { runLanguages } from './languages.js';
 import { falseElections, NoiseRun, noiseTable } from './noise.js';
 import { LostDisks, type LostDisksRun } from './lostDisks.js';
 import { runMoves, type Move } from './moves.js';
+import { Rescue, type RescueOptions } from './rescue.js';
 import { Resize, type ResizeStep } from './resize.js';
 import { wipedMajority } from './wipedMajority.js';
 import { Rotation, type RotationStep } from './rotation.js';
@@ -331,6 +332,18 @@ command('blocks', 'uploads during partitions, slow disks, collections and change
     const { figures, problems } = await BlocksRun.run({ ...options, say, prng: new Prng(seed) });
     finish(problems.slice(0, 20), figures);
   });
+
+command('rescue', 'one revert restores a damaged tree on two machines, while the leader is killed')
+  .option('--files <n>', 'number of files in the tree', wholeNumber, 10_000)
+  .option('--gc', 'before the revert, set a retention time and run blocks gc --grace 0s')
+  .option('--watch', 'the second machine runs sync --watch during the revert')
+  .option('--blocks <url>', 'the --blocks of the servers: an unused prefix of an object store')
+  .action(({ seed, ...options }: Flags & RescueOptions) =>
+    Rescue.run(options, new Prng(seed)).then(
+      (tookMs) => finish([], { files: options.files, tookMs }),
+      (error: unknown) => finish([messageOf(error)], {}),
+    ),
+  );
 
 command('backup', 'three servers are saved under load, and restored as five')
   .option('--clients <n>', 'clients that write meanwhile', wholeNumber, 64)

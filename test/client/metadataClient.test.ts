@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'chai';
 import {
+  isCompacted,
   isCursorRefused,
   isUnsupported,
   MetadataClient,
@@ -54,6 +55,49 @@ describe('the client for records, feeds and transactions', () => {
   afterEach(async () => {
     client.close();
     await cluster.close();
+  });
+
+  describe('history and leases', () => {
+    for (const [reply, call] of [
+      [older, () => client.grantLease(1_000)],
+      [{ page: 400, text: 'getrecords has no member "at"' }, () => client.getRecords({ keys: ['a'], at: 1 })],
+      [
+        { page: 400, text: 'getchanges has no member "every_change"' },
+        () => client.watch({ of: 'keys', everyChange: true }).next(),
+      ],
+      [
+        { page: 400, text: 'step 0: a step on a file has no member "restore"' },
+        () => client.transact([{ file: 'a', restore: 1 }]),
+      ],
+    ] as [MessageReply, () => Promise<unknown>][])
+      it(`are unsupported by a server that answers ${JSON.stringify(reply)}`, async () => {
+        await start([() => reply]);
+        const error = await clientErrorOf(call());
+        expect(isUnsupported(error)).to.equal(true);
+        expect(error.message).to.include('feature level 3');
+      });
+
+    for (const [word, isExpected] of [
+      ['compacted', isCompacted],
+      ['cursorRefused', isCursorRefused],
+    ] as const)
+      it(`end a watch of every change on ${word}, instead of listing again`, async () => {
+        await start([() => fault(word, 410)]);
+        const watch = client.watch({ of: 'keys', everyChange: true, cursor: 'c1' });
+        expect(isExpected(await clientErrorOf(watch.next()))).to.equal(true);
+        expect(sent('cursor')).to.deep.equal(['c1']);
+      });
+
+    it('refuse a moment that would be dropped, and send nothing', async () => {
+      await start([() => older]);
+      const results = await Promise.allSettled([
+        client.getRecords({ keys: ['a'], at: Number.NaN }),
+        client.compactHistory({ at: undefined } as never),
+        client.watch({ of: 'keys', at: 1 }).next(),
+      ]);
+      for (const result of results) expect(result).to.have.property('reason').that.is.instanceOf(TypeError);
+      expect(cluster.messages).to.deep.equal([]);
+    });
   });
 
   describe('a call', () => {

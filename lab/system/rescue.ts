@@ -1,0 +1,167 @@
+// Two machines sync a tree, and one of them damages it. One revert must restore both, although the leader is killed.
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { MetadataClient } from '../../src/client/index.js';
+import { keyOf } from '../../src/protocol/blocks.js';
+import { isOutside } from '../../src/sync/names.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../cluster/cluster.js';
+import { Program, surfstoreCommand } from '../cluster/program.js';
+import { timed, until } from '../cluster/waiting.js';
+import type { Prng } from '../sim/prng.js';
+
+export interface RescueOptions {
+  readonly files: number;
+  /** Whether garbage is collected, with a retention time, before the revert. */
+  readonly gc?: boolean;
+  /** Whether the second machine runs `sync --watch` during the revert. */
+  readonly watch?: boolean;
+  /** The `--blocks` of the servers. */
+  readonly blocks?: string;
+  readonly main?: string | undefined;
+}
+
+const TOP_FOLDERS = 10;
+const SUBFOLDERS = 7;
+
+/** The permissions of each path, and for a file also its modification time and the hash of its content. */
+export function describeTree(folder: string): string[] {
+  const paths = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+    (path) => !isOutside(path, 'tree'),
+  );
+  return paths.sort().map((path) => {
+    const stat = statSync(join(folder, path));
+    const content = stat.isFile()
+      ? ` ${Math.floor(stat.mtimeMs)} ${keyOf(readFileSync(join(folder, path)))}`
+      : '';
+    return `${path} ${stat.mode.toString(8)}${content}`;
+  });
+}
+
+export class Rescue {
+  private readonly machines = [temporaryFolder(), temporaryFolder()] as const;
+  private readonly tookMs: Record<string, number> = {};
+
+  private constructor(
+    private readonly cluster: Cluster,
+    private readonly options: RescueOptions,
+    private readonly prng: Prng,
+  ) {}
+
+  /** @returns the duration of each phase @throws if a command fails, or a tree is not restored */
+  static async run(options: RescueOptions, prng: Prng): Promise<Record<string, number>> {
+    const flags = options.blocks === undefined ? [] : ['--blocks', options.blocks];
+    const cluster = await Cluster.start(3, {
+      durable: true,
+      flags,
+      main: options.main,
+      startMs: LONG_TIMEOUT_MS,
+    });
+    await cluster.leader(LONG_TIMEOUT_MS);
+    await cluster.waitForVoters();
+    const rescue = new Rescue(cluster, options, prng);
+    await rescue.play();
+    return rescue.tookMs;
+  }
+
+  private async play(): Promise<void> {
+    const { machines, options } = this;
+    const paths = this.createTree();
+    const original = describeTree(machines[0]);
+    await this.phase('first sync', () => this.syncTo(original));
+    const time = await this.datedTime();
+    this.damage(paths);
+    await this.phase('sync of the damage', () => this.syncTo(describeTree(machines[0])));
+    if (options.gc === true)
+      await this.phase('garbage collection', async () => {
+        await succeeds(this.start('history', 'keep', '--files-for', '30d'));
+        await succeeds(this.start('blocks', 'gc', '--grace', '0s', '--timeout', '10m'));
+      });
+    const watcher = options.watch === true ? this.start('sync', machines[1], '--tree', '--watch') : undefined;
+    await watcher?.firstLine(LONG_TIMEOUT_MS);
+    await this.phase('revert', () => this.revert(time));
+    watcher?.signal('SIGTERM');
+    await watcher?.closed;
+    await this.phase('sync of the revert', () => this.syncTo(original));
+  }
+
+  private createTree(): string[] {
+    const {
+      prng,
+      machines: [root],
+    } = this;
+    mkdirSync(join(root, 'folder0', 'empty'), { recursive: true, mode: 0o750 });
+    return Array.from({ length: this.options.files }, (_none, at) => {
+      const path = join(root, `folder${at % TOP_FOLDERS}`, `sub${at % SUBFOLDERS}`, `file${at}`);
+      const bytes = prng.chance(0.01) ? 200_000 : prng.pick([0, 100, 1_000, 10_000]);
+      mkdirSync(dirname(path), { recursive: true, mode: prng.pick([0o755, 0o700]) });
+      writeFileSync(path, Buffer.alloc(bytes, `original ${at}\n`), {
+        mode: prng.pick([0o644, 0o600, 0o755]),
+      });
+      return path;
+    });
+  }
+
+  private damage(paths: readonly string[]): void {
+    for (const [at, path] of paths.entries()) {
+      if (at < paths.length / 2) writeFileSync(path, `overwritten ${at}\n`);
+      if (this.prng.chance(0.1)) chmodSync(path, 0o666);
+    }
+    rmSync(join(this.machines[0], 'folder0'), { recursive: true });
+  }
+
+  /** Waits until the leader has dated all changes so far, and returns a time that stands for the present state. */
+  private async datedTime(): Promise<string> {
+    const client = new MetadataClient(this.cluster.addresses);
+    atEnd(() => client.close());
+    // The attributes of the top folder are the last write of a sync.
+    const isDated = async (): Promise<boolean> =>
+      (await client.getVersions({ of: 'files', name: '.surfattributes', limit: 1 })).versions[0]?.time !==
+      undefined;
+    await until('the history is dated', isDated, LONG_TIMEOUT_MS);
+    return new Date().toISOString();
+  }
+
+  private async revert(time: string): Promise<void> {
+    const leader = await this.cluster.leader(LONG_TIMEOUT_MS);
+    const revert = this.start('revert', '', '--prefix', '--to', time);
+    await until(
+      'the first batch is written',
+      () => revert.hasEnded || revert.stdout.includes('\nrestore '),
+      5 * LONG_TIMEOUT_MS,
+    );
+    this.cluster.process(leader).signal('SIGKILL');
+    const wasRunning = !/^\d+ restored/m.test(revert.stdout);
+    await succeeds(revert);
+    if (!wasRunning) throw new Error('the revert ended before the leader was killed; use more files');
+  }
+
+  private async syncTo(expected: readonly string[]): Promise<void> {
+    for (const [machine, folder] of this.machines.entries()) {
+      await succeeds(this.start('sync', folder, '--tree'));
+      const actual = describeTree(folder);
+      const at = [...expected, undefined].findIndex((line, index) => line !== actual[index]);
+      if (at >= 0)
+        throw new Error(
+          `machine ${machine} has ${actual[at] ?? 'nothing'} instead of ${expected[at] ?? 'nothing'}`,
+        );
+    }
+  }
+
+  private async phase(name: string, action: () => Promise<void>): Promise<void> {
+    process.stdout.write(`${name}\n`);
+    this.tookMs[name] = Math.round((await timed(action)).tookMs);
+  }
+
+  private start(...args: readonly string[]): Program {
+    const { main } = this.options;
+    const command = main === undefined ? surfstoreCommand : [process.execPath, main];
+    return new Program([...command, ...args], { env: { SURFSTORE_CLUSTER: this.cluster.configFile } });
+  }
+}
+
+/** Waits for a command, and prints its last line. */
+async function succeeds(program: Program): Promise<void> {
+  const status = await program.closed;
+  if (status !== 0) throw new Error(`a command ended with ${status}: ${program.stderr}`);
+  process.stdout.write(`  ${program.stdout.trimEnd().split('\n').at(-1) ?? ''}\n`);
+}
