@@ -128,7 +128,7 @@ describe('the commands for history, plain values and leases', function () {
     ['history compact', 2, '--before WHEN or --all'],
     ['cat app/a --at 99999999', 1, 'does not exist yet'],
     ['undelete app/none', 1, 'revert --prefix'],
-    ['revert other/ --prefix --to 1', 1, 'token'],
+    ['revert other/ --prefix --to 1', 1, 'notAllowed'],
   ] as const)
     it(`refuse ${command}`, () => server.expectFailure(`surfstore ${command}`, code, message));
 });
