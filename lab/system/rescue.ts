@@ -11,7 +11,7 @@ import type { Prng } from '../sim/prng.js';
 
 export interface RescueOptions {
   readonly files: number;
-  /** Whether garbage is collected, with a retention time, before the revert. */
+  /** Whether garbage is collected before the revert, with a retention time, and at the end without one. */
   readonly gc?: boolean;
   /** Whether the second machine runs `sync --watch` during the revert. */
   readonly watch?: boolean;
@@ -39,13 +39,17 @@ export function describeTree(folder: string): string[] {
 
 export class Rescue {
   private readonly machines = [temporaryFolder(), temporaryFolder()] as const;
+  private readonly client: MetadataClient;
   private readonly tookMs: Record<string, number> = {};
 
   private constructor(
     private readonly cluster: Cluster,
     private readonly options: RescueOptions,
     private readonly prng: Prng,
-  ) {}
+  ) {
+    this.client = new MetadataClient(cluster.addresses);
+    atEnd(() => this.client.close());
+  }
 
   /** @returns the duration of each phase @throws if a command fails, or a tree is not restored */
   static async run(options: RescueOptions, prng: Prng): Promise<Record<string, number>> {
@@ -71,17 +75,32 @@ export class Rescue {
     const time = await this.datedTime();
     this.damage(paths);
     await this.phase('sync of the damage', () => this.syncTo(describeTree(machines[0])));
-    if (options.gc === true)
-      await this.phase('garbage collection', async () => {
-        await succeeds(this.start('history', 'keep', '--files-for', '30d'));
-        await succeeds(this.start('blocks', 'gc', '--grace', '0s', '--timeout', '10m'));
-      });
+    if (options.gc === true) await this.phase('collection with a retention time', () => this.collect('30d'));
     const watcher = options.watch === true ? this.start('sync', machines[1], '--tree', '--watch') : undefined;
     await watcher?.firstLine(LONG_TIMEOUT_MS);
     await this.phase('revert', () => this.revert(time));
     watcher?.signal('SIGTERM');
     await watcher?.closed;
     await this.phase('sync of the revert', () => this.syncTo(original));
+    if (options.gc === true)
+      await this.phase('collection without a retention time', () => this.collectAll(original));
+  }
+
+  private async collect(retention: string): Promise<void> {
+    await succeeds(this.start('history', 'keep', '--files-for', retention));
+    await succeeds(this.start('blocks', 'gc', '--grace', '0s'));
+  }
+
+  /** Only the current versions may stay listed, and a new machine must be able to read them all. */
+  private async collectAll(expected: readonly string[]): Promise<void> {
+    await this.collect('0s');
+    const { changes } = (await this.client.getHistory()).files;
+    if (changes > 0) throw new Error(`the history still lists ${changes} changes`);
+    const { status } = await fetch(
+      `http://127.0.0.1:${this.cluster.port(0)}/blocks/${keyOf(damagedContent(1))}`,
+    );
+    if (status !== 404) throw new Error(`a block of a replaced version gives status ${status}`);
+    await this.syncTo(expected, [temporaryFolder()]);
   }
 
   private createTree(): string[] {
@@ -103,7 +122,7 @@ export class Rescue {
 
   private damage(paths: readonly string[]): void {
     for (const [at, path] of paths.entries()) {
-      if (at < paths.length / 2) writeFileSync(path, `overwritten ${at}\n`);
+      if (at < paths.length / 2) writeFileSync(path, damagedContent(at));
       if (this.prng.chance(0.1)) chmodSync(path, 0o666);
     }
     rmSync(join(this.machines[0], 'folder0'), { recursive: true });
@@ -111,12 +130,10 @@ export class Rescue {
 
   /** Waits until the leader has dated all changes so far, and returns a time that stands for the present state. */
   private async datedTime(): Promise<string> {
-    const client = new MetadataClient(this.cluster.addresses);
-    atEnd(() => client.close());
     // The attributes of the top folder are the last write of a sync.
     const isDated = async (): Promise<boolean> =>
-      (await client.getVersions({ of: 'files', name: '.surfattributes', limit: 1 })).versions[0]?.time !==
-      undefined;
+      (await this.client.getVersions({ of: 'files', name: '.surfattributes', limit: 1 })).versions[0]
+        ?.time !== undefined;
     await until('the history is dated', isDated, LONG_TIMEOUT_MS);
     return new Date().toISOString();
   }
@@ -133,10 +150,15 @@ export class Rescue {
     const wasRunning = !/^\d+ restored/m.test(revert.stdout);
     await succeeds(revert);
     if (!wasRunning) throw new Error('the revert ended before the leader was killed; use more files');
+    await this.cluster.process(leader).closed;
+    await this.cluster.startServer(leader);
   }
 
-  private async syncTo(expected: readonly string[]): Promise<void> {
-    for (const [machine, folder] of this.machines.entries()) {
+  private async syncTo(
+    expected: readonly string[],
+    folders: readonly string[] = this.machines,
+  ): Promise<void> {
+    for (const [machine, folder] of folders.entries()) {
       await succeeds(this.start('sync', folder, '--tree'));
       const actual = describeTree(folder);
       const at = [...expected, undefined].findIndex((line, index) => line !== actual[index]);
@@ -157,6 +179,10 @@ export class Rescue {
     const command = main === undefined ? surfstoreCommand : [process.execPath, main];
     return new Program([...command, ...args], { env: { SURFSTORE_CLUSTER: this.cluster.configFile } });
   }
+}
+
+function damagedContent(file: number): Buffer {
+  return Buffer.from(`overwritten ${file}\n`);
 }
 
 /** Waits for a command, and prints its last line. */
