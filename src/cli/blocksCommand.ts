@@ -227,7 +227,7 @@ export function verifiedText(verified: Verification, options: VerifyOptions): st
     lines.push(`${fate}: blocks of ${broken.length - BROKEN_SHOWN_MAX} more files`);
   if (broken.length === 0) lines.push('no file has lost a block');
   if (broken.some(({ revision }) => revision !== undefined))
-    lines.push('to give up the old versions, run: surfstore history compact');
+    lines.push('to give up the old versions, run: surfstore history compact --files --all');
   return [...lines, ...remedies(verified, options)].map((line) => terminalText(line)).join('\n');
 }
 

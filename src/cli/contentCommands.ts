@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
 import { type Moment, SurfStoreClient } from '../client/index.js';
-import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
+import { BLOCK_BYTES_MAX, blocksOf } from '../protocol/blocks.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { standardInput, treatOutputAs } from '../server/process/stdio.js';
@@ -109,7 +109,7 @@ async function put(contents: FileContents, name: string, { chunks, size }: Sourc
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {
-      for await (const block of blocksOf(chunks, blockBytes)) {
+      for await (const block of blocksOf(readInput(chunks), blockBytes)) {
         bytes += block.length;
         if (bytes > BLOCKS_MAX * blockBytes)
           throw new CommandError(
@@ -124,25 +124,12 @@ async function put(contents: FileContents, name: string, { chunks, size }: Sourc
   print(`stored ${terminalText(name)}: version ${version}, ${counted(bytes, 'byte')}`);
 }
 
-/** Cuts a stream into blocks of one size, and a shorter last block. An empty stream has one empty block. */
-async function* blocksOf(chunks: AsyncIterable<Buffer>, blockBytes: number): AsyncIterable<Buffer> {
-  let held: Buffer[] = [];
-  let heldBytes = 0;
-  let isEmpty = true;
+async function* readInput(chunks: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
   try {
-    for await (const chunk of chunks) {
-      held.push(chunk);
-      for (heldBytes += chunk.length; heldBytes >= blockBytes; heldBytes -= blockBytes) {
-        const bytes = Buffer.concat(held);
-        held = [bytes.subarray(blockBytes)];
-        isEmpty = false;
-        yield bytes.subarray(0, blockBytes);
-      }
-    }
+    yield* chunks;
   } catch (error) {
     throw new CommandError(`the input cannot be read (${messageOf(error)}); nothing was stored`);
   }
-  if (heldBytes > 0 || isEmpty) yield Buffer.concat(held);
 }
 
 async function cat(contents: FileContents, name: string, at: Moment | undefined): Promise<void> {

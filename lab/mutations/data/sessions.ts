@@ -3,6 +3,7 @@ import type { Mutation } from '../mutation.js';
 const sessions = 'src/server/stateMachine/sessions.ts';
 const recentlyUsed = 'src/server/stateMachine/sessions.ts';
 const keyValue = 'src/server/stateMachine/keyValue.ts';
+const keyRecords = 'src/server/stateMachine/keyRecords.ts';
 const state = 'src/server/stateMachine/serviceState.ts';
 const commands = 'src/protocol/command.ts';
 const router = 'src/node/leaderRouter.ts';
@@ -246,9 +247,9 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: keyValue,
-        find: 'if (list.chars < SHARED_CHARS) return list.items.slice(0, list.length);',
-        replace: 'if (list.chars < SHARED_CHARS) return list.items;',
+        file: 'src/server/stateMachine/storedValue.ts',
+        find: '!isCurrent) return list.items.slice(0, list.length);',
+        replace: '!isCurrent) return list.items;',
       },
     ],
   },
@@ -256,7 +257,7 @@ export const sessionMutations: readonly Mutation[] = [
     id: 's109',
     title: 'a snapshot has only the beginning of a long list',
     source: ours,
-    edits: [{ file: keyValue, find: '} while (from < length);', replace: '} while (from < 0);' }],
+    edits: [{ file: keyRecords, find: '} while (from < length);', replace: '} while (from < 0);' }],
   },
   {
     id: 's110',
@@ -277,7 +278,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: keyValue,
+        file: keyRecords,
         find: 'const to = endOfPart(items, from, length);',
         replace: 'const to = endOfPart(items, from, items.length);',
       },

@@ -329,6 +329,7 @@ class FastReply implements ServerReply {
 
   write(chunk: string | Uint8Array): boolean {
     if (this.destroyed) return false;
+    if (this.isChunked) return this.writeChunk(chunk);
     if (this.headersSent) return this.socket.write(chunk);
     // Without a length the body ends with the connection.
     if (this.headers['Content-Length'] === undefined) this.isLast = true;
@@ -342,7 +343,10 @@ class FastReply implements ServerReply {
     this.isEnded = true;
     if (this.destroyed) return this;
     const written = this.emitter === null ? undefined : (): void => this.closed();
-    if (this.headersSent) this.socket.write(chunk, written);
+    if (this.isChunked) {
+      this.writeChunk(chunk);
+      this.socket.write('0\r\n\r\n', written);
+    } else if (this.headersSent) this.socket.write(chunk, written);
     else this.writeWhole(chunk, written);
     this.onAnswered(this.isLast);
     return this;
@@ -366,6 +370,23 @@ class FastReply implements ServerReply {
     if (this.isClosed) return;
     this.isClosed = true;
     this.emitter?.emit('close');
+  }
+
+  private get isChunked(): boolean {
+    return this.headers['Transfer-Encoding'] === 'chunked';
+  }
+
+  private writeChunk(chunk: string | Uint8Array): boolean {
+    const { socket } = this;
+    if (!this.headersSent) socket.write(this.withHead(''));
+    // An empty chunk would end the body.
+    if (chunk.length === 0) return true;
+    socket.cork();
+    socket.write(`${Buffer.byteLength(chunk).toString(16)}\r\n`);
+    socket.write(chunk);
+    const hasRoom = socket.write('\r\n');
+    socket.uncork();
+    return hasRoom;
   }
 
   private writeWhole(chunk: string | Uint8Array, written: (() => void) | undefined): void {

@@ -15,7 +15,7 @@ export function bodyStream(call: HttpCall): AsyncIterable<Buffer> {
 
 /**
  * Answers 200 with these pieces, no faster than the client reads them. An error before the first piece rejects with
- * nothing sent. A later error also cuts the connection, so that the client cannot take the body for complete.
+ * nothing sent. A later error also cuts the connection, which an HTTP/1.1 client detects by the missing last chunk.
  */
 export async function sendStream(
   call: HttpCall,
@@ -23,10 +23,11 @@ export async function sendStream(
   pieces: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<void> {
   const { reply } = call;
+  const framing = call.request.httpVersion === '1.0' ? {} : { 'Transfer-Encoding': 'chunked' };
   let resume = ignore;
   let hasBegun = false;
   const begin = (): void => {
-    if (!hasBegun) call.beginReply(200, headers);
+    if (!hasBegun) call.beginReply(200, { ...headers, ...framing });
     hasBegun = true;
   };
   call.onHangUp(() => resume());

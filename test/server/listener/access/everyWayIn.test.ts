@@ -95,7 +95,7 @@ describe('every way into a server with tokens', () => {
       { name: 'the header of peers', needs: 'peer', ask: ask(line, 'Surfstore-Peer: 1') },
     ];
     if (line.startsWith('GET')) ways.push({ name: 'HEAD', ask: ask(line.replace('GET', 'HEAD')) });
-    if (/ \/blocks\/(?!collection)/.test(line))
+    if (/ \/blocks\/(?!collection|history)/.test(line))
       ways.push({ name: 'from=', needs: 'peer', ask: ask(`${line}?local=1&%66rom=0`) });
     return ways;
   }
