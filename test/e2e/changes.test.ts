@@ -21,6 +21,13 @@ describe('the long poll for changes of files', function () {
   before(async () => {
     api = await DescribedApi.load();
     cluster = await Cluster.start(3, { flags: quickElections, durable: true });
+    // The entries that date the history would move the indexes that these tests compare.
+    await cluster.call(await cluster.leader(), 'keephistory', [
+      new Map([
+        ['files_bytes', 0],
+        ['keys_bytes', 0],
+      ]),
+    ]);
   });
   beforeEach(async () => {
     leader = await cluster.heal();

@@ -23,6 +23,14 @@ function hooksOf({ durable }: { readonly durable: boolean }): void {
 
   before(async () => {
     cluster = await Cluster.start(5, { durable });
+    // The entries that date the history would move the indexes that these tests compare.
+    if (durable)
+      await cluster.call(await cluster.leader(), 'keephistory', [
+        new Map([
+          ['files_bytes', 0],
+          ['keys_bytes', 0],
+        ]),
+      ]);
   });
   beforeEach(async () => {
     leader = await cluster.heal();

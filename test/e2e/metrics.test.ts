@@ -17,17 +17,21 @@ describe('metrics of real servers', () => {
       body: JSON.stringify(put),
       headers: { 'Content-Type': 'application/json' },
     });
-    await until('the key on every server', async () => {
+    await until('the key and its date on every server', async () => {
       const all = await Promise.all(cluster.ids.map(scrape));
-      return all.every((one) => one.value('surfstore_server_keys') === 1);
+      return all.every(
+        (one) =>
+          one.value('surfstore_server_keys') === 1 &&
+          one.value('surfstore_history_oldest_change_age_seconds{of="keys"}') > 0,
+      );
     });
     const all = await Promise.all(cluster.ids.map(scrape));
     expect(all.map((one) => one.value('surfstore_server_is_leader'))).to.deep.equal(
       cluster.ids.map((id) => Number(id === leader)),
     );
-    // The bootstrap entry, the put, and one promotion for each server that joined after the bootstrap.
+    // The bootstrap entry, the level, the put, one or two dates, and the promotion of a server that joined late.
     const applied = all[0]?.value('surfstore_raft_entries_applied_total');
-    expect(applied).to.be.within(2, 4);
+    expect(applied).to.be.within(4, 6);
     for (const [id, one] of all.entries()) {
       expect(one.value('surfstore_server_id')).to.equal(id);
       expect(one.value('surfstore_server_has_leader')).to.equal(1);

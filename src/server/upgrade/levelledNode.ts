@@ -178,7 +178,3 @@ export class LevelledNode extends RaftNode<CommandResult> {
       .promise.then((result) => (result === 'applied' ? this.raised(level) : undefined));
   }
 }
-
-export function needsRevisions(command: string): boolean {
-  return levelNeededBy(command) >= REVISIONS_LEVEL;
-}
