@@ -14,7 +14,7 @@ export async function manageHistory(client: RevisionClient, bytes: number): Prom
   const keep = (budget: number): Promise<unknown> =>
     client.change({ type: 'keepHistory', files_bytes: budget, keys_bytes: budget });
   await client.reachHistoryLevel();
-  await keep(bytes);
+  if (!world.isHealed) await keep(bytes);
   while (await client.think(3)) {
     const target = { of: random.pick(['files', 'keys'] as const), revision: recentRevision(client) };
     const atMs = Math.round(world.time.nowMs);
@@ -57,6 +57,7 @@ export async function holdLeases(client: RevisionClient): Promise<void> {
     const [id, ttlMs] = [String(random.between(1, 1e9)), random.pick([1_000, 1_000, 2_000, LEASE_MS])];
     if ((await client.change({ type: 'grantLease', id, ttlMs })) !== 'applied') continue;
     world.count('granted');
+    if (!(await client.think(0))) return;
     const keys = [
       anyName(client),
       ...[1, 0].map((each) => `${HISTORY_PREFIX}${client.name}.${id.slice(-1)}${each}`),

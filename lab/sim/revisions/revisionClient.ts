@@ -97,9 +97,9 @@ export class RevisionClient {
     return !this.world.isHealed;
   }
 
-  /** Waits until the cluster has feature level 3, as the services do before they propose a command of that level. */
+  /** Waits for feature level 3, as the services do before they propose a command of that level, or until the faults end. */
   async reachHistoryLevel(): Promise<void> {
-    for (let isReached: boolean | undefined; isReached === undefined;)
+    for (let isReached: boolean | undefined; isReached === undefined && !this.world.isHealed;)
       isReached = await this.attempt(0, ({ reader, limits }) =>
         reader.reachHistoryLevel(limits).then(() => true),
       );

@@ -41,7 +41,14 @@ describe('simulated membership changes', function () {
 
   it('are generated beside the other conditions', async () => {
     const plan = pinnedPlan(1, { conditions: ['members', 'levels', 'lostDisks', 'twins', 'liveness'] });
-    const { violation, counts } = await runPlan(plan, { checkHistory: checkClientHistory });
+    // Only a cluster from before release 0.4 needs the change `upgrade`.
+    const levels = {
+      older: [],
+      afterMs: 0,
+      ...plan.levels,
+      olderLevels: Array<number>(plan.servers).fill(1),
+    };
+    const { violation, counts } = await runPlan({ ...plan, levels }, { checkHistory: checkClientHistory });
     expect(violation?.message).to.equal(undefined);
     expect([...counts.changes.keys()]).to.include.members(['upgrade', 'add', 'promote', 'move', 'remove']);
   });
