@@ -4,14 +4,14 @@ import { dirname, join } from 'node:path';
 import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { isOutside } from '../../src/sync/names.js';
-import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFolder } from '../cluster/cluster.js';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, temporaryFile, temporaryFolder } from '../cluster/cluster.js';
 import { Program, surfstoreCommand } from '../cluster/program.js';
 import { timed, until } from '../cluster/waiting.js';
 import type { Prng } from '../sim/prng.js';
 
 export interface RescueOptions {
   readonly files: number;
-  /** Whether garbage is collected before the revert, with a retention time, and at the end without one. */
+  /** Whether garbage is collected at the start, and with a retention time before the revert. */
   readonly gc?: boolean;
   /** Whether the second machine runs `sync --watch` during the revert. */
   readonly watch?: boolean;
@@ -69,6 +69,9 @@ export class Rescue {
 
   private async play(): Promise<void> {
     const { machines, options } = this;
+    // This phase comes first, because a collection respects the hold of a revert until that hold expires.
+    if (options.gc === true)
+      await this.phase('collection without a retention time', () => this.collectDraft());
     const paths = this.createTree();
     const original = describeTree(machines[0]);
     await this.phase('first sync', () => this.syncTo(original));
@@ -82,8 +85,6 @@ export class Rescue {
     watcher?.signal('SIGTERM');
     await watcher?.closed;
     await this.phase('sync of the revert', () => this.syncTo(original));
-    if (options.gc === true)
-      await this.phase('collection without a retention time', () => this.collectAll(original));
   }
 
   private async collect(retention: string): Promise<void> {
@@ -91,16 +92,19 @@ export class Rescue {
     await succeeds(this.start('blocks', 'gc', '--grace', '0s'));
   }
 
-  /** Only the current versions may stay listed, and a new machine must be able to read them all. */
-  private async collectAll(expected: readonly string[]): Promise<void> {
+  /** The replaced version of a file must lose its block, and must no longer be listed. */
+  private async collectDraft(): Promise<void> {
+    for (const text of ['first', 'second']) await succeeds(this.start('put', temporaryFile('draft', text)));
     await this.collect('0s');
-    const { changes } = (await this.client.getHistory()).files;
-    if (changes > 0) throw new Error(`the history still lists ${changes} changes`);
+    const { versions } = await this.client.getVersions({ of: 'files', name: 'draft' });
     const { status } = await fetch(
-      `http://127.0.0.1:${this.cluster.port(0)}/blocks/${keyOf(damagedContent(1))}`,
+      `http://127.0.0.1:${this.cluster.port(0)}/blocks/${keyOf(Buffer.from('first'))}`,
     );
-    if (status !== 404) throw new Error(`a block of a replaced version gives status ${status}`);
-    await this.syncTo(expected, [temporaryFolder()]);
+    if (versions.length !== 1 || status !== 404)
+      throw new Error(
+        `${versions.length} versions are listed, and the replaced block gives status ${status}`,
+      );
+    for (const command of ['cat', 'rm']) await succeeds(this.start(command, 'draft'));
   }
 
   private createTree(): string[] {
@@ -122,7 +126,7 @@ export class Rescue {
 
   private damage(paths: readonly string[]): void {
     for (const [at, path] of paths.entries()) {
-      if (at < paths.length / 2) writeFileSync(path, damagedContent(at));
+      if (at < paths.length / 2) writeFileSync(path, `overwritten ${at}\n`);
       if (this.prng.chance(0.1)) chmodSync(path, 0o666);
     }
     rmSync(join(this.machines[0], 'folder0'), { recursive: true });
@@ -150,15 +154,10 @@ export class Rescue {
     const wasRunning = !/^\d+ restored/m.test(revert.stdout);
     await succeeds(revert);
     if (!wasRunning) throw new Error('the revert ended before the leader was killed; use more files');
-    await this.cluster.process(leader).closed;
-    await this.cluster.startServer(leader);
   }
 
-  private async syncTo(
-    expected: readonly string[],
-    folders: readonly string[] = this.machines,
-  ): Promise<void> {
-    for (const [machine, folder] of folders.entries()) {
+  private async syncTo(expected: readonly string[]): Promise<void> {
+    for (const [machine, folder] of this.machines.entries()) {
       await succeeds(this.start('sync', folder, '--tree'));
       const actual = describeTree(folder);
       const at = [...expected, undefined].findIndex((line, index) => line !== actual[index]);
@@ -179,10 +178,6 @@ export class Rescue {
     const command = main === undefined ? surfstoreCommand : [process.execPath, main];
     return new Program([...command, ...args], { env: { SURFSTORE_CLUSTER: this.cluster.configFile } });
   }
-}
-
-function damagedContent(file: number): Buffer {
-  return Buffer.from(`overwritten ${file}\n`);
 }
 
 /** Waits for a command, and prints its last line. */

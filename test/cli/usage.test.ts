@@ -73,7 +73,10 @@ describe('command line: help', () => {
     const formatted = commands.filter(({ options }) => options.some(({ long }) => long === '--output'));
     expect(formatted).to.have.length.above(5);
     for (const command of formatted) {
-      const args = command.registeredArguments.map(() => FILE).join(' ');
+      const args = command.registeredArguments
+        .filter(({ required }) => required)
+        .map(() => FILE)
+        .join(' ');
       expect(parsed(`${pathOf(command)} ${args} --json`).flags, pathOf(command)).to.include({
         output: 'json',
       });

@@ -71,7 +71,7 @@ describe('the client for records, feeds and transactions', () => {
       ],
     ] as [MessageReply, () => Promise<unknown>][])
       it(`are unsupported by a server that answers ${JSON.stringify(reply)}`, async () => {
-        await start([() => reply]);
+        await start([reply]);
         const error = await clientErrorOf(call());
         expect(isUnsupported(error)).to.equal(true);
         expect(error.message).to.include('feature level 3');
@@ -82,14 +82,14 @@ describe('the client for records, feeds and transactions', () => {
       ['cursorRefused', isCursorRefused],
     ] as const)
       it(`end a watch of every change on ${word}, instead of listing again`, async () => {
-        await start([() => fault(word, 410)]);
+        await start([fault(word, 410)]);
         const watch = client.watch({ of: 'keys', everyChange: true, cursor: 'c1' });
         expect(isExpected(await clientErrorOf(watch.next()))).to.equal(true);
         expect(sent('cursor')).to.deep.equal(['c1']);
       });
 
     it('refuse a moment that would be dropped, and send nothing', async () => {
-      await start([() => older]);
+      await start([older]);
       const results = await Promise.allSettled([
         client.getRecords({ keys: ['a'], at: Number.NaN }),
         client.compactHistory({ at: undefined } as never),
