@@ -615,8 +615,8 @@ paths:
         '503': { $ref: '#/components/responses/Unavailable' }
   /values/{key}:
     parameters:
-        - { $ref: '#/components/parameters/Key' }
-        - { $ref: '#/components/parameters/TimeoutMs' }
+      - { $ref: '#/components/parameters/Key' }
+      - { $ref: '#/components/parameters/TimeoutMs' }
     get:
       tags: [revisions]
       operationId: getValue
@@ -681,8 +681,8 @@ paths:
         '503': { $ref: '#/components/responses/Unavailable' }
   /files/{name}:
     parameters:
-        - { name: name, in: path, required: true, schema: { type: string } }
-        - { $ref: '#/components/parameters/TimeoutMs' }
+      - { name: name, in: path, required: true, schema: { type: string } }
+      - { $ref: '#/components/parameters/TimeoutMs' }
     get:
       tags: [revisions]
       operationId: getFile

@@ -109,7 +109,10 @@ function withoutCounts(record: NamedRecord): NamedRecord {
 
 function checkRead(read: Read, store: ReplayedStore): Result | undefined {
   const compare = (of: NameSpace, seen: NamedRecord): Result | undefined => {
-    const [text, wanted] = [textOf(withoutCounts(seen)), textOf(store.recordAt(of, seen.name, read.revision))];
+    const [text, wanted] = [
+      textOf(withoutCounts(seen)),
+      textOf(store.recordAt(of, seen.name, read.revision)),
+    ];
     if (text === wanted) return undefined;
     return violation(
       `${labelOf(read)} has ${text} at revision ${read.revision}, but the transactions up to that revision give ${wanted}`,

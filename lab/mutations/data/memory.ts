@@ -60,7 +60,13 @@ export const memoryMutations: readonly Mutation[] = [
     id: 'm05',
     title: 'what is appended does not count',
     source: ours,
-    edits: [{ file: 'src/server/stateMachine/storedValue.ts', find: 'bytes: bytes + bytesOfItems(more)', replace: 'bytes' }],
+    edits: [
+      {
+        file: 'src/server/stateMachine/storedValue.ts',
+        find: 'bytes: bytes + bytesOfItems(more)',
+        replace: 'bytes',
+      },
+    ],
   },
   {
     id: 'm06',

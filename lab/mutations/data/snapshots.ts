@@ -395,8 +395,7 @@ export const snapshotMutations: readonly Mutation[] = [
       {
         file: 'src/server/stateMachine/fileMetadata.ts',
         find: '    const files = new SizedMap<FileRecord>(bytesOfFile);',
-        replace:
-          '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    this.files = files;',
+        replace: '    const files = new SizedMap<FileRecord>(bytesOfFile);\n    this.files = files;',
       },
     ],
   },

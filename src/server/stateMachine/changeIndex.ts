@@ -158,7 +158,9 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
   /** Whether {@link prepare} has no work left. */
   isPrepared({ since, isListing }: IndexNeed): boolean {
     const isSorted = this.byName !== undefined && this.byName.pending === undefined;
-    return this.backlog === undefined && (isSorted || !isListing) && (this.byRevision?.since ?? Infinity) <= since;
+    return (
+      this.backlog === undefined && (isSorted || !isListing) && (this.byRevision?.since ?? Infinity) <= since
+    );
   }
 
   /**

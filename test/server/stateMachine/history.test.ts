@@ -4,7 +4,15 @@ import { changePage } from '../../../src/server/stateMachine/changeFeed.js';
 import { versionAt, versionPage } from '../../../src/server/stateMachine/pastReads.js';
 import type { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
 import { completed } from '../../../src/wire/slices/sliced.js';
-import { allPages, copyOf, keepingRemoved, newState, revisedState, stateWithHistory, transact } from './revisedStates.js';
+import {
+  allPages,
+  copyOf,
+  keepingRemoved,
+  newState,
+  revisedState,
+  stateWithHistory,
+  transact,
+} from './revisedStates.js';
 import { allOf, append, apply, numbered, put, remove } from './serviceStates.js';
 
 const keys = { of: 'keys', prefix: '', limit: 1 } as const;
@@ -103,7 +111,10 @@ describe('the commands of feature level 3', () => {
     const [eager, lazy, reading] = [newState(limits), newState(limits), newState(limits)];
     const steps = Array.from({ length: 10_000 }, (_, at) => ({ key: `a${at}`, value: 1 }));
     for (const state of [eager, lazy, reading]) {
-      apply(state, { type: 'raiseLevel', level: 3 }, transact(...steps), { type: 'kvDeletePrefix', prefix: 'a' });
+      apply(state, { type: 'raiseLevel', level: 3 }, transact(...steps), {
+        type: 'kvDeletePrefix',
+        prefix: 'a',
+      });
       if (state === eager) completed(state.changes.keys.prepare({ since: 3, isListing: false }));
       apply(state, transact(...steps.slice(-2)), remove('a9999'));
       expect(state.changes.keys.hasBacklog).to.equal(state !== eager);
