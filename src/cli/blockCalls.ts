@@ -2,7 +2,7 @@ import type { SweepResult } from '../server/blocks/blockStore.js';
 import { keyOf } from '../protocol/blocks.js';
 import { credentialsOf } from '../client/credentials.js';
 import type { ServerAddress } from '../config/clusterFile.js';
-import type { ReplacedVersions } from '../server/service/collectionService.js';
+import type { ReplacedVersions, HistoryOutcome } from '../server/service/collectionService.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
@@ -46,11 +46,9 @@ type SweepStep = { readonly grace_ms: number } & (
 );
 
 /** The result of a sweep. */
-export interface ServerSweep extends SweepResult {
+export interface ServerSweep extends SweepResult, HistoryOutcome {
   /** Whether all servers share the store. */
   readonly shared: boolean;
-  /** The old versions of files that the sweep has discarded, if there were any. */
-  readonly droppedVersions?: number;
 }
 
 /** A request to a server failed. The message names the server and the reason. */

@@ -143,6 +143,11 @@ async function collect(config: string, { grace, dryRun = false, output }: Collec
 }
 
 function reportVersions(swept: readonly SweepOutcome[], dryRun: boolean): void {
+  const heldUntilMs = Math.max(0, ...swept.map(({ result }) => result?.heldUntilMs ?? 0));
+  if (heldUntilMs > 0)
+    warn(
+      `a recent revert keeps old versions and their blocks until ${new Date(heldUntilMs).toISOString()}; collect again after that time`,
+    );
   const counts = swept.map(({ result }) => result?.droppedVersions ?? 0);
   // In a dry run, every server counts the same versions.
   const count = dryRun ? Math.max(0, ...counts) : counts.reduce((sum, each) => sum + each, 0);

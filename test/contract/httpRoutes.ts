@@ -33,7 +33,7 @@ interface Operation {
 const METHODS: readonly string[] = ['get', 'put', 'post', 'delete'];
 
 /** Only `surfstore blocks` calls them, and changes with them. */
-const OF_OUR_COMMANDS: readonly string[] = ['/blocks', '/blocks/collection'];
+const OF_OUR_COMMANDS: readonly string[] = ['/blocks', '/blocks/collection', '/blocks/history'];
 
 /**
  * The routes with their parameters, statuses and the members of JSON bodies, from docs/openapi.yaml, which the tests of

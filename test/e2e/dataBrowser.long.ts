@@ -408,7 +408,6 @@ describe('the data browser of the dashboard', function () {
         await send('DELETE', root + name);
         await button(/^Undelete/, tab).waitFor();
         expect(await axeProblems(tab)).to.deep.equal([]);
-        await tab.screenshot({ path: `/tmp/s-${of}.png` });
         await button(/^Undelete/, tab).click();
         await button('Edit', tab).waitFor();
         expect(await send('GET', root + name)).to.equal('first draft');

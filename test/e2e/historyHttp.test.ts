@@ -245,6 +245,14 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     expect(stdout).to.include(`1 blocks of "lost" at revision ${revision}`);
   });
 
+  it('say when the hold of a revert keeps blocks from a collection', async () => {
+    const at = await put('/files/held', 'before');
+    await put('/files/held', 'after');
+    await post('/history/hold', { of: 'files', name: 'held', at });
+    expect((await command('blocks gc --grace 0s')).stderr).to.include('a recent revert keeps old versions');
+    expect(await told('GET', `/files/held?at=${at}`)).to.equal('200 before');
+  });
+
   it('hold a revision against the budget, and refuse a revert that cannot fit', async () => {
     await post('/history/keep', { keys_bytes: 10_000 });
     const at = await put('/values/held', 'x'.repeat(3_000));

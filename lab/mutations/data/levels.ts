@@ -156,7 +156,7 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'this.supported',
   ],
   ['a transaction enters the log below level 2', node, ' && needed > current)', ' && false)'],
-  ['a transaction raises the level of an upgraded cluster', node, 'levels.risesOnDemand ?', 'true ?'],
+  ['a transaction raises the level of an upgraded cluster', node, 'levels.risesOnDemandTo(needed)', 'true'],
   [
     'a new leader rejects a transaction before it has applied its log',
     node,

@@ -40,6 +40,13 @@ interface Sweep {
 /** A dry run ignores the changes before `keptFrom`, which a real run has discarded by then. */
 type MarkedSweep = Sweep & { readonly keptFrom: number };
 
+export interface HistoryOutcome {
+  /** The old versions of files that the sweep has discarded, if there were any. */
+  readonly droppedVersions?: number;
+  /** When the hold of a revert ends. The sweep has kept the versions that the hold covers. */
+  readonly heldUntilMs?: number;
+}
+
 export interface ReplacedVersions {
   readonly versions: readonly (NamedChange & { readonly hashlist: HashList })[];
   /** The `after` of the next page. */
@@ -116,11 +123,8 @@ export class CollectionService {
     return this.replica.state.epoch.current;
   }
 
-  /** First discards the versions of files that are past the retention time; `droppedVersions` has their number. */
-  async sweep(
-    asked: Sweep,
-    context: RequestContext,
-  ): Promise<SweepResult & { readonly droppedVersions?: number }> {
+  /** First discards the versions of files that are past the retention time. */
+  async sweep(asked: Sweep, context: RequestContext): Promise<SweepResult & HistoryOutcome> {
     requireLevel(context, 'operate');
     let isGone = false;
     context.caller.onHangUp(() => (isGone = true));
@@ -132,7 +136,12 @@ export class CollectionService {
       : this.sweepOwn(sweep, isAbandoned, context));
     this.requireRunning();
     if (sweep.collection !== undefined) this.onCollected(result.removed, result.removedBytes);
-    return droppedVersions === 0 ? result : { ...result, droppedVersions };
+    const { hold } = this.replica.state.files.history.retention;
+    return {
+      ...result,
+      ...(droppedVersions > 0 && { droppedVersions }),
+      ...(hold !== null && { heldUntilMs: hold.untilMs }),
+    };
   }
 
   end(collection: string, context: RequestContext): number {

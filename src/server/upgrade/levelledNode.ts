@@ -146,7 +146,9 @@ export class LevelledNode extends RaftNode<CommandResult> {
     let write: PendingCall<CommandResult> | undefined;
     const promise = read.promise.then(() => {
       if (levels.current < needed) {
-        const level = levels.risesOnDemand ? needed : (levels.initialIn(this.status.core) ?? levels.due ?? 0);
+        const level = levels.risesOnDemandTo(needed)
+          ? needed
+          : (levels.initialIn(this.status.core) ?? levels.due ?? 0);
         if (level < needed) throw levels.tooLow('this call', needed);
         // Both proposals join the same group, so the command cannot enter the log without the level.
         this.raise(level);

@@ -1,4 +1,5 @@
 import type { Transport } from '../../node/transport.js';
+import { REVISIONS_LEVEL } from '../../protocol/records.js';
 import { majorityOf, type RaftConfig } from '../../raft/config.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
 import type { CoreStatus } from '../../raft/status.js';
@@ -33,6 +34,8 @@ export class Levels {
   private readonly excluded = new Set<NodeId>();
   /** Whether this server, or a peer that it has heard from, has seen an older version in the cluster. */
   private isUpgrading = false;
+  /** Whether that version may be below the level of revisions. */
+  private mayLackRevisions = false;
 
   constructor(private readonly options: LevelOptions) {
     const { raft, supported = LEVEL, silenceMs, nowMs } = options;
@@ -56,8 +59,14 @@ export class Levels {
   }
 
   /** Whether the first command that needs a level may raise it: there is no directory or older version to go back to. */
-  get risesOnDemand(): boolean {
+  private get risesOnDemand(): boolean {
     return !this.options.raft.hasDirectory && !this.isUpgrading;
+  }
+
+  /** Release 0.4 enables revisions on demand too, so an upgrade from it must not make their first use wait. */
+  risesOnDemandTo(level: number): boolean {
+    if (level > REVISIONS_LEVEL) return this.risesOnDemand;
+    return !this.options.raft.hasDirectory && !this.mayLackRevisions;
   }
 
   /** On a leader: the peers whose responses are ignored because their version is below the cluster's feature level. */
@@ -134,12 +143,16 @@ export class Levels {
   marked<M extends Message>(message: M): M {
     const { sender } = message;
     if (sender === undefined || !this.isUpgrading || this.current >= this.supported) return message;
+    // The mark names no level, so it would stop the recipient from enabling revisions.
+    if (this.current < REVISIONS_LEVEL && this.risesOnDemandTo(REVISIONS_LEVEL)) return message;
     return { ...message, sender: { ...sender, isUpgrading: true } };
   }
 
   heard({ sender }: Message): void {
-    if (sender !== undefined && (sender.isUpgrading === true || (sender.level ?? 0) < this.supported))
-      this.isUpgrading = true;
+    if (sender === undefined) return;
+    const isBelow = (level: number): boolean => sender.isUpgrading === true || (sender.level ?? 0) < level;
+    if (isBelow(this.supported)) this.isUpgrading = true;
+    if (isBelow(REVISIONS_LEVEL)) this.mayLackRevisions = true;
   }
 
   /**

@@ -171,6 +171,16 @@ describe('an older version', () => {
     expect(last.levels.canDowngrade).to.equal(true);
   });
 
+  it('does not delay revisions in memory if that version supports them', () => {
+    const watch = new Watch();
+    watch.ask(1, { ...older, level: 2 });
+    const mark = () => watch.levels.marked({ ...asking, sender: newer }).sender.isUpgrading;
+    expect([2, 3].map((level) => watch.levels.risesOnDemandTo(level))).to.deep.equal([true, false]);
+    expect(mark()).to.equal(undefined);
+    watch.level.current = 2;
+    expect(mark()).to.equal(true);
+  });
+
   it('is told from a newer one by the level in its messages', () => {
     const answer: ResponseMessage = {
       type: 'preVoteResponse',
