@@ -13,7 +13,7 @@ const CHANGES_PER_SLICE = 4_000;
 const UNLINKED_MAX = 100_000;
 
 /** A write or a removal. The record that it wrote is the `previous` of the name's next change, or the current record. */
-export interface Change<Stored> extends NamedChange {
+interface Change<Stored> extends NamedChange {
   /** Undefined if the name did not exist. */
   readonly previous: Stored | undefined;
   /** Whether `previous` is a list that the next version has only extended, so that it takes no space of its own. */
