@@ -2,12 +2,13 @@
  * `npm run field -- NAME`: system tests of real servers under production faults. Each command prints its seed, a table,
  * and its figures as one line of JSON. It exits with 1 if a guarantee was violated.
  */
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { Prng } from '../sim/prng.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
 import { messageOf } from '../../src/util/errors.js';
 import { type BackupOptions, BackupRun } from './backup.js';
 import { BlocksRun } from './blocksRun.js';
+import { bounds, runBound } from './bounds.js';
 import { runHandshakeBursts } from './handshakeBurst.js';
 import { measureFailover } from './failover.js';
 import { Printer } from './figures.js';
@@ -344,6 +345,21 @@ command('rescue', 'one revert restores a damaged tree on two machines, while the
       (error: unknown) => finish([messageOf(error)], {}),
     ),
   );
+
+command('bounds', 'memory, disk and leadership under the largest uses of history, leases and file streams')
+  .addOption(
+    new Option('--cases <name...>', 'only these').choices(Object.keys(bounds)).default(Object.keys(bounds)),
+  )
+  .action(async ({ cases, main }: Flags & { cases: (keyof typeof bounds)[] }) => {
+    const problems: string[] = [];
+    for (const name of cases) {
+      const { holds, figures } = await runBound(name, main);
+      process.stdout.write(`${name} ${JSON.stringify(figures)}\n`);
+      if (!holds) problems.push(name);
+      await stopEverything();
+    }
+    finish(problems, { cases });
+  });
 
 command('backup', 'three servers are saved under load, and restored as five')
   .option('--clients <n>', 'clients that write meanwhile', wholeNumber, 64)
