@@ -582,6 +582,36 @@ paths:
         '413': { $ref: '#/components/responses/TooLarge' }
         '415': { $ref: '#/components/responses/NotJson' }
         '503': { $ref: '#/components/responses/Unavailable' }
+  /leases/renew-many:
+    post:
+      tags: [revisions]
+      operationId: renewLeases
+      summary: Restarts the time to live of several leases
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              additionalProperties: false
+              type: object
+              required: [ids]
+              properties:
+                ids: { type: array, maxItems: 1000, items: { $ref: '#/components/schemas/LeaseId' } }
+                timeout_ms: { $ref: '#/components/schemas/TimeoutMs' }
+      responses:
+        '200':
+          description: The result; see docs/history.md.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [ended]
+                properties:
+                  ended: { type: array, items: { $ref: '#/components/schemas/LeaseId' } }
+        '400': { $ref: '#/components/responses/BadRequest' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/NotJson' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /leases/revoke:
     post:
       tags: [revisions]

@@ -203,6 +203,7 @@ const HISTORY_PATHS = {
   '/leases': 'leases',
   '/leases/grant': 'id',
   '/leases/renew': 'id',
+  '/leases/renew-many': 'ended',
   '/leases/revoke': 'deleted',
 } as const;
 

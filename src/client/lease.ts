@@ -1,5 +1,6 @@
 // A lease that renews itself.
-import type { GrantedLease } from '../protocol/history.js';
+import { type GrantedLease, RENEWED_LEASES_MAX } from '../protocol/history.js';
+import { Batches } from '../util/concurrency.js';
 import { performance } from '../util/realTime.js';
 import { disposable } from './cancellation.js';
 import { ClientError, isLeaseNotFound } from './errors.js';
@@ -30,16 +31,34 @@ export interface Lease {
 /** What a lease needs from its client. */
 interface LeaseClient {
   grantLease(ttlMs: number, options: OperationOptions): Promise<GrantedLease>;
-  renewLease(id: string, options: OperationOptions): Promise<unknown>;
   revokeLease(id: string, options?: OperationOptions): Promise<unknown>;
 }
 
 /** The first answer may have been delayed by an election. */
 const GRANTS_MAX = 2;
+/** A batch ends after this time, so that leases that are lost do not keep the process alive. */
+const BATCH_MS = 10_000;
+
+/** Takes the id of a lease, and resolves to whether the lease still exists. */
+type Renewals = Batches<string, boolean>;
+
+/** With a request for each renewal, thousands of leases would open as many connections during an election. */
+export function batchedRenewals(
+  send: (ids: readonly string[], options: OperationOptions) => Promise<{ readonly ended: readonly string[] }>,
+): Renewals {
+  return new Batches(
+    { atOnce: 2, itemsMax: RENEWED_LEASES_MAX, bytesMax: Infinity, bytesOf: () => 0 },
+    async (ids) => {
+      const ended = new Set((await send(ids, { deadlineMs: BATCH_MS })).ended);
+      return ids.map((id) => !ended.has(id));
+    },
+  );
+}
 
 /** @throws ClientError */
 export async function acquireLease(
   client: LeaseClient,
+  renewals: Renewals,
   held: Set<KeepAlive>,
   ttlMs: number,
   options: OperationOptions,
@@ -49,7 +68,8 @@ export async function acquireLease(
     const sentAt = performance.now();
     const { id } = await client.grantLease(ttlMs, limits);
     // A later answer does not prove that the lease still exists. Such a lease has no keys, and is left to expire.
-    if (performance.now() < sentAt + ttlMs * USABLE_SHARE) return heldLease(client, held, id, ttlMs, sentAt);
+    if (performance.now() < sentAt + ttlMs * USABLE_SHARE)
+      return heldLease(client, renewals, held, id, ttlMs, sentAt);
     if (Number.isFinite(endsAt)) limits = { ...options, deadlineMs: endsAt - performance.now() };
   }
   throw new ClientError('deadline', `the cluster answers too slowly for a lease of ${ttlMs} ms`, 'notDone');
@@ -57,13 +77,14 @@ export async function acquireLease(
 
 function heldLease(
   client: LeaseClient,
+  renewals: Renewals,
   held: Set<KeepAlive>,
   id: string,
   ttlMs: number,
   sentAt: number,
 ): Lease {
-  const renew = async (limits: OperationOptions): Promise<string | undefined> =>
-    (await findsLease(client.renewLease(id, limits))) ? undefined : 'it has expired, or was revoked';
+  const renew = async (): Promise<string | undefined> =>
+    (await renewals.add(id)) ? undefined : 'it has expired, or was revoked';
   const keepAlive = new KeepAlive({ name: `the lease ${id}`, ttlMs, renew }, held, sentAt);
   const revoke: Lease['revoke'] = (...args) => {
     warnOfArguments('Lease.revoke', args, [1, LIMITS]);

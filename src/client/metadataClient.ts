@@ -36,7 +36,7 @@ import {
 } from './feed.js';
 import { LIMITS, warnInMethods } from './ignoredArguments.js';
 import type { KeepAlive } from './keepAlive.js';
-import { acquireLease, type Lease } from './lease.js';
+import { acquireLease, batchedRenewals, type Lease } from './lease.js';
 import { acquireLock, requireTimeToLive, type Lock, type LockClient, type LockOptions } from './lock.js';
 import type { OperationOptions } from './operation.js';
 import {
@@ -131,6 +131,9 @@ const UNDO_WAIT_MS = 250;
 export class MetadataClient {
   private readonly caller: ClusterCaller<RecordCall, MessageAnswer>;
   private readonly held = new Set<KeepAlive>();
+  private readonly renewals = batchedRenewals((ids, options) =>
+    this.writeIdempotent('/leases/renew-many', { ids }, options),
+  );
 
   /**
    * Connects on the first operation, and finds the other servers then.
@@ -368,7 +371,7 @@ export class MetadataClient {
    * ```
    */
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
-    return acquireLease(this, this.held, ttlMs, options);
+    return acquireLease(this, this.renewals, this.held, ttlMs, options);
   }
 
   /** Grants a lease that the caller must renew. `ttlMs` is from 1,000 to 86,400,000. */

@@ -87,7 +87,7 @@ type OpenedSession = `opened:${string}`;
  * The revision of a transaction that took effect, or the position of the first step whose condition failed. For the
  * removal of a prefix or a lease, `applied` has the number of keys instead.
  */
-export type TransactionResult = `applied:${number}` | `conflict:${number}`;
+type TransactionResult = `applied:${number}` | `conflict:${number}`;
 
 /** The result of a command that may have a request id. A session stores it, and returns it for a retry. */
 export type RequestResult = ChangeResult | TransactionResult;

@@ -11,6 +11,9 @@ export const HISTORY_BYTES_MAX = 1024 * 1024 * 1024;
 /** The most keys that one entry may remove, and so the most keys of a lease. */
 export const REMOVED_KEYS_MAX = 100_000;
 
+/** The most leases that one call may renew. */
+export const RENEWED_LEASES_MAX = 1_000;
+
 /** A moment in the past: a revision, or a time in ISO 8601 with its zone, such as `2026-12-01T15:00:00Z`. */
 export type Moment = number | string;
 

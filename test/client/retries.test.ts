@@ -21,6 +21,8 @@ const final: readonly ErrorKind[] = [
   'notChanged',
   'levelTooLow',
   'cursorRefused',
+  'compacted',
+  'leaseNotFound',
   'notAllowed',
 ];
 const ofTheLog = kinds.filter(

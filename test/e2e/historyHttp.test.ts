@@ -175,6 +175,8 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     const grant = { ttl_ms: 600_000, request: 'grant' };
     const { id } = await post<GrantedLease>('/leases/grant', grant);
     expect(await post('/leases/grant', grant)).to.deep.equal(await post('/leases/renew', { id }));
+    expect(await post('/leases/renew-many', { ids: ['2', id] })).to.deep.equal({ ended: ['2'] });
+    expect(await told('POST', '/leases/renew-many', { ids: id })).to.match(/^400 .*a list/);
     for (const key of ['l2', 'l1']) await put(`/values/${key}?lease=${id}`, '');
     expect((await post<LeasePage>('/leases', { id })).leases[0]).to.deep.include({ keys: ['l1', 'l2'] });
     expect(await post('/leases/revoke', { id })).to.deep.equal({ deleted: 2 });

@@ -417,7 +417,7 @@ describe('the key/value service over HTTP, as docs/openapi.yaml describes it', f
     expect((await api.ask(cluster.port(follower), 'GET', '/leader')).status).to.equal(503);
     await cluster.crash(follower);
     expect((await api.ask(cluster.port(follower), 'GET', '/readyz')).status).to.equal(503);
-    expect(api.operations).to.have.lengthOf(23);
+    expect(api.operations).to.have.lengthOf(41);
   });
 
   it('a client that disconnects releases its slot', async () => {

@@ -3,7 +3,7 @@ import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/command.js';
-import { HISTORY_BYTES_MAX } from '../../protocol/history.js';
+import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
 import { TTL_MS_MIN, TTL_MS_MAX } from '../../protocol/records.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
@@ -239,6 +239,23 @@ function leaseOperations(service: LeaseService): JsonOperation[] {
       example,
       help: 'Takes {id}, restarts the time to live of that lease, and gives {id, ttl_ms}.',
       run: ({ id }, context) => service.renew(checkLeaseId(id), context),
+    },
+    {
+      name: 'renewleases',
+      parameter: 'leases',
+      path: '/leases/renew-many',
+      needs: 'prefix write',
+      members: ['ids'],
+      example: '{"ids": ["7587869213154821"]}',
+      help: 'Takes {ids}, renews these leases, and gives {ended}, the ids of those that no longer exist.',
+      run: async (given, context) => {
+        const list = given['ids'];
+        if (!Array.isArray(list) || list.length > RENEWED_LEASES_MAX)
+          throw new InputError(`ids must be a list of at most ${RENEWED_LEASES_MAX} lease ids`);
+        const ids = list.map((id) => checkLeaseId(id));
+        const times = await service.renewAll(ids, context);
+        return { ended: ids.filter((_id, at) => times[at] === undefined) };
+      },
     },
     {
       name: 'revokelease',

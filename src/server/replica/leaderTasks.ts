@@ -31,6 +31,7 @@ export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => vo
     raiseIfDue();
     const histories = [files.history, state.keys.history];
     for (const history of histories) history.free();
+    state.changes.keys.catchUp();
     if (node.isLeader && !isDatingHistory && histories.some((history) => history.needsDate(Date.now())))
       void dateHistory();
     const isDue = files.hasUndatedDeletions && performance.now() - datedAt >= DATE_EVERY_MS;

@@ -40,12 +40,21 @@ export class LeaseService {
     return { id, ttl_ms: ttlMs };
   }
 
-  /** Checks no keys, so that no other token can block the owner by attaching a key. */
   async renew(id: string, context: RequestContext): Promise<GrantedLease> {
-    requireAnyPrefix(context, 'write', 'keys');
-    const ttlMs = (await this.exists(id, context)) ? await this.renewals.renew(id) : undefined;
+    const [ttlMs] = await this.renewAll([id], context);
     if (ttlMs === undefined) throw leaseNotFound(id);
     return { id, ttl_ms: ttlMs };
+  }
+
+  /**
+   * Returns the time to live of each lease, or undefined for a lease that has ended. Checks no keys, so that no other
+   * token can block the owner by attaching a key.
+   */
+  async renewAll(ids: readonly string[], context: RequestContext): Promise<(number | undefined)[]> {
+    requireAnyPrefix(context, 'write', 'keys');
+    const { leases } = this.replica.state;
+    if (!ids.every((id) => leases.has(id))) await this.writer.confirm(context);
+    return Promise.all(ids.map(async (id) => (leases.has(id) ? this.renewals.renew(id) : undefined)));
   }
 
   /** Removes the lease and its keys, and returns the number of those keys. */
@@ -88,12 +97,6 @@ export class LeaseService {
       if (!seesAll) checked += keys.size;
     }
     return { leases, more: false };
-  }
-
-  private async exists(id: string, context: RequestContext): Promise<boolean> {
-    const { leases } = this.replica.state;
-    if (!leases.has(id)) await this.writer.confirm(context);
-    return leases.has(id);
   }
 
   private infoOf(id: string): LeaseInfo {

@@ -39,6 +39,8 @@ const contract: Readonly<Record<string, readonly [code: number, word: string, ou
   levelTooLow: [26, 'levelTooLow', 'notDone'],
   cursorRefused: [27, 'cursorRefused', 'notDone'],
   notChanged: [28, 'notChanged', 'notDone'],
+  compacted: [29, 'compacted', 'notDone'],
+  leaseNotFound: [30, 'leaseNotFound', 'notDone'],
 };
 
 const kinds = Object.keys(errorTable) as ErrorKind[];

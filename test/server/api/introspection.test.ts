@@ -40,6 +40,7 @@ describe('api: introspection', () => {
       'surfstore.holdhistory': [['struct', 'struct']],
       'surfstore.grantlease': [['struct', 'struct']],
       'surfstore.renewlease': [['struct', 'struct']],
+      'surfstore.renewleases': [['struct', 'struct']],
       'surfstore.revokelease': [['struct', 'struct']],
       'surfstore.getleases': [['struct', 'struct']],
       'surfstore.openSession': [['string']],

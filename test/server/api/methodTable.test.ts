@@ -45,6 +45,7 @@ describe('api: the method table', () => {
       'surfstore.readIndex',
       'surfstore.removeMember',
       'surfstore.renewlease',
+      'surfstore.renewleases',
       'surfstore.requestVote',
       'surfstore.restore',
       'surfstore.revokelease',

@@ -53,6 +53,7 @@ const operationsWithoutName: [string, string, Record<string, Json>][] = [
   ['getleases', '/leases', {}],
   ['grantlease', '/leases/grant', { ttl_ms: 600_000 }],
   ['renewlease', '/leases/renew', { id: '2' }],
+  ['renewleases', '/leases/renew-many', { ids: ['2'] }],
   ['revokelease', '/leases/revoke', { id: '2' }],
 ];
 
