@@ -32,7 +32,8 @@ interface Outcome {
 export const bounds = {
   overwrites: (setup) =>
     levelsOff(setup, 1_000_000, (at) => setup.keys.put(`key/${at % 1_000}`, String(at).padEnd(100))),
-  appends: (setup) => levelsOff(setup, 100_000, (at) => setup.keys.append('list', String(at))),
+  // The default history is full only after about 70,000 appends.
+  appends: (setup) => levelsOff(setup, 300_000, (at) => setup.keys.append('list', String(at))),
   prefix: deleteLargestPrefix,
   leases: keepLeasesAlive,
   stream: streamLargeFile,
