@@ -110,7 +110,8 @@ describe('chaos: the monkey', function () {
     await until('the run has begun', () => program.stderr.includes('chaos: random'), 30_000);
     const { own } = JSON.parse(readFileSync(join(dataDir, 'ports.json'), 'utf8')) as ClusterPorts;
     const server = new Server({ id: 0, label: 'metadata0', host: '127.0.0.1', port: own[0] ?? 0 });
-    await until('there is a leader', async () => (await server.status()).leader >= 0);
+    // A death during the bootstrap can leave the cluster without a majority, and the history without an answer.
+    await until('the clients have written', async () => (await server.status()).commitIndex >= 12);
     server.hangUp();
     const pattern = `--data-dir ${join(dataDir, 'server1')}`;
     const victim = spawnSync('pgrep', ['-f', '--', pattern], { encoding: 'utf8' });
