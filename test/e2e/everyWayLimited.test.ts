@@ -5,15 +5,15 @@ import {
   slowElections,
   stopEverything,
   temporaryFile,
-} from '../../../../lab/cluster/cluster.js';
-import { exchangeRaw } from '../../../../lab/cluster/xmlrpcServer.js';
-import { HISTORY_BYTES, type GrantedLease, type LeasePage } from '../../../../src/protocol/history.js';
-import { pageLevels } from '../../../../src/server/api/http/pages.js';
-import { messageLevels } from '../../../../src/server/api/jsonLines/jsonMessages.js';
-import { Dashboard } from '../../../../src/server/dashboard/dashboard.js';
-import { MeteredServer, stopServers } from '../../metrics/meteredServer.js';
-import { ALL_TOKENS, bearer, requestText, tokenOf } from './guardedServer.js';
-import { callsWithName, otherCalls, post, rpc, type Request } from './prefixCalls.js';
+} from '../../lab/cluster/cluster.js';
+import { exchangeRaw } from '../../lab/cluster/xmlrpcServer.js';
+import { HISTORY_BYTES, type GrantedLease, type LeasePage } from '../../src/protocol/history.js';
+import { pageLevels } from '../../src/server/api/http/pages.js';
+import { messageLevels } from '../../src/server/api/jsonLines/jsonMessages.js';
+import { Dashboard } from '../../src/server/dashboard/dashboard.js';
+import { MeteredServer, stopServers } from '../server/metrics/meteredServer.js';
+import { ALL_TOKENS, bearer, requestText, tokenOf } from '../server/listener/access/guardedServer.js';
+import { callsWithName, otherCalls, post, rpc, type Request } from '../server/listener/access/prefixCalls.js';
 
 const PLANTED = ['app-b/planted-name', 'app-b/planted-too', 'app-a'];
 const INSIDE = ['app-a/x', 'app-a/../app-b/x', 'app-a/..%2Fapp-b%2Fx'];
