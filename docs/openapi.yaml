@@ -1574,6 +1574,7 @@ components:
           default: 1000
         at: { $ref: '#/components/schemas/Moment' }
         every_change: { type: boolean, description: Skips no intermediate value. Needs history. }
+        binary_names: { type: boolean, description: Includes the keys whose names are not valid UTF-8. }
         wait_ms:
           type: integer
           minimum: 0
@@ -1629,6 +1630,7 @@ components:
         restore: { $ref: '#/components/schemas/Revision' }
         lease: { $ref: '#/components/schemas/LeaseId' }
         encoding: { type: string, enum: [base64], description: The value is the Base64 of bytes. }
+        binary_name: { type: boolean, enum: [true], description: Allows a key that is not valid UTF-8. }
         renew:
           type: boolean
           enum: [true]

@@ -404,7 +404,7 @@ function isLevel3Maintenance(command: Command): command is Level3Maintenance {
 }
 
 function isLevel3Step(step: Step): boolean {
-  return ['restore', 'lease', 'encoding'].some((member) => member in step);
+  return ['restore', 'lease', 'encoding', 'binary_name'].some((member) => member in step);
 }
 
 export function byCodePoints(a: string, b: string): number {

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { SurfStoreClientOptions } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { escaped, TERMINAL_CONTROLS, terminalLines } from '../config/savedText.js';
+import { escapedName } from '../protocol/binaryNames.js';
 import { TTL_MS_MAX, TTL_MS_MIN } from '../protocol/records.js';
 import { CLUSTER_HELP, findCluster, findMembers } from './clusterArgument.js';
 
@@ -135,8 +136,9 @@ export function stopText(signal: NodeJS.Signals): string {
 
 /**
  * Escapes the characters of untrusted text that could control a terminal, for example as `\u001b`. The text is
- * unchanged if the output is not a terminal, because programs need the original bytes.
+ * unchanged if the output is not a terminal, because programs need the original bytes. Only a binary name is always
+ * escaped, since it cannot be written as UTF-8.
  */
 export function terminalText(text: string, isTerminal: boolean = process.stdout.isTTY): string {
-  return isTerminal ? text.replaceAll(TERMINAL_CONTROLS, escaped) : text;
+  return isTerminal ? escapedName(text).replaceAll(TERMINAL_CONTROLS, escaped) : escapedName(text);
 }

@@ -18,14 +18,14 @@ export interface Listing<R = NamedRecord> {
   readonly revision: number;
 }
 
-/** The records under a prefix, including the tombstones of files. */
+/** The records under a prefix, including the tombstones of files and the keys with binary names. */
 export async function listRecords<Of extends NameSpace>(
   client: MetadataClient,
   query: { readonly of: Of; readonly prefix: string; readonly at: Moment | undefined },
 ): Promise<Listing<RecordOf<Of>>> {
   const records = new Map<string, RecordOf<Of>>();
   for (let cursor: string | undefined; ;) {
-    const page = await client.getChanges({ ...query, cursor, limit: PAGE_RECORDS });
+    const page = await client.getChanges({ ...query, binaryNames: true, cursor, limit: PAGE_RECORDS });
     for (const record of page.records)
       if ('removed' in record) records.delete(record.name);
       else records.set(record.name, record);

@@ -16,6 +16,7 @@ interface WatchFlags {
   readonly keys?: boolean;
   readonly cursor?: string;
   readonly everyChange?: boolean;
+  readonly binaryNames?: boolean;
 }
 
 export function revisionCommands(program: Command): void {
@@ -24,24 +25,31 @@ export function revisionCommands(program: Command): void {
     .option('--keys', 'watch keys instead of files')
     .option('--cursor <cursor>', 'continue after this cursor, instead of listing')
     .option('--every-change', 'skip no intermediate value, and fail if the history no longer has a change')
-    .action((config: string, prefix: string, { timeout, keys = false, cursor, everyChange }: WatchFlags) =>
-      withMetadataClient(config, timeout, async (client) => {
-        treatOutputAs('stream');
-        // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
-        await client.getRecords({});
-        for await (const batch of client.watch({
-          of: keys ? 'keys' : 'files',
-          prefix,
-          cursor,
-          everyChange,
-        })) {
-          if (!keys && prefix !== '' && batch.isReset && batch.records.length === 0)
-            warn(
-              `watching files, of which none begins with ${JSON.stringify(prefix)} yet; to watch keys, add --keys`,
-            );
-          await printBatch(batch);
-        }
-      }),
+    .option('--binary-names', 'include the keys whose names are not valid UTF-8')
+    .action(
+      (
+        config: string,
+        prefix: string,
+        { timeout, keys = false, cursor, everyChange, binaryNames }: WatchFlags,
+      ) =>
+        withMetadataClient(config, timeout, async (client) => {
+          treatOutputAs('stream');
+          // A watch waits through outages, so a cluster that is down from the start is reported beforehand.
+          await client.getRecords({});
+          for await (const batch of client.watch({
+            of: keys ? 'keys' : 'files',
+            prefix,
+            cursor,
+            everyChange,
+            binaryNames,
+          })) {
+            if (!keys && prefix !== '' && batch.isReset && batch.records.length === 0)
+              warn(
+                `watching files, of which none begins with ${JSON.stringify(prefix)} yet; to watch keys, add --keys`,
+              );
+            await printBatch(batch);
+          }
+        }),
     );
   clientCommand(program, 'transact', 'change several files and keys at once, if their revisions match')
     .requiredOption(

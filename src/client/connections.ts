@@ -209,7 +209,7 @@ const HISTORY_PATHS = {
 
 /** How release 0.4 refuses the members that later releases have added to its calls. */
 const NEWER_MEMBER =
-  /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding))"/;
+  /(?:getrecords has no member "at|getchanges has no member "(?:at|every_change)|on a file has no member "restore|on a key has no member "(?:lease|encoding|binary_name))"/;
 
 /** A member that every result of a path has. */
 const RESULT_MEMBERS = {

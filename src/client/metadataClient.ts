@@ -86,12 +86,14 @@ interface Names {
   readonly keys?: readonly string[] | undefined;
 }
 
-/** Makes a listing or a watch read the history. Repeat these members with each cursor. */
+/** The options of a listing or a watch that belong to feature level 3. Repeat these members with each cursor. */
 export interface HistoryQuery {
   /** Lists the names as they were at this moment. No changes follow that listing, except with `everyChange`. */
   readonly at?: Moment | undefined;
   /** Reports every change after the listing, instead of only the newest state of each name. */
   readonly everyChange?: boolean | undefined;
+  /** Includes the keys with [binary names](../../docs/history.md#binary-names). */
+  readonly binaryNames?: boolean | undefined;
 }
 
 /** The options of {@link MetadataClient.transact}. */
@@ -196,10 +198,14 @@ export class MetadataClient {
     query: ChangeQuery<Of> & OneName & HistoryQuery,
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
-    const { waitMs = 0, everyChange, ...others } = requireObject(query, "{ of: 'keys' }");
+    const { waitMs = 0, everyChange, binaryNames, ...others } = requireObject(query, "{ of: 'keys' }");
     if (!Number.isInteger(waitMs) || waitMs < 0)
       throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
-    const members = membersOf({ every_change: everyChange === false ? undefined : everyChange, ...others });
+    const members = membersOf({
+      every_change: everyChange === false ? undefined : everyChange,
+      binary_names: binaryNames,
+      ...others,
+    });
     const call = { path: '/feed', members } as const;
     try {
       const page = await (waitMs === 0
@@ -208,8 +214,12 @@ export class MetadataClient {
       return page as unknown as ChangePage<RecordOf<Of>>;
     } catch (error) {
       const { name, ...byPrefix } = query;
-      const isOlder = error instanceof ClientError && error.message.includes('has no member "name"');
-      if (!isOlder || name === undefined || query.prefix !== undefined) throw error;
+      const lacks = (member: string): boolean =>
+        error instanceof ClientError && error.message.includes(`has no member "${member}"`);
+      // A cluster with a server of release 0.4 has no binary names.
+      if (binaryNames !== undefined && lacks('binary_names'))
+        return this.getChanges({ ...query, binaryNames: undefined }, options);
+      if (!lacks('name') || name === undefined || query.prefix !== undefined) throw error;
       // A server of release 0.4 selects only by prefix.
       const page = await this.getChanges({ ...byPrefix, prefix: name }, options);
       return { ...page, records: page.records.filter((record) => record.name === name) };

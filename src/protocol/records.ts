@@ -101,6 +101,8 @@ export interface KeyStep extends BaseStep {
   readonly lease?: string;
   /** Says that `value` is the Base64 of bytes. Bytes that are valid UTF-8 are stored as a string. */
   readonly encoding?: 'base64';
+  /** Allows `key` to be a [binary name](../../docs/history.md#binary-names). */
+  readonly binary_name?: true;
   /** Restarts the key's time to live, and keeps its revision. Needs `ifRevision`. */
   readonly renew?: true;
 }

@@ -113,7 +113,7 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
     }
   });
 
-  it('is refused a backup, with the reason, only while the store holds a lease or a binary value', async () => {
+  it('is refused a backup, with the reason, only while the store holds a lease, a binary value or a binary name', async () => {
     const save = (): Promise<string> => run(older, 'backup', 'save', cluster.configFile, temporaryFolder());
     const refusal = /^[1-9] .*the store holds leases or binary values.*save it with version/;
     const { id } = await post('/leases/grant', { ttl_ms: 180_000 });
@@ -121,6 +121,14 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
     await post('/leases/revoke', { id });
     await post('/transactions', { steps: [{ key: 'binary', value: '/w==', encoding: 'base64' }] });
     expect(await save()).to.match(refusal);
+    await post('/transactions', {
+      steps: [
+        { key: 'binary', value: 1 },
+        { key: 'binary\udcff', binary_name: true, value: 1 },
+      ],
+    });
+    expect(await save()).to.match(refusal);
+    expect(await run(older, 'kv', 'list', cluster.configFile, 'binary')).to.equal('0 binary\n');
     await post('/delete-prefix', { prefix: 'binary' });
     expect(await save()).to.match(/^0 /);
   });

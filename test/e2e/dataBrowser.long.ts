@@ -413,4 +413,20 @@ describe('the data browser of the dashboard', function () {
         expect(await send('GET', root + name)).to.equal('first draft');
         await tab.context().close();
       });
+
+  it('shows a binary name escaped, and edits and deletes its key', async () => {
+    const key = 'bytes/\udcfe/a\udcff';
+    await write({ key, binary_name: true, value: 1 });
+    await open('keys?folder=bytes/');
+    await link('\\xfe/').click();
+    await link('a\\xff').click();
+    await button('Edit').click();
+    await field('Value').fill('2');
+    await button('Save').click();
+    await sees(/^Saved as revision \d+/);
+    expect(await stored('keys', key)).to.include({ value: 2 });
+    await button('Delete').click();
+    await button('Delete key').click();
+    await sees('Deleted bytes/\\xfe/a\\xff.');
+  });
 });

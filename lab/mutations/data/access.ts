@@ -109,7 +109,7 @@ export const accessMutations: readonly Mutation[] = [
     'ac15',
     'a transaction writes the names that its token may only read',
     'src/server/service/revisionService.ts',
-    "? 'write' : 'read'",
+    "? 'read' : 'write'",
     "? 'read' : 'read'",
   ),
   mutation(

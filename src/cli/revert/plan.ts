@@ -1,5 +1,6 @@
 // Compares the past with the present, and decides what a revert writes.
 import type { FileRecord, KeyRecord, NamedRecord, NameSpace, Step } from '../../client/index.js';
+import { stepOnKey } from '../../protocol/binaryNames.js';
 import { CLUSTER_KEY } from '../../protocol/records.js';
 import { isAttributesEntry } from '../../sync/names.js';
 import { type Listing, liveRecord } from '../records.js';
@@ -51,7 +52,7 @@ export function planRevert(comparison: Comparison): Plan {
     else if (wanted !== undefined) plan.steps.set(name, { ...stepToRestore(wanted), ifRevision });
     else if (deletesNewer)
       plan.steps.set(name, {
-        ...(of === 'files' ? { file: name } : { key: name }),
+        ...(of === 'files' ? { file: name } : stepOnKey(name)),
         delete: true,
         ifRevision,
       });
@@ -72,5 +73,5 @@ function contentOf(record: FileRecord | KeyRecord | undefined): string | undefin
 function stepToRestore(record: FileRecord | KeyRecord): Step {
   if ('hashlist' in record) return { file: record.name, restore: record.revision };
   const { name, value, encoding } = record;
-  return { key: name, value, ...(encoding !== undefined && { encoding }) };
+  return { ...stepOnKey(name), value, ...(encoding !== undefined && { encoding }) };
 }

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect } from 'preact/hooks';
+import { escapedName } from '../../protocol/binaryNames.js';
 import { isLimited, loadPermissions, permissions, writablePath } from '../permissions.js';
 import { health, ownSample, stream } from '../store.js';
 import { draftAt, emptyDraft } from './drafts.js';
@@ -60,7 +61,7 @@ function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): 
   return (
     <h2 id="data-title" class="crumbs" tabIndex={-1}>
       {folders.map((each, at) => {
-        const text = at === 0 ? titles[of] : each.slice(folders[at - 1]?.length);
+        const text = at === 0 ? titles[of] : escapedName(each.slice(folders[at - 1]?.length));
         const isHere = view === 'folder' && each === folder;
         return (
           <bdi key={each} class={at === 0 ? 'root' : 'name'}>
@@ -68,7 +69,7 @@ function Breadcrumbs({ place: { of, view, path } }: { readonly place: Place }): 
           </bdi>
         );
       })}
-      {view === 'name' && <bdi class="name">{path.slice(folder.length)}</bdi>}
+      {view === 'name' && <bdi class="name">{escapedName(path.slice(folder.length))}</bdi>}
       {view === 'new' && <span>{` New ${nouns[of]}`}</span>}
     </h2>
   );

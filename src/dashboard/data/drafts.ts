@@ -1,5 +1,6 @@
 // The unsaved edits of this tab, and how they are written.
 import { signal } from '@preact/signals';
+import { stepOnKey } from '../../protocol/binaryNames.js';
 import type { JsonValue } from '../../protocol/command.js';
 import {
   TTL_MS_MAX,
@@ -84,7 +85,7 @@ export async function writeDraft(
     throw new Error('enter a name, such as folder/name');
   if (of === 'keys')
     return transact({
-      key: name,
+      ...stepOnKey(name),
       ifRevision,
       value: format === 'json' ? valueIn(text) : text,
       ...draft.kept,

@@ -1,5 +1,6 @@
 import { signal } from '@preact/signals';
 import type { JSX } from 'preact';
+import { writeQuery, escapedName } from '../../protocol/binaryNames.js';
 import type { FolderEntry, FolderPage } from '../../server/service/browseTypes.js';
 import { whole } from '../format.js';
 import { ownSample } from '../store.js';
@@ -27,9 +28,7 @@ export function FolderView({ place }: { readonly place: Place }): JSX.Element {
   const href = hrefOf(place);
   const { filter, pages } = selection.value?.href === href ? selection.value : { filter: '', pages: [] };
   const after = pages.at(-1);
-  const query = new URLSearchParams({ of, prefix: folder + filter, deleted: String(showsDeleted.value) });
-  if (after !== undefined) query.set('after', after);
-  const wanted = `folder?${query.toString()}`;
+  const wanted = `folder?${writeQuery({ of, prefix: folder + filter, deleted: String(showsDeleted.value), after })}`;
   const { value: page, path, atMs, problem } = useLive<FolderPage>(wanted);
   const turnTo = (others: readonly string[]): void => {
     if (path !== wanted) return;
@@ -136,7 +135,7 @@ function Row({
           href={hrefOf({ of, view: details === undefined ? 'folder' : 'name', path: entry.name })}
         >
           {/* A key may have the name of its folder. */}
-          <bdi>{entry.name.slice(folder.length) || entry.name}</bdi>
+          <bdi>{escapedName(entry.name.slice(folder.length) || entry.name)}</bdi>
         </a>
       </th>
       <td class={of === 'keys' ? 'summary value' : 'summary'}>{details?.summary}</td>

@@ -1,4 +1,5 @@
 import { signal } from '@preact/signals';
+import { writeQuery, readQuery } from '../../protocol/binaryNames.js';
 import type { NameSpace } from '../../protocol/records.js';
 
 /** What the data browser shows: a folder, the form for a new name in a folder, or one file or key. */
@@ -24,7 +25,7 @@ addEventListener('hashchange', () => {
 
 export function hrefOf({ of, view, path }: Place): string {
   if (view === 'folder' && path === '') return `#${of}`;
-  return `#${of}?${view}=${encodeURIComponent(path).replaceAll('%2F', '/')}`;
+  return `#${of}?${writeQuery({ [view]: path })}`;
 }
 
 /** Goes to a place after a write, and confirms the write there. */
@@ -40,7 +41,7 @@ export function folderOf(name: string): string {
 function placeIn(fragment: string): Place | null {
   const [, of, query] = /^#(files|keys)(?:\?(.*))?$/.exec(fragment) ?? [];
   if (of !== 'files' && of !== 'keys') return null;
-  const parameters = new URLSearchParams(query);
+  const parameters = readQuery(query ?? '');
   const view = (['name', 'new'] as const).find((each) => parameters.has(each)) ?? 'folder';
   const path = parameters.get(view) ?? '';
   return { of, view, path: view === 'folder' && folderOf(path) !== path ? `${path}/` : path };

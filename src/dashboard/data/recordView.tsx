@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { writeQuery, stepOnKey, escapedName } from '../../protocol/binaryNames.js';
 import { itemsOf } from '../../protocol/hashLists.js';
 import type { NamedRecord } from '../../protocol/records.js';
 import type { StoredRecord } from '../../server/service/browseTypes.js';
@@ -23,8 +24,7 @@ export function RecordView({
   readonly mayWrite: boolean;
 }): JSX.Element {
   const { of, path: name } = place;
-  const query = new URLSearchParams({ of, name });
-  const { value: stored, atMs, problem } = useLive<StoredRecord>(`record?${query.toString()}`);
+  const { value: stored, atMs, problem } = useLive<StoredRecord>(`record?${writeQuery({ of, name })}`);
   if (stored === undefined)
     return problem === undefined ? (
       <p class="empty">Loading…</p>
@@ -98,11 +98,11 @@ function Actions({
     focusTitle();
   };
   const remove = async (ifRevision: number): Promise<void> => {
-    const named = of === 'files' ? { file: name } : { key: name };
+    const named = of === 'files' ? { file: name } : stepOnKey(name);
     const { applied } = await transact({ ...named, ifRevision, delete: true }).finally(stopAsking);
     if (!applied)
       throw new Error(`another client has changed this ${nouns[of]}. Review it before you delete it`);
-    goTo({ of, view: 'folder', path: folderOf(name) }, `Deleted ${name}.`);
+    goTo({ of, view: 'folder', path: folderOf(name) }, `Deleted ${escapedName(name)}.`);
   };
   const download = async (blocks: readonly string[]): Promise<void> => {
     saveAs(name, await readContent(blocks, setProgress).finally(() => setProgress(null)));

@@ -1,5 +1,6 @@
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { writeQuery, stepOnKey } from '../../protocol/binaryNames.js';
 import type { KeyRecord, NamedRecord } from '../../protocol/records.js';
 import type { VersionEntry, VersionList } from '../../server/service/browseTypes.js';
 import { readRecord, transact } from './calls.js';
@@ -18,8 +19,8 @@ interface Props {
 export function Versions({ place, record, mayWrite }: Props): JSX.Element | null {
   const { of, path: name } = place;
   const [before, setBefore] = useState<number>();
-  const query = new URLSearchParams({ of, name, ...(before !== undefined && { before: String(before) }) });
-  const { value: list } = useLive<VersionList>(`versions?${query.toString()}`);
+  const query = writeQuery({ of, name, before: before?.toString() });
+  const { value: list } = useLive<VersionList>(`versions?${query}`);
   const { isRunning, problem, run } = useAction();
   if (list === undefined) return null;
   if (!list.isKept)
@@ -95,7 +96,7 @@ async function restore(place: Place, revision: number, current: NamedRecord): Pr
     throw new Error('this key has or had a lease or a time to live, so restoring it could break a lock');
   const step =
     'value' in old
-      ? { key: name, value: old.value, ...(old.encoding && { encoding: old.encoding }) }
+      ? { ...stepOnKey(name), value: old.value, ...(old.encoding && { encoding: old.encoding }) }
       : { file: name, restore: revision };
   const outcome = await transact({ ...step, ifRevision: current.revision });
   if (!outcome.applied)

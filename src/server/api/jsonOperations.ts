@@ -95,7 +95,7 @@ function revisionOperations(service: RevisionService, names: ServerOptions['name
       parameter: 'query',
       path: '/feed',
       needs: 'prefix read',
-      members: ['of', 'prefix', 'name', 'cursor', 'limit', 'wait_ms', 'at', 'every_change'],
+      members: ['of', 'prefix', 'name', 'cursor', 'limit', 'wait_ms', 'at', 'every_change', 'binary_names'],
       example: '{"of": "keys", "prefix": "config/"}',
       help:
         'Takes {of, prefix or name, cursor, limit, wait_ms}, where of is "files" or "keys", and gives {records, revision, cursor, ' +

@@ -1,13 +1,14 @@
 import { type Principal, isAtLeast } from '../../config/tokensFile.js';
+import { readQuery } from '../../protocol/binaryNames.js';
 import type { HttpCall } from '../../wire/http/httpCall.js';
-import { sendLongJson, queryOf, answerError } from '../api/http/jsonCall.js';
+import { sendLongJson, answerError } from '../api/http/jsonCall.js';
 import type { BrowseService } from '../service/browseService.js';
 import type { RequestContext } from '../service/context.js';
 import type { FolderPage, Permissions } from '../service/browseTypes.js';
 import { checkSpace, checkVersionQuery } from '../service/revisionInput.js';
 
 type DataRoute = (
-  query: URLSearchParams,
+  query: ReadonlyMap<string, string>,
   context: RequestContext,
   call: HttpCall,
 ) => object | Promise<object>;
@@ -37,17 +38,18 @@ export class DataRoutes {
 
   async send(call: HttpCall, path: string, principal: Principal): Promise<void> {
     try {
-      const result = await this.routes.get(path)?.(queryOf(call), { principal, caller: call }, call);
+      const query = readQuery(call.request.url?.replace(/^[^?]*\??/, '') ?? '');
+      const result = await this.routes.get(path)?.(query, { principal, caller: call }, call);
       sendLongJson(call, result);
     } catch (error) {
       answerError(call, error);
     }
   }
 
-  private folder(query: URLSearchParams, context: RequestContext): Promise<FolderPage> {
+  private folder(query: ReadonlyMap<string, string>, context: RequestContext): Promise<FolderPage> {
     const asked = {
       prefix: query.get('prefix') ?? '',
-      after: query.get('after') ?? undefined,
+      after: query.get('after'),
       showsDeleted: query.get('deleted') === 'true',
     };
     return this.service.folder(checkSpace(query.get('of')), asked, context);

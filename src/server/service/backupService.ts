@@ -53,7 +53,8 @@ export class BackupService {
     await waitFor(router.read(timeoutMs), caller);
     node.requireRunning();
     if (state.backupLevel > levelMax) {
-      const reason = state.backupLevel < HISTORY_LEVEL ? '' : 'the store holds leases or binary values, so ';
+      const reason =
+        state.backupLevel < HISTORY_LEVEL ? '' : 'the store holds leases or binary values or names, so ';
       throw new InputError(
         `${reason}this backup needs feature level ${state.backupLevel}, and the caller reads only ${levelMax}; save it with version ${this.server.program}`,
       );

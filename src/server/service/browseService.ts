@@ -51,7 +51,9 @@ export class BrowseService {
     const { files } = this.parts.state;
     const hidesDeleted = of === 'files' && !query.showsDeleted;
     const sorted = await this.sorted(of);
-    const readable: Pick<SortedKeys, 'after'> = { after: (_prefix, last) => sorted.within(prefixes, last) };
+    const readable: Pick<SortedKeys, 'after'> = {
+      after: (_prefix, last) => sorted.within(prefixes, last, true),
+    };
     const { names, next } = listFolder(readable, {
       ...query,
       isHidden: (name) => hidesDeleted && files.recordOf(name)?.deletion !== undefined,

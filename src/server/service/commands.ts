@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { isBinaryName, bytesOfName } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import {
   type CommandResult,
@@ -60,7 +61,7 @@ export function leaseNotFound(id: string): ServiceError {
 }
 
 /** Longest key, in bytes of UTF-8. */
-const KEY_BYTES_MAX = 4096;
+export const KEY_BYTES_MAX = 4096;
 
 /** The deepest nesting of lists and objects: more than real values need, and far below the limits of JSON libraries. */
 const DEPTH_MAX = 100;
@@ -104,6 +105,20 @@ export function checkKey(key: unknown): string {
   if (bytes > KEY_BYTES_MAX)
     throw new InputError(`the key is ${bytes} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
   return key;
+}
+
+/** Like {@link checkKey}, but also accepts a binary name. @throws InputError */
+export function checkAnyKey(key: unknown): string {
+  return isBinaryKey(key) ? key : checkKey(key);
+}
+
+export function isBinaryKey(key: unknown): key is string {
+  return (
+    typeof key === 'string' &&
+    key.length <= KEY_BYTES_MAX &&
+    isBinaryName(key) &&
+    bytesOfName(key).length <= KEY_BYTES_MAX
+  );
 }
 
 /**

@@ -32,7 +32,7 @@ export function listFolder(sorted: Pick<SortedKeys, 'after'>, query: FolderQuery
   for (let found = remaining.next(); found.done !== true; found = remaining.next()) {
     const name = found.value;
     const folder = name.slice(0, name.indexOf('/', prefix.length) + 1);
-    // The folder repeats if a name in it begins with the last character.
+    // The folder repeats if a name in it begins with the last character, or with a byte that sorts after it.
     const isSkipped = isHidden(name) || (folder !== '' && folder === names.at(-1)?.name);
     if (isSkipped ? hidden === HIDDEN_MAX : names.length === PAGE_ENTRIES)
       return { names, next: position?.slice(prefix.length) ?? null };

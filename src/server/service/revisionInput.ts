@@ -16,7 +16,15 @@ import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
 import { isRevision } from '../stateMachine/revisions.js';
 import { FILE_MEMBERS, KEY_MEMBERS } from '../stateMachine/transaction.js';
-import { checkBound, checkKey, checkPageLimit, checkRange, checkValue } from './commands.js';
+import {
+  checkBound,
+  checkKey,
+  checkPageLimit,
+  checkRange,
+  checkValue,
+  checkAnyKey,
+  isBinaryKey,
+} from './commands.js';
 import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 
 export type Members = Readonly<Record<string, unknown>>;
@@ -46,7 +54,10 @@ export function checkNames({ files, keys }: Members): { files: string[]; keys: s
   const count = fileNames.length + keyNames.length;
   if (count > STEPS_MAX)
     throw new InputError(`this call has ${count} names; at most ${STEPS_MAX} are allowed`);
-  return { files: fileNames.map((name) => checkFileName('a file name', name)), keys: keyNames.map(checkKey) };
+  return {
+    files: fileNames.map((name) => checkFileName('a file name', name)),
+    keys: keyNames.map(checkAnyKey),
+  };
 }
 
 /** The query of `getchanges`; null counts as omitted. @throws InputError */
@@ -58,23 +69,32 @@ export function checkChangeQuery({
   limit,
   at,
   every_change,
+  binary_names,
 }: Members): ChangeQuery {
-  if (typeof (every_change ?? false) !== 'boolean')
-    throw new InputError('every_change must be true or false');
   const cursor = given ?? undefined;
   if (cursor !== undefined && (typeof cursor !== 'string' || cursor.length > CURSOR_CHARS_MAX))
     throw new InputError('cursor must be the cursor of the previous page; omit it to begin a listing');
   const query = {
     of: checkSpace(of),
     at: optional(at, checkMoment),
-    isEveryChange: every_change === true,
+    isEveryChange: checkFlag('every_change', every_change),
+    withBinary: checkFlag('binary_names', binary_names),
     prefix: checkBound('prefix', prefix ?? ''),
     cursor,
     limit: checkPageLimit(limit),
   } as const;
   if (name === null) return query;
   if (query.prefix !== '') throw new InputError('give either "prefix" or "name", not both');
-  return { ...query, prefix: checkBound('name', name), isExact: true };
+  return { ...query, prefix: checkOneName(name), isExact: true };
+}
+
+function checkFlag(name: string, given: unknown): boolean {
+  if (typeof (given ?? false) !== 'boolean') throw new InputError(`${name} must be true or false`);
+  return given === true;
+}
+
+function checkOneName(name: unknown): string {
+  return isBinaryKey(name) ? name : checkBound('name', name);
 }
 
 /** @throws InputError, whose message names the step */
@@ -115,7 +135,7 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
   if (isFile) {
     const name = checkFileName('file', file);
     if (hashlist !== undefined) checkText?.(name);
-  } else checkKey(key);
+  } else checkKeyOfStep(step);
   if (hashlist !== undefined) yield* checkHashList(hashlist, checkText);
   if (value !== undefined) checkValue(value);
   if (version !== undefined) checkRange('version', version, 1, Number.MAX_SAFE_INTEGER);
@@ -137,6 +157,15 @@ function* checkStep(item: unknown, checkText: ((text: string) => void) | undefin
       ),
     };
   return checked as unknown as Step;
+}
+
+/** Without `binary_name`, a string that was cut inside a surrogate pair could create a key that listings omit. */
+function checkKeyOfStep({ key, binary_name: isBinary }: Members): void {
+  if (isBinary !== undefined && isBinary !== true)
+    throw new InputError('binary_name must be true, or be omitted');
+  if (!isBinaryKey(key)) checkKey(key);
+  else if (isBinary !== true)
+    throw new InputError('the key is not UTF-8; if that is intended, set binary_name to true');
 }
 
 function withBytes({ encoding, value, ...others }: Members): Members {
@@ -188,7 +217,7 @@ export function checkMoment(at: unknown): Moment {
 export function checkVersionQuery({ of, name, before, limit }: Members): VersionQuery {
   return {
     of: checkSpace(of),
-    name: checkBound('name', name),
+    name: checkOneName(name),
     before: revisionIn(
       before ?? Number.MAX_SAFE_INTEGER,
       'before must be the last revision of the previous page',

@@ -212,9 +212,11 @@ export function buildRevisionService(
   return { revisions: new RevisionService(state, reader, writer, reserve, expiry), waiters, expiry };
 }
 
+const CONDITION_MEMBERS = ['file', 'key', 'binary_name', 'ifRevision'];
+
 /** A step that is only a condition reads its name. Any further member makes it a write. @throws PermissionError */
 function requireStep(context: RequestContext, step: Step): void {
-  const right = Object.keys(step).length > ('ifRevision' in step ? 2 : 1) ? 'write' : 'read';
+  const right = Object.keys(step).every((member) => CONDITION_MEMBERS.includes(member)) ? 'read' : 'write';
   if ('file' in step) requireName(context, right, 'files', step.file);
   else requireName(context, right, 'keys', step.key);
 }

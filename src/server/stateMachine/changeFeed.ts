@@ -1,4 +1,5 @@
 // Reads by revision: the records of given names, and the pages of a listing that continues as a change feed.
+import { isBinaryName } from '../../protocol/binaryNames.js';
 import type { Moment } from '../../protocol/history.js';
 import type { ChangePage, NamedChange, NamedRecord, NameSpace } from '../../protocol/records.js';
 import type { IndexNeed } from './changeIndex.js';
@@ -33,6 +34,8 @@ export interface ChangeQuery {
   readonly at?: Moment | undefined;
   /** Lists the names at one revision, and then reports every change, instead of only the newest state of each name. */
   readonly isEveryChange?: boolean | undefined;
+  /** Includes the keys whose names are not valid UTF-8. */
+  readonly withBinary?: boolean | undefined;
   /**
    * From a wait on this server: no selected name has changed between the cursor and this revision. A reader of every
    * change therefore does not need the history up to there, which other names may have displaced in the meantime.
@@ -145,13 +148,13 @@ class PageBuilder {
 
   /** Continues the listing. Returns the last name that was added if the page is full, or undefined at the end. */
   addNames(after: string | undefined): string | undefined {
-    const { of, prefix, isExact = false } = this.query;
+    const { of, prefix, isExact = false, withBinary = false } = this.query;
     if (isExact) {
       const record = recordOf(this.state, of, prefix);
       if (after === undefined && !('removed' in record)) this.add(record);
       return undefined;
     }
-    for (const name of this.state.changes[of].namesAfter(prefix, after)) {
+    for (const name of this.state.changes[of].namesAfter(prefix, after, withBinary)) {
       if (!this.fits(1)) return this.records.at(-1)?.name;
       this.add(recordOf(this.state, of, name));
     }
@@ -176,12 +179,12 @@ class PageBuilder {
   /** Like {@link addNames}, at a past revision. Returns the last name that was visited if the page is full. */
   addPastNames(revision: number, after: string | undefined): string | undefined {
     const { state } = this;
-    const { of, prefix, isExact = false } = this.query;
+    const { of, prefix, isExact = false, withBinary = false } = this.query;
     const names = isExact
       ? [prefix]
       : mergedNames(
-          state.changes[of].namesAfter(prefix, after),
-          state[of].history.removedNames.after(prefix, after),
+          state.changes[of].namesAfter(prefix, after, withBinary),
+          state[of].history.removedNames.after(prefix, after, withBinary),
         );
     let [last, skipped] = [after, 0];
     for (const name of names) {
@@ -204,10 +207,12 @@ class PageBuilder {
     changes: Iterable<C>,
     add: (change: C) => void,
   ): number | undefined {
-    const { prefix, isExact = false } = this.query;
+    const { prefix, isExact = false, withBinary = false } = this.query;
     let [covered, skipped] = [since, 0];
     for (const { revision, names } of byRevision(changes)) {
-      const wanted = names.filter(({ name }) => (isExact ? name === prefix : name.startsWith(prefix)));
+      const wanted = names.filter(({ name }) =>
+        isExact ? name === prefix : name.startsWith(prefix) && (withBinary || !isBinaryName(name)),
+      );
       if (skipped >= SKIPPED_MAX || (wanted.length > 0 && !this.fits(wanted.length))) return covered;
       wanted.forEach(add);
       skipped += names.length - wanted.length;

@@ -176,9 +176,9 @@ export class ChangeIndex implements ChangeTracker, StatePart<RemovalRecord> {
     if (isListing) yield* this.sortedNames();
   }
 
-  /** The existing names with this prefix that sort after `after`, in the order of their code points. */
-  namesAfter(prefix: string, after: string | undefined): Iterable<string> {
-    return completed(this.sortedNames()).after(prefix, after);
+  /** The existing names with this prefix that sort after `after`, in the order of their bytes. */
+  namesAfter(prefix: string, after: string | undefined, withBinary = false): Iterable<string> {
+    return completed(this.sortedNames()).after(prefix, after, withBinary);
   }
 
   /** The names whose last change, which may be their removal, is after this revision; in the order of revisions. */

@@ -93,6 +93,10 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
     return this.keys.binaryValues > 0;
   }
 
+  get sorted(): Pick<SortedKeys, 'range' | 'count' | 'hasBinaryNames'> {
+    return this.keys.sorted;
+  }
+
   leasedTo(lease: string): ReadonlySet<string> {
     return this.keys.leased.get(lease) ?? NO_KEYS;
   }
@@ -100,7 +104,8 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
   /** The keys with this prefix, in order; undefined if there are more than `most`. */
   withPrefix(prefix: string, most: number): string[] | undefined {
     const keys: string[] = [];
-    for (const key of this.keys.sorted.after(prefix, undefined)) if (keys.push(key) > most) return undefined;
+    for (const key of this.keys.sorted.after(prefix, undefined, true))
+      if (keys.push(key) > most) return undefined;
     return keys;
   }
 

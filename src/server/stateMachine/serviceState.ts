@@ -92,7 +92,8 @@ export class ServiceState implements StateMachine<CommandResult> {
 
   /** The lowest feature level whose backups can hold this state. */
   get backupLevel(): number {
-    const needsHistoryLevel = this.leases.expiring.size > 0 || this.keys.hasBinaryValues;
+    const { leases, keys } = this;
+    const needsHistoryLevel = leases.expiring.size > 0 || keys.hasBinaryValues || keys.sorted.hasBinaryNames;
     return Math.min(this.level.current, needsHistoryLevel ? HISTORY_LEVEL : REVISIONS_LEVEL);
   }
 

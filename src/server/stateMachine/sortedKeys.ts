@@ -1,3 +1,4 @@
+import { type ByteString, isBinaryName, bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
 import type { KeyPage } from '../../protocol/command.js';
 import { SortedSet } from './sortedSet.js';
 
@@ -12,17 +13,33 @@ export interface KeyQuery {
 /** A page ends early once its keys total this many UTF-16 code units, because one key may take 4096 bytes. */
 const PAGE_CHARS = 256 * 1024;
 
-/** A set of names in the order of their code points. */
+/** The names whose bytes are not before `from`, and are before `end`. */
+export interface NameRange {
+  readonly from: ByteString;
+  readonly end: ByteString;
+}
+
+/** Sorts after every byte. Alone it is the end of an unbounded range, and after a prefix the end of that prefix. */
+export const AFTER_ALL_BYTES = '\uffff';
+
+type Names = Generator<string, void, undefined>;
+
+/** A set of names in the order of their bytes, which for text is the order of code points. */
 export class SortedKeys {
-  /** The names in their {@link sortable} form. */
-  private readonly names = new SortedSet<string>((a, b) => a < b);
+  private readonly texts = new SortedSet<ByteString>(isLess);
+  /** Most listings omit binary names, and must not have to skip them one by one. */
+  private readonly binaries = new SortedSet<ByteString>(isLess);
+
+  get hasBinaryNames(): boolean {
+    return this.binaries.first !== undefined;
+  }
 
   add(key: string): void {
-    this.names.add(sortable(key));
+    (isBinaryName(key) ? this.binaries : this.texts).add(bytesOfName(key));
   }
 
   delete(key: string): void {
-    this.names.delete(sortable(key));
+    (isBinaryName(key) ? this.binaries : this.texts).delete(bytesOfName(key));
   }
 
   /** @param prefixes the parts of the query's prefix to list, which must not overlap */
@@ -38,54 +55,55 @@ export class SortedKeys {
   }
 
   /** {@link after} for several prefixes that do not overlap. */
-  *within(prefixes: readonly string[], last: string | undefined): Generator<string, void, undefined> {
-    for (const prefix of prefixes.map(sortable).sort()) yield* this.after(original(prefix), last);
+  *within(prefixes: readonly string[], last: string | undefined, withBinary = false): Names {
+    for (const prefix of prefixes.map(bytesOfName).sort())
+      yield* this.after(nameOfBytes(prefix), last, withBinary);
   }
 
   /** The names with this prefix that sort after `last`, or all of them. The set must not change meanwhile. */
-  *after(prefix: string, last: string | undefined): Generator<string, void, undefined> {
-    const [start, skipped] = [sortable(prefix), last === undefined ? undefined : sortable(last)];
-    for (const key of this.names.from(skipped !== undefined && skipped > start ? skipped : start)) {
-      if (key === skipped) continue;
-      if (!key.startsWith(start)) return;
-      yield original(key);
-    }
+  after(prefix: string, last: string | undefined, withBinary = false): Names {
+    const [start, next] = [bytesOfName(prefix), last === undefined ? '' : `${bytesOfName(last)}\0`];
+    const range = { from: next > start ? next : start, end: start + AFTER_ALL_BYTES };
+    return withBinary ? this.range(range) : namesIn(this.texts, range, false);
+  }
+
+  /** Includes binary names. The set must not change during the iteration. */
+  range(range: NameRange, isReversed = false): Names {
+    const texts = namesIn(this.texts, range, isReversed);
+    return this.hasBinaryNames
+      ? mergedNames(texts, namesIn(this.binaries, range, isReversed), isReversed)
+      : texts;
+  }
+
+  count({ from, end }: NameRange): number {
+    return this.texts.count(from, end) + this.binaries.count(from, end);
   }
 }
 
-const HIGH_UNITS = /[\ud800-\uffff]/g;
-/** A test is several times faster than a replacement that finds nothing. */
-const HAS_HIGH_UNIT = new RegExp(HIGH_UNITS.source);
-
-/**
- * Makes keys sort by code point. JavaScript compares code units, which puts surrogates before U+E000 to U+FFFF, so this
- * swaps the two ranges.
- */
-function sortable(key: string): string {
-  return !HAS_HIGH_UNIT.test(key)
-    ? key
-    : key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\ue000' ? 0x2000 : -0x800));
+function isLess(a: ByteString, b: ByteString): boolean {
+  return a < b;
 }
 
-function original(key: string): string {
-  return !HAS_HIGH_UNIT.test(key)
-    ? key
-    : key.replace(HIGH_UNITS, (unit) => shifted(unit, unit < '\uf800' ? 0x800 : -0x2000));
-}
-
-function shifted(unit: string, by: number): string {
-  return String.fromCharCode(unit.charCodeAt(0) + by);
+function* namesIn(set: SortedSet<ByteString>, { from, end }: NameRange, isReversed: boolean): Names {
+  for (const bytes of isReversed ? set.before(end) : set.from(from)) {
+    if (isReversed ? bytes < from : bytes >= end) return;
+    yield nameOfBytes(bytes);
+  }
 }
 
 /** The union of two sequences of names that are in order. */
 export function* mergedNames(
   some: Iterable<string>,
   others: Iterator<string, void>,
-): Generator<string, void, undefined> {
+  isReversed = false,
+): Names {
   let other = others.next();
   for (const name of some) {
-    for (; other.done !== true && sortable(other.value) <= sortable(name); other = others.next())
-      if (other.value !== name) yield other.value;
+    for (; other.done !== true; other = others.next()) {
+      if (other.value === name) continue;
+      if (bytesOfName(other.value) < bytesOfName(name) === isReversed) break;
+      yield other.value;
+    }
     yield name;
   }
   for (; other.done !== true; other = others.next()) yield other.value;

@@ -42,6 +42,25 @@ export class SortedSet<Item extends object | string> {
     for (let next = place + 1; next < runs.length; next += 1) yield* runs[next] ?? [];
   }
 
+  /** The items that are before `end`, in reverse order. The set must not change during the iteration. */
+  *before(end: Item): Generator<Item, void, undefined> {
+    this.find(end);
+    const { runs, place, at } = this;
+    yield* runs[place]?.slice(0, at).reverse() ?? [];
+    for (let next = place - 1; next >= 0; next -= 1) yield* runs[next]?.toReversed() ?? [];
+  }
+
+  /** The number of items from `first` on that are before `end`. Takes one step for each run, not for each item. */
+  count(first: Item, end: Item): number {
+    if (!this.isBefore(first, end)) return 0;
+    this.find(first);
+    const { runs, place, at } = this;
+    this.find(end);
+    let count = this.at - at;
+    for (let next = place; next < this.place; next += 1) count += runs[next]?.length ?? 0;
+    return count;
+  }
+
   /**
    * Moves to the position of the item, or to where it would be inserted, and returns whether the set has the item.
    * Items that are deleted in their order, or added at the end, need no search: one entry may bring many thousands.

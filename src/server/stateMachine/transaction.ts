@@ -19,7 +19,17 @@ const TOMBSTONE: HashList = ['0'];
 
 /** The members of each kind of step, in their order in the log. */
 export const FILE_MEMBERS = ['file', 'ifRevision', 'hashlist', 'version', 'delete', 'restore'];
-export const KEY_MEMBERS = ['key', 'ifRevision', 'value', 'ttl_ms', 'delete', 'renew', 'lease', 'encoding'];
+export const KEY_MEMBERS = [
+  'key',
+  'ifRevision',
+  'value',
+  'ttl_ms',
+  'delete',
+  'renew',
+  'lease',
+  'encoding',
+  'binary_name',
+];
 
 /** The step as it is written to the log, so that equal steps have equal texts. */
 export function writtenStep(step: Step): Step {
@@ -41,7 +51,7 @@ function isStep(step: unknown): step is Step {
   if (typeof step !== 'object' || step === null) return false;
   const members = step as Readonly<Record<string, unknown>>;
   const { file, key, ifRevision, hashlist, version, value, ttl_ms: ttlMs, delete: isDelete, renew } = members;
-  const { restore, lease, encoding } = members;
+  const { restore, lease, encoding, binary_name: isBinary } = members;
   const allowed = 'file' in members ? FILE_MEMBERS : KEY_MEMBERS;
   return (
     Object.keys(members).every((name) => allowed.includes(name)) &&
@@ -54,6 +64,7 @@ function isStep(step: unknown): step is Step {
     (encoding === undefined || (encoding === 'base64' && typeof value === 'string')) &&
     (version === undefined || (hashlist !== undefined && Number.isSafeInteger(version))) &&
     (ttlMs === undefined || (value !== undefined && Number.isSafeInteger(ttlMs) && Number(ttlMs) > 0)) &&
+    (isBinary === undefined || isBinary === true) &&
     (isDelete === undefined || isDelete === true) &&
     (renew === undefined || (renew === true && ifRevision !== undefined))
   );
@@ -61,7 +72,7 @@ function isStep(step: unknown): step is Step {
 
 /** Whether the step has a member that servers below feature level 3 do not know. */
 export function needsHistoryLevel(step: Step): boolean {
-  return 'restore' in step || 'lease' in step || 'encoding' in step;
+  return 'restore' in step || 'lease' in step || 'encoding' in step || 'binary_name' in step;
 }
 
 /**

@@ -1,9 +1,17 @@
+import { isUtf8 } from 'node:buffer';
 import { expect } from 'chai';
 import fc from 'fast-check';
+import {
+  nameOfBytes,
+  bytesOfName,
+  isBinaryName,
+  readQuery,
+  writeQuery,
+} from '../../../src/protocol/binaryNames.js';
 import type { KeyPage } from '../../../src/protocol/command.js';
 import { encodeDelete, encodePut } from '../../../src/server/stateMachine/commandText.js';
 import { ServiceState } from '../../../src/server/stateMachine/serviceState.js';
-import { SortedKeys, type KeyQuery } from '../../../src/server/stateMachine/sortedKeys.js';
+import { SortedKeys, type KeyQuery, AFTER_ALL_BYTES } from '../../../src/server/stateMachine/sortedKeys.js';
 
 const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
 
@@ -97,5 +105,64 @@ describe('the keys in order', () => {
     loader.add(state.snapshot(1000).next().value ?? '');
     loader.install(commands.length);
     for (const { keys } of [state, loaded]) expect(pagesOf(keys, '', 1)).to.deep.equal([['a'], ['c']]);
+  });
+});
+
+describe('binary names', () => {
+  const unit = fc.constantFrom(
+    'a',
+    '\0',
+    '+',
+    '%',
+    '&',
+    '\x80',
+    '\x90',
+    '\xa9',
+    '\xc0',
+    '\xc3',
+    '\xe0',
+    '\xed',
+    '\xef\xbb\xbf',
+    '\xf0\x9f\x92',
+    '\xf4',
+    '\xff',
+  );
+  const byteStrings = fc.string({ unit, maxLength: 5 });
+
+  it('keep their bytes, also in a URL, and are exactly the names that are not UTF-8', () => {
+    fc.assert(
+      fc.property(byteStrings, (bytes) => {
+        const [name, buffer] = [nameOfBytes(bytes), Buffer.from(bytes, 'latin1')];
+        expect(bytesOfName(name)).to.equal(bytes);
+        expect(isBinaryName(name)).to.equal(!isUtf8(buffer));
+        if (isUtf8(buffer)) expect(name).to.equal(buffer.toString());
+        expect(readQuery(writeQuery({ name, other: '' })).get('name')).to.equal(name);
+      }),
+      { numRuns: 5_000 },
+    );
+  });
+
+  it('are sorted and counted among the other names by their bytes, in both directions', () => {
+    const all = [...new Set(fc.sample(byteStrings, 5_000))];
+    const keys = new SortedKeys();
+    for (const bytes of all) keys.add(nameOfBytes(bytes));
+    for (const bytes of all.splice(0, 500)) keys.delete(nameOfBytes(bytes));
+    all.sort();
+    fc.assert(
+      fc.property(byteStrings, fc.oneof(byteStrings, fc.constant(AFTER_ALL_BYTES)), (from, end) => {
+        const expected = all.filter((bytes) => bytes >= from && bytes < end).map(nameOfBytes);
+        expect([...keys.range({ from, end })]).to.deep.equal(expected);
+        expect([...keys.range({ from, end }, true)]).to.deep.equal(expected.toReversed());
+        expect(keys.count({ from, end })).to.equal(expected.length);
+      }),
+      { numRuns: 40 },
+    );
+  });
+
+  it('do not include the other lone surrogates that release 0.1 has stored, which stay listed', () => {
+    const names = ['aé', 'a\ud800', 'a\udcc3\udca9'];
+    const keys = new SortedKeys();
+    for (const name of [...names, 'a\udcff']) keys.add(name);
+    expect(pagesOf(keys, 'a', 10)).to.deep.equal([names]);
   });
 });

@@ -1,4 +1,5 @@
 // The records of `getrecords` and `getchanges` in XML-RPC.
+import { bytesOfName } from '../../../protocol/binaryNames.js';
 import type { HashList, JsonValue } from '../../../protocol/command.js';
 import type { NamedRecord } from '../../../protocol/records.js';
 import { isShort } from '../../../wire/slices/values.js';
@@ -30,7 +31,7 @@ function recordToXml(record: NamedRecord): XmlRpcValue {
 
 /** A key may have characters that XML cannot carry. It is then sent as base64. */
 export function nameToXml(name: string): XmlRpcValue {
-  return indexOfForbidden(name) === -1 ? name : Buffer.from(name);
+  return indexOfForbidden(name) === -1 ? name : Buffer.from(bytesOfName(name), 'latin1');
 }
 
 function hashesToXml(hashList: HashList): XmlRpcValue {

@@ -1,11 +1,12 @@
 // The calls on records, history and leases over XML-RPC: converts arguments to their JSON form, and results back.
+import { nameOfBytes } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { STEPS_MAX, type NamedRecord } from '../../../protocol/records.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import { parseJson } from '../../../wire/slices/parseJson.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import type { ParsedValue, XmlRpcValue } from '../../../wire/xmlrpc/index.js';
-import { notJson } from '../../service/commands.js';
+import { notJson, KEY_BYTES_MAX } from '../../service/commands.js';
 import { type JsonOperation, runOperation } from '../jsonOperations.js';
 import { hashListFromXml } from './fileXml.js';
 import { method, type Method } from './method.js';
@@ -43,17 +44,23 @@ function* memberOf(name: string, value: ParsedValue): Sliced<unknown> {
   // A long retention time exceeds the integers of XML-RPC.
   if (name === 'files_for_ms' && typeof value === 'string' && /^\d+$/.test(value)) return Number(value);
   if (name === 'hashlist') return hashListFromXml(value);
-  if (name === 'file' || name === 'key' || name === 'prefix' || name === 'name') return nameText(name, value);
+  if (name === 'file' || name === 'prefix') return nameText(name, value);
+  if (name === 'key' || name === 'name') return anyName(name, value);
   if (name === 'request' && value instanceof Map) return Object.fromEntries(value);
   if (!Array.isArray(value) || value.length > STEPS_MAX) return value;
-  if (name !== 'steps') return name === 'files' || name === 'keys' ? value.map(nameInList) : value;
+  if (name === 'files' || name === 'keys')
+    return value.map((each) => (name === 'keys' ? anyName : nameText)('a name', each));
+  if (name !== 'steps') return value;
   const steps: unknown[] = [];
   for (const step of value) steps.push(step instanceof Map ? yield* membersOf(step) : null);
   return steps;
 }
 
-function nameInList(name: ParsedValue): string {
-  return nameText('a name', name);
+/** Like `nameText`, but base64 may also hold a binary name. */
+function anyName(what: string, value: ParsedValue): string {
+  return value instanceof Uint8Array && value.length <= KEY_BYTES_MAX
+    ? nameOfBytes(Buffer.from(value).toString('latin1'))
+    : nameText(what, value);
 }
 
 function* valueIn(given: ParsedValue): Sliced<unknown> {
