@@ -30,6 +30,7 @@ sources=(
   "$build_root/scripts/bundleProgram.mjs"
   "$build_root/scripts/commonJs.mjs"
   "$build_root/scripts/compile.mjs"
+  "$build_root/scripts/pageOmissions.mjs"
   "$build_root/scripts/programLoader.mjs"
 )
 

@@ -9,7 +9,9 @@ import { createHash } from 'node:crypto';
 import { cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { build, transform } from 'esbuild';
+import { minifySync } from '@swc/wasm';
+import { build } from 'esbuild';
+import { replacements, withoutUnusedMethods } from './pageOmissions.mjs';
 
 // An import would first scan all of the compiler for its exports, which doubles the time to load it.
 const ts = createRequire(import.meta.url)('typescript');
@@ -33,29 +35,6 @@ const INTERNAL_FILES =
 /** The files that declare such data, but are not in the bundle because they hold only types. */
 const TYPE_FILES = ['lab/runRecord.ts', 'lab/sim/plan.ts'];
 
-/** Exports that only produce text which the page never shows, each with what takes its place. */
-const UNSHOWN_TEXTS = [
-  { file: 'src/protocol/errors.ts', name: 'changeRefusals', value: '{}' },
-  { file: 'lab/sim/trace.ts', name: 'describeMessage', value: '() => ""' },
-];
-
-/** Renames those declarations, so that nothing refers to them and the bundler leaves them out. */
-const withoutUnshownTexts = {
-  name: 'without-unshown-texts',
-  setup(bundler) {
-    for (const { file, name, value } of UNSHOWN_TEXTS)
-      bundler.onLoad({ filter: new RegExp(`${file}$`) }, async ({ path }) => {
-        const source = await readFile(path, 'utf8');
-        const declaration = new RegExp(`export (const|function) ${name}\\b`);
-        if (!declaration.test(source)) throw new Error(`${file} does not export ${name}`);
-        return {
-          contents: source.replace(declaration, `export const ${name} = ${value}; $1 unused`),
-          loader: 'ts',
-        };
-      });
-  },
-};
-
 const options = {
   entryPoints: [join(page, 'main.tsx'), join(page, 'style.css')],
   absWorkingDir: root,
@@ -74,8 +53,9 @@ const options = {
       useDefineForClassFields: false,
     },
   },
-  plugins: [withoutUnshownTexts],
-  inject: ['preact'],
+  plugins: [replacements],
+  // With the simulator ahead of the page's own modules, similar code is close together and compresses better.
+  inject: [join(root, 'lab', 'sim', 'run.ts'), 'preact'],
   define: { 'Number.POSITIVE_INFINITY': 'Infinity' },
   legalComments: 'none',
   logLevel: 'error',
@@ -145,10 +125,10 @@ function textOf(extension) {
 }
 
 // A second pass sees the bundle as one file, and makes it smaller still.
-const { code } = await transform(textOf('.js'), {
-  minify: true,
-  target: options.target,
-  charset: options.charset,
+const { code } = minifySync(withoutUnusedMethods(textOf('.js')), {
+  ecma: 2022,
+  compress: { passes: 3, keep_fargs: false },
+  mangle: true,
 });
 // A closing tag inside a string of the script would end the script.
 const script = code.trim().replaceAll('</script', '<\\/script');

@@ -18,8 +18,11 @@ export async function failingRun(bug: string): Promise<RunResult> {
 }
 
 /** The output of `npm run sim` for servers with a bug, and the link to the run that it prints. */
-export function simulateBug(bug: string): Promise<{ code: number; stdout: string; link: string }> {
-  const args = [join(root, 'dist', 'lab', 'sim', 'main.js'), '--bug', bug, '--servers', '5'];
+export function simulateBug(
+  bug: string,
+  ...flags: readonly string[]
+): Promise<{ code: number; stdout: string; link: string }> {
+  const args = [join(root, 'dist', 'lab', 'sim', 'main.js'), '--bug', bug, '--servers', '5', ...flags];
   return new Promise((resolve) => {
     execFile(process.execPath, args, { cwd: root }, (error, stdout) =>
       resolve({

@@ -5,6 +5,11 @@ import type { Page } from 'playwright-core';
 import { History } from '../../../lab/playground/history.js';
 import { readLink, type LinkedMoment } from '../../../lab/playground/permalink.js';
 import { translate } from '../../../lab/cluster/browser.js';
+import { allConditions, type Condition } from '../../../lab/sim/conditions.js';
+import { generatePlan } from '../../../lab/sim/generatePlan.js';
+import { checkClientHistory } from '../../../lab/sim/historyCheck.js';
+import { runPlan } from '../../../lab/sim/run.js';
+import { linkToRun } from '../../../lab/sim/runLink.js';
 import { differingRuns } from './chromiumRuns.js';
 import { simulateBug } from './failingRuns.js';
 import { axeProblems, behind, button, chromiumPath, RaftPage } from './raftPage.js';
@@ -34,6 +39,11 @@ describe('the Raft page', function () {
     const html = readFileSync(raft.file);
     expect(gzipSync(html).length).to.be.below(GZIPPED_MAX);
     expect(html.toString()).not.to.match(/<(?:script|link|img)[^>]*(?:src|href)="(?!data:)/);
+  });
+
+  it('gets no link from the simulator for a run with history', async () => {
+    const { stdout } = await simulateBug('early-answer', '--with', 'history', '--no-shrink');
+    expect(stdout).to.contain('VIOLATION').and.not.contain('#s1.');
   });
 
   describe('in Chromium', () => {
@@ -141,6 +151,34 @@ describe('the Raft page', function () {
       await page.waitForURL(/#s1\./);
       await page.getByRole('button', { name: 'New servers' }).click();
       await page.getByRole('region', { name: 'Where to begin' }).waitFor();
+      await page.close();
+    });
+
+    it('replays runs of the simulator as Node.js does, although code is left out of the page', async () => {
+      const sets: (readonly Condition[])[] = [
+        ['revisions', 'levels'],
+        ['revisions', 'members'],
+        allConditions.filter((condition) => condition !== 'history'),
+      ];
+      for (const [index, conditions] of sets.entries()) {
+        const plan = generatePlan(index + 1, { conditions, chaosMs: 8_000 });
+        const { traceHash } = await runPlan(plan, { checkHistory: checkClientHistory });
+        const page = await raft.open({}, raft.address + (await linkToRun({ plan })));
+        await page.getByRole('button', { name: 'To its end' }).waitFor();
+        expect(await page.locator('.clock').getAttribute('title'), conditions.join()).to.equal(
+          `state ${traceHash}`,
+        );
+        expect(await page.locator('p', { hasText: 'Nothing is broken' }).count()).to.equal(1);
+        await page.close();
+      }
+    });
+
+    it('says that it cannot replay a run with history', async () => {
+      const plan = generatePlan(1, { conditions: ['history'] });
+      const page = await raft.open({}, raft.address + (await linkToRun({ plan })));
+      await page
+        .locator('.notice', { hasText: 'cannot replay a run with the condition "history"' })
+        .waitFor();
       await page.close();
     });
 
