@@ -27,6 +27,15 @@ const REPLACEMENTS = {
     deletePrefix: '{ type: "kvDeletePrefix" }',
   },
 
+  // Simulated clients list only ASCII names.
+  'src/protocol/binaryNames.ts': {
+    bytesOfName: '{ return name; }',
+    nameOfBytes: '{ return bytes; }',
+    isBinaryName: '{ return false; }',
+  },
+  'src/server/stateMachine/sortedKeys.ts': unreachable('range', 'count'),
+  'src/server/stateMachine/sortedSet.ts': unreachable('before', 'count'),
+
   // The commands and reads of feature level 3, with their clients and checks.
   'src/server/stateMachine/historyCommands.ts': { historyCommands: '[]' },
   'src/server/stateMachine/leaseCommands.ts': { leaseCommands: '[]' },
