@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { ServerAddress } from '../config/clusterFile.js';
-import { BLOCK_BYTES_MAX } from '../protocol/blocks.js';
+import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { HISTORY_LEVEL } from '../protocol/history.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
 import { SurfStoreClient } from '../client/index.js';
@@ -30,7 +30,7 @@ import {
   terminalText,
   warn,
 } from './command.js';
-import { SYNC_BLOCK_BYTES, VERIFY_BLOCK_BYTES } from './folderBlocks.js';
+import { VERIFY_BLOCK_BYTES } from './folderBlocks.js';
 import { withProgress } from './progress.js';
 import { table } from './table.js';
 

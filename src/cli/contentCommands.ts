@@ -3,7 +3,7 @@ import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { InvalidArgumentError, type Command } from 'commander';
 import { type Moment, SurfStoreClient } from '../client/index.js';
-import { BLOCK_BYTES_MAX, blocksOf } from '../protocol/blocks.js';
+import { BLOCK_BYTES_MAX, blockBytesFor, BLOCKS_MAX, blocksOf } from '../protocol/blocks.js';
 import { codeOf, messageOf } from '../util/errors.js';
 import { counted } from '../util/format.js';
 import { standardInput, treatOutputAs } from '../server/process/stdio.js';
@@ -18,13 +18,9 @@ import {
   withClientOf,
 } from './command.js';
 import { FileContents } from './fileContents.js';
-import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { noSuchFile } from './hints.js';
 import { atOption, missingAt } from './moment.js';
 import { withProgress } from './progress.js';
-
-/** A hash list of this length fits into one request. Larger files get larger blocks. */
-const BLOCKS_MAX = 50_000;
 
 interface Flags {
   readonly timeout: number;
@@ -104,8 +100,7 @@ async function put(contents: FileContents, name: string, { chunks, size }: Sourc
       `a file can have at most ${BLOCKS_MAX * BLOCK_BYTES_MAX} bytes: split it`,
       EXIT.usage,
     );
-  let blockBytes = SYNC_BLOCK_BYTES;
-  while (size > BLOCKS_MAX * blockBytes) blockBytes *= 2;
+  const blockBytes = blockBytesFor(size);
   let bytes = 0;
   const version = await withProgress('storing', 'bytes', (progress) => {
     async function* blocks(): AsyncIterable<Buffer> {

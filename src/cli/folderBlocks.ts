@@ -1,13 +1,12 @@
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BLOCK_BYTES_MAX, isKey } from '../protocol/blocks.js';
+import { BLOCK_BYTES_MAX, isKey, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { OWN_FOLDER } from '../sync/names.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { SyncState } from '../sync/state.js';
 
 /** The default block sizes of `blocks verify` and of `sync`. */
 export const VERIFY_BLOCK_BYTES = 4_096;
-export const SYNC_BLOCK_BYTES = 65_536;
 
 /**
  * The blocks of all files below a folder. A file or folder that cannot be read is skipped.

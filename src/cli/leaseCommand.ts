@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError } from 'commander';
 import type { LeaseInfo, MetadataClient } from '../client/index.js';
+import { RENEWAL_SHARE } from '../client/keepAlive.js';
 import { isLeaseId } from '../protocol/history.js';
 import { counted } from '../util/format.js';
 import {
@@ -13,8 +14,6 @@ import {
 } from './command.js';
 import { withMetadataClient } from './revisionCommands.js';
 import { table } from './table.js';
-
-const RENEWALS_PER_TTL = 6;
 
 interface Flags {
   readonly timeout: number;
@@ -37,7 +36,7 @@ export function leaseCommand(program: Command): void {
         const { ttl_ms: ttlMs } = await client.renewLease(id);
         print(`renewed lease ${id} for ${ttlMs / 1_000}s`);
         while (once !== true) {
-          await sleep(ttlMs / RENEWALS_PER_TTL);
+          await sleep(ttlMs * RENEWAL_SHARE);
           // A lease outlasts an outage of the cluster, so only the servers can tell that it has ended.
           await client.renewLease(id, { deadlineMs: Number.POSITIVE_INFINITY });
         }

@@ -5,6 +5,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option, type Command } from 'commander';
 import { ConfigError, readClusterFile } from '../config/clusterFile.js';
+import { SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { ClientError, type ServerInfo } from '../client/index.js';
 import { safetyCheckKinds, type SafetyCheckKind } from '../sync/safetyChecks.js';
 import { StoreRefusal, Limiter } from '../sync/blockTransport.js';
@@ -26,7 +27,6 @@ import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
 import { SyncSchedule, WATCH_TIMES, watchFolder, watchStore } from '../sync/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from './clusterArgument.js';
 import { EXIT, CommandError, parseDuration } from './command.js';
-import { SYNC_BLOCK_BYTES } from './folderBlocks.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
 
 /** Exit codes of a sync, besides those of all commands. The contract lists these names; `brake` is a safety check. */

@@ -3,7 +3,8 @@ import type { OperationOptions } from './operation.js';
 
 /** A holder gives up after this share of the time to live, which leaves it the rest to stop its work. */
 export const USABLE_SHARE = 4 / 5;
-const RENEWAL_SHARE = 1 / 6;
+/** A holder renews after this share of the time to live. */
+export const RENEWAL_SHARE = 1 / 6;
 
 /** A lock or a lease. */
 interface Renewable {

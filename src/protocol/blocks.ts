@@ -4,6 +4,19 @@ import { itemsOf, keyFrom } from './hashLists.js';
 /** The largest block that any store accepts. */
 export const BLOCK_BYTES_MAX = 8 * 1024 * 1024;
 
+/** The default block size of `sync`. `put` and `PUT /files` share it, so that equal contents have equal hash lists. */
+export const SYNC_BLOCK_BYTES = 65_536;
+
+/** A hash list of this length fits into one request. */
+export const BLOCKS_MAX = 50_000;
+
+/** The block size for a file: the default, doubled until the file has at most `blocksMax` blocks. */
+export function blockBytesFor(fileBytes: number, blocksMax = BLOCKS_MAX): number {
+  let blockBytes = SYNC_BLOCK_BYTES;
+  while (fileBytes > blocksMax * blockBytes) blockBytes *= 2;
+  return blockBytes;
+}
+
 /** A request body for `POST /blocks/stored` that shows whether a server and its disk or object store are alive. */
 export const PING = { hashes: ['0'.repeat(64)] };
 

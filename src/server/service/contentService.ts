@@ -1,5 +1,12 @@
 import type { ServerOptions } from '../../config/options.js';
-import { BLOCK_BYTES_MAX, blocksOf, keyOf } from '../../protocol/blocks.js';
+import {
+  BLOCK_BYTES_MAX,
+  blockBytesFor,
+  BLOCKS_MAX,
+  blocksOf,
+  keyOf,
+  SYNC_BLOCK_BYTES,
+} from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { contentIn, EMPTY_BLOCK } from '../../protocol/hashLists.js';
@@ -12,10 +19,7 @@ import type { RequestContext } from './context.js';
 import { requireName } from './permissions.js';
 import type { RevisionService } from './revisionService.js';
 
-/** The default of `sync`, so that equal contents have equal hash lists. */
-const BLOCK_BYTES = 65_536;
-/** Larger files get larger blocks. A hash takes less than this many bytes of a request to a peer. */
-const BLOCKS_MAX = 50_000;
+/** A hash takes less than this many bytes of a request to a peer. */
 const HASH_BYTES = 100;
 /** A transfer holds about this much in memory, or one block if that is larger. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -86,12 +90,11 @@ export class ContentService {
     const blocksMax = Math.min(BLOCKS_MAX, Math.floor(this.options.bodyBytesMax / HASH_BYTES));
     if (bytes > blocksMax * BLOCK_BYTES_MAX)
       throw new TooLargeError(`a file can have at most ${blocksMax * BLOCK_BYTES_MAX} bytes`);
-    let blockBytes = BLOCK_BYTES;
-    while (bytes > blocksMax * blockBytes) blockBytes *= 2;
+    const blockBytes = blockBytesFor(bytes, blocksMax);
     // This read fails early without a majority, and makes the epoch current.
     await this.find(name, undefined, context);
     const { epoch } = await this.blocks.stored([], 'local', context);
-    const end = this.beginTransfer(bytes === 0 || bytes > BLOCK_BYTES);
+    const end = this.beginTransfer(bytes === 0 || bytes > SYNC_BLOCK_BYTES);
     const hashlist = await this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end);
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
@@ -113,7 +116,7 @@ export class ContentService {
     for await (const block of blocks) {
       if (hashes.push(keyOf(block)) > blocksMax)
         throw new TooLargeError(
-          `without Content-Length, a file can have at most ${blocksMax * BLOCK_BYTES} bytes`,
+          `without Content-Length, a file can have at most ${blocksMax * SYNC_BLOCK_BYTES} bytes`,
         );
       const stored = this.blocks.put(block, undefined, 'cluster', context);
       // The failure is reported when its turn comes.
