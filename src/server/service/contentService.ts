@@ -33,6 +33,13 @@ interface Upload {
   readonly ifRevision: number | undefined;
 }
 
+/** A download's share of the memory for replies that clients have not read yet. */
+interface Reservation {
+  /** Returns false if the block does not fit. */
+  add(block: Uint8Array): boolean;
+  release(): void;
+}
+
 /** The contents of files, for clients that do not split them into blocks themselves. */
 export class ContentService {
   private transfers = 0;
@@ -52,6 +59,7 @@ export class ContentService {
   /** The verified blocks of a file that {@link find} has returned. */
   async *read(
     { hashlist }: FileRecord,
+    held: Reservation,
     context: RequestContext,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const content = contentIn(hashlist) ?? [];
@@ -61,22 +69,53 @@ export class ContentService {
     try {
       for (let [at, largest] = [0, 0]; at < hashes.length;) {
         const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
-        for (const block of await Promise.all(
-          part.map(async (hash) => this.blocks.get(hash, 'cluster', context)),
-        )) {
-          if (block === undefined)
-            throw new ServiceError(
-              'blockUnavailable',
-              'a block of this file is on no server; run surfstore blocks verify',
-            );
+        for (const block of await this.readWindow(part, held, context)) {
           largest = Math.max(largest, block.length);
+          at += 1;
           yield block;
         }
-        at += part.length;
+        held.release();
       }
     } finally {
+      held.release();
       end();
     }
+  }
+
+  /**
+   * The first of these blocks, and as many of the following ones as fit into memory. The size of a block is unknown
+   * until it has been read, so a block that does not fit is dropped, and read again later.
+   */
+  private async readWindow(
+    hashes: readonly string[],
+    held: Reservation,
+    context: RequestContext,
+  ): Promise<Uint8Array[]> {
+    // All reads must settle, or a late one would reserve memory after the release.
+    const reads = await Promise.allSettled(
+      hashes.map(async (hash, at) => {
+        const block = await this.blocks.get(hash, 'cluster', context);
+        if (block === undefined)
+          throw new ServiceError(
+            'blockUnavailable',
+            'a block of this file is on no server; run surfstore blocks verify',
+          );
+        if (at < windowOf(block.length) && held.add(block)) return block;
+        if (at === 0)
+          throw new ServiceError(
+            'overloaded',
+            'this server has no memory left for downloads, because clients have not read their replies yet; try again later',
+          );
+        return undefined;
+      }),
+    );
+    const blocks: Uint8Array[] = [];
+    for (const read of reads) {
+      if (read.status === 'rejected') throw read.reason;
+      if (read.value === undefined) break;
+      blocks.push(read.value);
+    }
+    return blocks;
   }
 
   /** Stores the blocks, and only then writes the file, so an interrupted upload changes nothing. */

@@ -13,6 +13,7 @@ import {
 } from '../../../protocol/records.js';
 import { codingOf } from '../../../wire/http/body.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
+import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
@@ -179,7 +180,11 @@ export class ContentHttp implements Route {
         'Content-Disposition': 'attachment',
       };
       if (!call.answersPrecondition(own))
-        await sendStream(call, own, method === 'HEAD' ? [] : contents.read(record, context));
+        await sendStream(
+          call,
+          own,
+          method === 'HEAD' ? [] : contents.read(record, new UnfinishedReply(), context),
+        );
     }
   }
 }
