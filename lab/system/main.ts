@@ -336,6 +336,7 @@ command('blocks', 'uploads during partitions, slow disks, collections and change
 
 command('rescue', 'one revert restores a damaged tree on two machines, while the leader is killed')
   .option('--files <n>', 'number of files in the tree', wholeNumber, 10_000)
+  .option('--tree <dir>', 'copy the first files of this directory instead of generating files')
   .option('--gc', 'run blocks gc --grace 0s at the start, and with a retention time before the revert')
   .option('--watch', 'the second machine runs sync --watch during the revert')
   .option('--blocks <url>', 'the --blocks of the servers: an unused prefix of an object store')

@@ -1,6 +1,15 @@
 // Two machines sync a tree, and one of them damages it. One revert must restore both, although the leader is killed.
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join, relative, sep } from 'node:path';
 import { MetadataClient } from '../../src/client/index.js';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { isOutside } from '../../src/sync/names.js';
@@ -11,6 +20,8 @@ import type { Prng } from '../sim/prng.js';
 
 export interface RescueOptions {
   readonly files: number;
+  /** A directory whose first files are copied. By default, the files are generated. */
+  readonly tree?: string;
   /** Whether garbage is collected at the start, and with a retention time before the revert. */
   readonly gc?: boolean;
   /** Whether the second machine runs `sync --watch` during the revert. */
@@ -72,7 +83,7 @@ export class Rescue {
     // This phase comes first, because a collection respects the hold of a revert until that hold expires.
     if (options.gc === true)
       await this.phase('collection without a retention time', () => this.collectDraft());
-    const paths = this.createTree();
+    const paths = options.tree === undefined ? this.createTree() : this.copyTree(options.tree);
     const original = describeTree(machines[0]);
     await this.phase('first sync', () => this.syncTo(original));
     const time = await this.datedTime();
@@ -124,12 +135,34 @@ export class Rescue {
     });
   }
 
+  private copyTree(source: string): string[] {
+    const { files } = this.options;
+    const found = readdirSync(source, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map((entry) => relative(source, join(entry.parentPath, entry.name)));
+    if (found.length < files) throw new Error(`${source} has only ${found.length} files; lower --files`);
+    return found
+      .sort()
+      .slice(0, files)
+      .map((name) => {
+        const path = join(this.machines[0], name);
+        cpSync(join(source, name), path, { preserveTimestamps: true });
+        return path;
+      });
+  }
+
+  /** Overwrites half of the files, and deletes the top-level folder that has the most files. */
   private damage(paths: readonly string[]): void {
+    const [root] = this.machines;
+    const counts = new Map<string, number>();
     for (const [at, path] of paths.entries()) {
+      const [top = ''] = relative(root, path).split(sep);
+      counts.set(top, (counts.get(top) ?? 0) + 1);
       if (at < paths.length / 2) writeFileSync(path, `overwritten ${at}\n`);
       if (this.prng.chance(0.1)) chmodSync(path, 0o666);
     }
-    rmSync(join(this.machines[0], 'folder0'), { recursive: true });
+    const [largest] = [...counts].reduce((most, each) => (each[1] > most[1] ? each : most));
+    rmSync(join(root, largest), { recursive: true });
   }
 
   /** Waits until the leader has dated all changes so far, and returns a time that stands for the present state. */
