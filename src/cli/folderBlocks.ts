@@ -5,7 +5,7 @@ import { OWN_FOLDER } from '../sync/names.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { SyncState } from '../sync/state.js';
 
-/** The default block sizes of `blocks verify` and of `sync`. */
+/** The default block size of `blocks verify`. */
 export const VERIFY_BLOCK_BYTES = 4_096;
 
 /**
