@@ -1,6 +1,5 @@
 import { mock } from 'node:test';
 import { expect } from 'chai';
-import type { FileContents } from '../../src/cli/fileContents.js';
 import { Reverter } from '../../src/cli/revert/reverter.js';
 import type { MetadataClient } from '../../src/client/index.js';
 
@@ -28,7 +27,7 @@ describe('a revert that takes longer than its hold', () => {
     } as unknown as MetadataClient;
     const scope = { of: 'keys', name: 'app/', isPrefix: true, deletesNewer: false } as const;
     const time = '2026-01-01T00:00:00Z';
-    const reverter = new Reverter(client, {} as FileContents, scope, false);
+    const reverter = new Reverter(client, undefined as never, scope, false);
 
     expect(await reverter.revert(time).catch((error: unknown) => error)).to.equal(failure);
     mock.timers.tick(HOLD_MS);
