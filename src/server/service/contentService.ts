@@ -1,5 +1,12 @@
 import type { ServerOptions } from '../../config/options.js';
-import { BLOCK_BYTES_MAX, blocksOf, keyOf } from '../../protocol/blocks.js';
+import {
+  BLOCK_BYTES_MAX,
+  blockBytesFor,
+  BLOCKS_MAX,
+  blocksOf,
+  keyOf,
+  SYNC_BLOCK_BYTES,
+} from '../../protocol/blocks.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { contentIn, EMPTY_BLOCK } from '../../protocol/hashLists.js';
@@ -12,10 +19,7 @@ import type { RequestContext } from './context.js';
 import { requireName } from './permissions.js';
 import type { RevisionService } from './revisionService.js';
 
-/** The default of `sync`, so that equal contents have equal hash lists. */
-const BLOCK_BYTES = 65_536;
-/** Larger files get larger blocks. A hash takes less than this many bytes of a request to a peer. */
-const BLOCKS_MAX = 50_000;
+/** A hash takes less than this many bytes of a request to a peer. */
 const HASH_BYTES = 100;
 /** A transfer holds about this much in memory, or one block if that is larger. */
 const WINDOW_BYTES = 1024 * 1024;
@@ -27,6 +31,13 @@ interface Upload {
   /** The announced size; 0 if it is not known. */
   readonly bytes: number;
   readonly ifRevision: number | undefined;
+}
+
+/** A download's share of the memory for replies that clients have not read yet. */
+interface Reservation {
+  /** Returns false if the block does not fit. */
+  add(block: Uint8Array): boolean;
+  release(): void;
 }
 
 /** The contents of files, for clients that do not split them into blocks themselves. */
@@ -48,6 +59,7 @@ export class ContentService {
   /** The verified blocks of a file that {@link find} has returned. */
   async *read(
     { hashlist }: FileRecord,
+    held: Reservation,
     context: RequestContext,
   ): AsyncGenerator<Uint8Array, void, undefined> {
     const content = contentIn(hashlist) ?? [];
@@ -57,22 +69,53 @@ export class ContentService {
     try {
       for (let [at, largest] = [0, 0]; at < hashes.length;) {
         const part = hashes.slice(at, at + (at === 0 ? 1 : windowOf(largest)));
-        for (const block of await Promise.all(
-          part.map(async (hash) => this.blocks.get(hash, 'cluster', context)),
-        )) {
-          if (block === undefined)
-            throw new ServiceError(
-              'blockUnavailable',
-              'a block of this file is on no server; run surfstore blocks verify',
-            );
+        for (const block of await this.readWindow(part, held, context)) {
           largest = Math.max(largest, block.length);
+          at += 1;
           yield block;
         }
-        at += part.length;
+        held.release();
       }
     } finally {
+      held.release();
       end();
     }
+  }
+
+  /**
+   * The first of these blocks, and as many of the following ones as fit into memory. The size of a block is unknown
+   * until it has been read, so a block that does not fit is dropped, and read again later.
+   */
+  private async readWindow(
+    hashes: readonly string[],
+    held: Reservation,
+    context: RequestContext,
+  ): Promise<Uint8Array[]> {
+    // All reads must settle, or a late one would reserve memory after the release.
+    const reads = await Promise.allSettled(
+      hashes.map(async (hash, at) => {
+        const block = await this.blocks.get(hash, 'cluster', context);
+        if (block === undefined)
+          throw new ServiceError(
+            'blockUnavailable',
+            'a block of this file is on no server; run surfstore blocks verify',
+          );
+        if (at < windowOf(block.length) && held.add(block)) return block;
+        if (at === 0)
+          throw new ServiceError(
+            'overloaded',
+            'this server has no memory left for downloads, because clients have not read their replies yet; try again later',
+          );
+        return undefined;
+      }),
+    );
+    const blocks: Uint8Array[] = [];
+    for (const read of reads) {
+      if (read.status === 'rejected') throw read.reason;
+      if (read.value === undefined) break;
+      blocks.push(read.value);
+    }
+    return blocks;
   }
 
   /** Stores the blocks, and only then writes the file, so an interrupted upload changes nothing. */
@@ -86,12 +129,11 @@ export class ContentService {
     const blocksMax = Math.min(BLOCKS_MAX, Math.floor(this.options.bodyBytesMax / HASH_BYTES));
     if (bytes > blocksMax * BLOCK_BYTES_MAX)
       throw new TooLargeError(`a file can have at most ${blocksMax * BLOCK_BYTES_MAX} bytes`);
-    let blockBytes = BLOCK_BYTES;
-    while (bytes > blocksMax * blockBytes) blockBytes *= 2;
+    const blockBytes = blockBytesFor(bytes, blocksMax);
     // This read fails early without a majority, and makes the epoch current.
     await this.find(name, undefined, context);
     const { epoch } = await this.blocks.stored([], 'local', context);
-    const end = this.beginTransfer(bytes === 0 || bytes > BLOCK_BYTES);
+    const end = this.beginTransfer(bytes === 0 || bytes > SYNC_BLOCK_BYTES);
     const hashlist = await this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end);
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
@@ -113,7 +155,7 @@ export class ContentService {
     for await (const block of blocks) {
       if (hashes.push(keyOf(block)) > blocksMax)
         throw new TooLargeError(
-          `without Content-Length, a file can have at most ${blocksMax * BLOCK_BYTES} bytes`,
+          `without Content-Length, a file can have at most ${blocksMax * SYNC_BLOCK_BYTES} bytes`,
         );
       const stored = this.blocks.put(block, undefined, 'cluster', context);
       // The failure is reported when its turn comes.
