@@ -123,6 +123,15 @@ const migration = mochaSuite('migration', 'src/server/upgrade/leveldb/', ['test/
 /** The sync client. */
 const sync = mochaSuite('sync', 'src/sync/', ['test/sync']);
 
+/** Permissions by prefix, on real servers. */
+const prefixes = afterBuild(
+  mochaSuite(
+    'prefixes',
+    ['src/server/service/', 'src/server/api/access'],
+    ['test/e2e/everyWayLimited.test.ts'],
+  ),
+);
+
 /** The public interface. */
 const contract = afterBuild(
   mochaSuite('contract', ['src/cli/', 'src/client/index.ts', 'src/config/flags.ts'], ['test/contract']),
@@ -162,6 +171,7 @@ export function allSuites(seeds: number): Suite[] {
     ...[core, parts, access, tls, blocks, backups, health, levels, revisions, migration, sync],
     simulator('simulator', ['lab/sim/main.ts', '--no-shrink', '--seeds', String(seeds)]),
     simulator('sync simulator', ['lab/sim/sync/main.ts', '--seed', '1', '--seeds', String(seeds)]),
+    prefixes,
     contract,
   ];
 }
