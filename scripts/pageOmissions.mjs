@@ -38,6 +38,7 @@ const REPLACEMENTS = {
 
   // The commands and reads of feature level 3, with their clients and checks.
   'src/server/stateMachine/historyCommands.ts': { historyCommands: '[]' },
+  'src/server/stateMachine/txnCommand.ts': { runTxn: '{ type: "kvTxn" }' },
   'src/server/stateMachine/leaseCommands.ts': { leaseCommands: '[]' },
   'src/server/stateMachine/changeFeed.ts': unreachable('historyPage'),
   'src/server/stateMachine/history.ts': { link: '{}', ...unreachable('unlink', 'at', 'hold', 'date') },
@@ -45,7 +46,7 @@ const REPLACEMENTS = {
   'src/server/stateMachine/transaction.ts': unreachable('obstacleTo'),
   'src/server/revisions/leaseRenewals.ts': { LeaseRenewals: '{}' },
   'src/server/revisions/leaseTimer.ts': { LeaseTimer: '{ reconsider() {} }' },
-  'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'fileAt'),
+  'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),
   'lab/sim/referenceHistory.ts': unreachable('at', 'hold', 'date'),
   'lab/sim/revisions/expiryCheck.ts': unreachable('checkExpiredLeases'),
   'lab/sim/revisions/revisionWorkload.ts': unreachable('startHistory', 'checkLeasedKeys'),

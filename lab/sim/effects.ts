@@ -129,6 +129,8 @@ function markOfCommand(text: string): string | undefined {
     case 'expireKeys':
     case 'beginTimeline':
     case 'kvDeletePrefix':
+    case 'kvTxn':
+    case 'offerHistory':
     case 'keepHistory':
     case 'compact':
     case 'holdHistory':

@@ -19,7 +19,9 @@ import type {
   NameSpace,
   Step,
 } from '../../src/protocol/records.js';
+import type { Txn } from '../../src/server/stateMachine/txn.js';
 import { ReferenceHistory } from './referenceHistory.js';
+import { byBytes, referenceTxn } from './referenceTxn.js';
 import { changeIn } from './voters.js';
 
 /** The effect of one entry. */
@@ -42,7 +44,14 @@ interface Session {
 
 type Maintenance = Exclude<Command, KeyValueChange | { readonly type: 'openSession' | 'raiseEpoch' }>;
 
-const LEVEL_3_CHANGES = ['kvDeletePrefix', 'keepHistory', 'grantLease', 'revokeLease'];
+const LEVEL_3_CHANGES = [
+  'kvDeletePrefix',
+  'kvTxn',
+  'keepHistory',
+  'offerHistory',
+  'grantLease',
+  'revokeLease',
+];
 const LEVEL_3_MAINTENANCE = ['compact', 'holdHistory', 'dateHistory', 'renewLeases', 'expireLeases'] as const;
 
 type Level3Maintenance = Extract<Command, { readonly type: (typeof LEVEL_3_MAINTENANCE)[number] }>;
@@ -77,6 +86,7 @@ export class Reference {
   /** Requests with a name of their own. */
   singles: readonly Session[] = [];
   private readonly removed: Record<NameSpace, readonly NamedChange[]> = { files: [], keys: [] };
+  private isBudgetChosen = false;
   private index = 0;
   private offset = 0;
   /** The term of the latest timeline. */
@@ -281,9 +291,16 @@ export class Reference {
       }
       case 'kvDeletePrefix':
         return this.deleteAll(
-          [...this.keys.keys()].filter((key) => key.startsWith(command.prefix)).sort(byCodePoints),
+          [...this.keys.keys()].filter((key) => key.startsWith(command.prefix)).sort(byBytes),
         );
+      case 'kvTxn':
+        return this.runTxn(command);
+      case 'offerHistory':
+        if (this.isBudgetChosen) return 'refused';
+        this.past.keys.keep(this.revision, command.bytes);
+        return 'applied';
       case 'keepHistory':
+        this.isBudgetChosen ||= command.keys_bytes !== undefined;
         this.past.files.keep(this.revision, command.files_bytes, command.files_for_ms);
         this.past.keys.keep(this.revision, command.keys_bytes);
         return 'applied';
@@ -297,6 +314,16 @@ export class Reference {
           [...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort(),
         );
     }
+  }
+
+  private runTxn(txn: Txn): RequestResult {
+    const records = [...this.keys.keys()].map((name) => this.recordOf('keys', name) as KeyRecord);
+    return referenceTxn(txn, {
+      records,
+      leases: this.leases,
+      history: this.past.keys,
+      perform: (step) => this.perform(step),
+    });
   }
 
   private deleteAll(keys: readonly string[]): RequestResult {
@@ -405,12 +432,6 @@ function isLevel3Maintenance(command: Command): command is Level3Maintenance {
 
 function isLevel3Step(step: Step): boolean {
   return ['restore', 'lease', 'encoding', 'binary_name'].some((member) => member in step);
-}
-
-export function byCodePoints(a: string, b: string): number {
-  const digitsOf = (text: string): string =>
-    Array.from(text, (each) => String(each.codePointAt(0)).padStart(7, '0')).join('');
-  return digitsOf(a) < digitsOf(b) ? -1 : 1;
 }
 
 /** Whether the state is that of the reference. Of the sessions, only the number is compared. */

@@ -85,9 +85,9 @@ type OpenedSession = `opened:${string}`;
 
 /**
  * The revision of a transaction that took effect, or the position of the first step whose condition failed. For the
- * removal of a prefix or a lease, `applied` has the number of keys instead.
+ * removal of a prefix or a lease, `applied` has the number of keys instead. `txn` is the result of `kvTxn`.
  */
-type TransactionResult = `applied:${number}` | `conflict:${number}`;
+type TransactionResult = `applied:${number}` | `conflict:${number}` | `txn:${string}`;
 
 /** The result of a command that may have a request id. A session stores it, and returns it for a retry. */
 export type RequestResult = ChangeResult | TransactionResult;
@@ -109,7 +109,7 @@ const changeResults = [
 
 export function isRequestResult(value: unknown): value is RequestResult {
   if ((changeResults as readonly unknown[]).includes(value)) return true;
-  return typeof value === 'string' && /^(?:applied|conflict):\d{1,16}$/.test(value);
+  return typeof value === 'string' && /^(?:(?:applied|conflict):\d{1,16}|txn:[\w:]+)$/.test(value);
 }
 
 export function isCommandResult(value: unknown): value is CommandResult {

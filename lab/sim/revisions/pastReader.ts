@@ -4,7 +4,7 @@ import { canonicalJson } from '../../linearizability/index.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import type { ChangePage, NamedRecord } from '../../../src/protocol/records.js';
 import type { ChangeQuery } from '../../../src/server/stateMachine/changeFeed.js';
-import { byCodePoints } from '../reference.js';
+import { byBytes } from '../referenceTxn.js';
 import { SafetyViolation } from '../safety.js';
 import { stateShown, type RevisionClient } from './revisionClient.js';
 import type { StoreHistory, StoreState } from './storeHistory.js';
@@ -107,7 +107,7 @@ export function checkListing(
   const wanted = [...state.records[of].values()]
     .filter(({ name }) => name.startsWith(prefix))
     .filter((record) => records.some(({ name }) => name === record.name) || !mayBeMissing(record))
-    .sort((a, b) => byCodePoints(a.name, b.name));
+    .sort((a, b) => byBytes(a.name, b.name));
   requireEqual('a past read equals the store at its revision', records, wanted);
 }
 

@@ -16,6 +16,8 @@ const PAIR_CHARS = 22;
 const ENTRIES_AT_ONCE = 256;
 /** The delay after an entry was refused or lost. */
 const RETRY_MS = 100;
+/** A timer with a longer delay would fire at once. A lease may last longer. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** The keys that have a time to live, or the leases. */
 interface Expiring {
@@ -124,7 +126,7 @@ export class ExpiryTimer {
     if (this.timer !== undefined && this.timer.atMs <= first.atMs) return;
     this.timer?.cancel();
     const delayMs = Math.max(delayMsMin, Math.ceil(first.atMs - this.clock.now()));
-    const cancel = this.clock.schedule(delayMs, () => {
+    const cancel = this.clock.schedule(Math.min(delayMs, TIMER_MS_MAX), () => {
       this.timer = undefined;
       void this.expire();
     });

@@ -29,15 +29,17 @@ export class LeaseService {
   }
 
   async grant(ttlMs: number, context: RequestContext): Promise<GrantedLease> {
-    requireAnyPrefix(context, 'write', 'keys');
     const id = leaseIdFor(loggedRequest(context));
-    const result = await this.writer.write(
-      { type: 'grantLease', id, ttlMs },
-      await this.revisions.requireHistoryLevel(context),
-    );
-    if (result !== 'applied')
+    if (!(await this.grantAs(id, ttlMs, context)))
       throw new ServiceError('requestReused', 'this request id has already granted a lease');
     return { id, ttl_ms: ttlMs };
+  }
+
+  /** Grants a lease with a chosen id. False if that id is in use. */
+  async grantAs(id: string, ttlMs: number, context: RequestContext): Promise<boolean> {
+    requireAnyPrefix(context, 'write', 'keys');
+    const left = await this.revisions.requireHistoryLevel(context);
+    return (await this.writer.write({ type: 'grantLease', id, ttlMs }, left)) === 'applied';
   }
 
   async renew(id: string, context: RequestContext): Promise<GrantedLease> {

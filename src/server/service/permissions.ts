@@ -1,8 +1,10 @@
 // Authorization. Every operation calls one of these checks before it reads state or proposes a command.
 import { type Principal, type AccessLevel, isAtLeast } from '../../config/tokensFile.js';
+import { nameOfBytes } from '../../protocol/binaryNames.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type NameSpace, CLUSTER_KEY } from '../../protocol/records.js';
 import { type Right, isGrantedAnywhere, isGranted, grantText } from '../../util/grants.js';
+import { type KeyRange, sharedPrefix, boundsOf } from '../stateMachine/keyRange.js';
 import type { RequestContext } from './context.js';
 
 /** A refusal repeats at most this much of a name, and of the caller's permissions. It must fit into a status line. */
@@ -31,6 +33,16 @@ export function requireAnyPrefix({ principal }: RequestContext, right: Right, of
 /** For one name, or for a listing or change feed of the names that begin with it. @throws PermissionError */
 export function requireName({ principal }: RequestContext, right: Right, of: NameSpace, name: string): void {
   if (!permits(principal, right, of, name)) throw lacking(principal, right, of, name);
+}
+
+/** For a range of keys, which must lie within one prefix of the caller. @throws PermissionError */
+export function requireRange(context: RequestContext, right: Right, range: KeyRange): void {
+  requireName(
+    context,
+    right,
+    'keys',
+    range.end === undefined ? range.key : nameOfBytes(sharedPrefix(boundsOf(range))),
+  );
 }
 
 /**

@@ -3,14 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import type { ServerOptions } from '../../config/options.js';
 import { type Moment, isLeaseId } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
-import {
-  STEPS_MAX,
-  TTL_MS_MAX,
-  TTL_MS_MIN,
-  type Step,
-  type KeyStep,
-  type NameSpace,
-} from '../../protocol/records.js';
+import { STEPS_MAX, TTL_MS_MAX, TTL_MS_MIN, type Step, type NameSpace } from '../../protocol/records.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { VersionQuery } from '../stateMachine/pastReads.js';
@@ -178,7 +171,7 @@ function withBytes({ encoding, value, ...others }: Members): Members {
 }
 
 /** The members of a step that store these bytes. Text is always stored as a string, so equal bytes are equal values. */
-export function valueOfBytes(bytes: Buffer): Pick<KeyStep, 'value' | 'encoding'> {
+export function valueOfBytes(bytes: Buffer): { readonly value: string; readonly encoding?: 'base64' } {
   return isUtf8(bytes)
     ? { value: bytes.toString() }
     : { value: bytes.toString('base64'), encoding: 'base64' };

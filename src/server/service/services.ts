@@ -35,6 +35,7 @@ export interface Services {
   readonly members: MemberService;
   /** Admission to the log, which commands that peers have forwarded pass too. */
   readonly proposals: Proposals;
+  readonly reserve: ReserveMemory;
   /** The number of calls that wait for a change. */
   readonly waitingReaders: () => number;
   close(): void;
@@ -85,6 +86,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     cluster: new ClusterService(replica, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),
     proposals,
+    reserve: parts.reserve,
     waitingReaders: () => waiters.size,
     close: () => {
       expiry.close();

@@ -17,6 +17,7 @@ import { leaseCommands } from './leaseCommands.js';
 import { isRevision } from './revisions.js';
 import { bytesOfItems, bytesOfRecord, bytesOfValue } from './sizes.js';
 import { applySteps, areSteps, changesFile, growthOfSteps, isWrite, writtenStep } from './transaction.js';
+import { runTxn } from './txnCommand.js';
 
 interface UpdateFile extends Deduplicated {
   readonly type: 'updateFile';
@@ -359,6 +360,7 @@ const definitions = [
   expireKeys,
   beginTimeline,
   deletePrefix,
+  runTxn,
   ...historyCommands,
   ...leaseCommands,
 ] as const;

@@ -9,7 +9,7 @@ import type { Revisions } from './revisions.js';
 import type { Sessions } from './sessions.js';
 
 /** The parts of the replicated state. */
-interface CommandTarget {
+export interface CommandTarget {
   readonly files: FileMetadata;
   readonly keys: KeyValue;
   readonly leases: Leases;

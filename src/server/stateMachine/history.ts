@@ -43,6 +43,8 @@ export interface Retention {
   /** Whether the budget, and not a command, has last raised the compaction revision. */
   readonly isFull: boolean;
   readonly isUndated: boolean;
+  /** Present once the operator has set the budget. */
+  readonly isChosen?: true;
   /** Until the log is dated `untilMs`, the history may grow to twice its budget in order to keep `revision` readable. */
   readonly hold: { readonly revision: number; readonly untilMs: number } | null;
 }
@@ -70,6 +72,14 @@ export interface Versioned<Stored> {
  * The chains are derived from the queue. They are built for readers and in the background, so that a write only appends.
  */
 export class History<Stored extends Revised> {
+  /**
+   * This much of the newest changes is retained even if it is compacted, so that the reads in progress can finish. This
+   * is not replicated state, so no command may use the members that are named `retained`.
+   */
+  retainedBytesMin = 0;
+  /** This server has all changes after this revision. */
+  retainedAfter: number;
+  private retainedBytes = 0;
   private readonly removed = new SortedKeys();
   private readonly state: { -readonly [Name in keyof Retention]: Retention[Name] };
   /** The changes before `head` are compacted, and those before `freed` are also unlinked. */
@@ -87,6 +97,7 @@ export class History<Stored extends Revised> {
     private marks: DateMark[] = [],
   ) {
     this.state = { ...retention };
+    this.retainedAfter = retention.horizon;
   }
 
   get retention(): Retention {
@@ -103,6 +114,11 @@ export class History<Stored extends Revised> {
 
   get size(): number {
     return this.queue.length - this.head;
+  }
+
+  /** The revision of the last change, or the compaction revision if that is higher. */
+  get lastRevision(): number {
+    return Math.max(this.state.compacted, this.queue[this.queue.length - 1]?.revision ?? 0);
   }
 
   /** Includes the names that have changes but no longer exist, which a listing of the past needs. */
@@ -131,6 +147,7 @@ export class History<Stored extends Revised> {
       later: undefined,
     });
     this.total += bytes;
+    this.retainedBytes += bytes;
   }
 
   /** Adds the newest changes to the chains of their names. */
@@ -181,6 +198,12 @@ export class History<Stored extends Revised> {
     if (!restarts) return;
     this.compact(revision);
     state.horizon = revision;
+    this.retainedAfter = revision;
+  }
+
+  /** Records that the operator has set the budget. */
+  markChosen(): void {
+    this.state.isChosen = true;
   }
 
   /** Raises the compaction revision. The changes of that revision stay, and so does a hold, which may cover later ones. */
@@ -241,6 +264,30 @@ export class History<Stored extends Revised> {
     return record;
   }
 
+  /** Like {@link at}, for any revision from {@link retainedAfter} on. */
+  retainedAt(name: string, revision: number): Stored | undefined {
+    let record = this.table.current(name);
+    if ((record?.revision ?? this.lastRevision) <= revision) return record;
+    this.link();
+    for (
+      let each = this.newest.get(name);
+      each !== undefined && each.revision > revision;
+      each = each.earlier
+    )
+      record = each.previous;
+    return record;
+  }
+
+  /** About `count` changes from a revision above {@link retainedAfter} on: all those up to the revision `until`. */
+  retainedSlice(
+    revision: number,
+    count: number,
+  ): { readonly changes: Change<Stored>[]; readonly until: number } {
+    const start = this.positionOf(revision, this.freed);
+    const until = this.queue[start + count]?.revision ?? this.lastRevision;
+    return { changes: this.queue.slice(start, this.positionOf(until + 1, start)) as Change<Stored>[], until };
+  }
+
   /** Below the compaction revision, a name can be read only at the very revision of a version that is still kept. */
   knows(name: string, revision: number, revisions: Pick<Revisions, 'of'>): boolean {
     if (this.isKept && revision >= this.state.compacted) return true;
@@ -290,9 +337,13 @@ export class History<Stored extends Revised> {
     const { queue } = this;
     for (const end = Math.min(this.head, this.freed + CHANGES_PER_SLICE); this.freed < end; this.freed += 1) {
       const change = queue[this.freed];
-      if (change?.isLinked === true) this.unlink(change);
+      if (change === undefined || (this.isKept && this.retainedBytes <= this.retainedBytesMin)) break;
+      if (change.isLinked) this.unlink(change);
+      this.retainedBytes -= change.bytes;
+      this.retainedAfter = Math.max(this.retainedAfter, change.revision);
       queue[this.freed] = undefined;
     }
+    this.linked = Math.max(this.linked, this.freed);
     if (2 * this.freed <= queue.length) return;
     this.queue = queue.slice(this.freed);
     this.head -= this.freed;
@@ -321,12 +372,11 @@ export class History<Stored extends Revised> {
       this.state.horizon = each.revision;
     }
     this.state.compacted = revision;
-    this.linked = Math.max(this.linked, this.head);
   }
 
-  private positionOf(revision: number): number {
-    const { queue, head } = this;
-    return head + firstOf(this.size, (at) => (queue[head + at]?.revision ?? 0) >= revision);
+  private positionOf(revision: number, start = this.head): number {
+    const { queue } = this;
+    return start + firstOf(queue.length - start, (at) => (queue[start + at]?.revision ?? 0) >= revision);
   }
 
   private firstMarkFrom(revision: number): number {

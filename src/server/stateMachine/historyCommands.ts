@@ -31,6 +31,27 @@ const keepHistory: Definition<KeepHistory> = {
   apply: ({ files, keys, revisions }, settings) => {
     files.history.keep(revisions.current, settings.files_bytes, settings.files_for_ms);
     keys.history.keep(revisions.current, settings.keys_bytes);
+    if (settings.keys_bytes !== undefined) keys.history.markChosen();
+    return 'applied';
+  },
+  forwarded: nothingToValidate,
+};
+
+/** Sets the budget for the history of keys. Refused if the operator has ever set that budget. */
+interface OfferHistory extends Deduplicated {
+  readonly type: 'offerHistory';
+  readonly bytes: number;
+}
+
+const offerHistory: Definition<OfferHistory> = {
+  ...common,
+  type: 'offerHistory',
+  write: ({ type, bytes }) => ({ type, bytes }),
+  isValid: ({ bytes }) => isRevision(bytes),
+  label: () => 'history',
+  apply: ({ keys: { history }, revisions }, { bytes }) => {
+    if (history.retention.isChosen === true) return 'refused';
+    history.keep(revisions.current, bytes);
     return 'applied';
   },
   forwarded: nothingToValidate,
@@ -97,4 +118,4 @@ const dateHistory: Definition<DateHistory> = {
   },
 };
 
-export const historyCommands = [keepHistory, compact, holdHistory, dateHistory] as const;
+export const historyCommands = [keepHistory, offerHistory, compact, holdHistory, dateHistory] as const;

@@ -45,6 +45,8 @@ export class ServiceState implements StateMachine<CommandResult> {
   readonly epoch = new CollectionEpoch();
   readonly results = new StateChecksums();
   readonly level: ClusterLevel;
+  /** Called after each entry, and after a snapshot was installed. Must not change the replicated state. */
+  onApplied: (() => void) | undefined;
   private readonly decoded = new DecodedCommands();
   private applied = 0;
   private filesAt = 0;
@@ -118,6 +120,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       this.changes.keys.catchUp();
     }
     this.results.add(entry.index, result);
+    this.onApplied?.();
     return result;
   }
 
@@ -164,7 +167,7 @@ export class ServiceState implements StateMachine<CommandResult> {
       ...(this.level.current === 0 ? [] : [this.results.records()]),
       this.files.records(),
       this.keys.records(),
-      this.sessions.records(),
+      this.sessions.records(level),
       this.epoch.records(),
       this.revisions.records(),
       this.changes.files.records(),
@@ -223,6 +226,7 @@ export class ServiceState implements StateMachine<CommandResult> {
         removed.keys.install();
         this.applied = lastApplied;
         this.filesAt = lastApplied;
+        this.onApplied?.();
       },
     };
   }

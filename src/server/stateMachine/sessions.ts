@@ -1,4 +1,5 @@
 import { isRequestResult, SINGLE, type RequestResult, type RequestId } from '../../protocol/command.js';
+import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { CopyOnWriteMap, type FrozenView } from './copyOnWriteMap.js';
 import { SnapshotError, chained, recordsFrom, type PartLoader, type StatePart } from './stateMachine.js';
 
@@ -92,7 +93,15 @@ export class Sessions implements StatePart<SessionRecord> {
     return index > opens && index - opens <= this.sessionsMax;
   }
 
-  records(): Iterator<unknown> {
+  /** @param level release 0.4 reads a backup below level 3, and does not know the results of `kvTxn` */
+  records(level = HISTORY_LEVEL): Iterator<unknown> {
+    const fieldsOf = (name: string, { sequence, result, print, usedAt }: LastRequest): RecordFields => [
+      name,
+      sequence,
+      level < HISTORY_LEVEL && result.startsWith('txn:') ? 'stale' : result,
+      print,
+      usedAt,
+    ];
     return chained([
       recordsFrom(this.opened.freeze(), (id, session): SessionRecord[] => [{ s: fieldsOf(id, session) }]),
       recordsFrom(this.singles.freeze(), (name, single): SessionRecord[] => [{ n: fieldsOf(name, single) }]),
@@ -115,10 +124,6 @@ export class Sessions implements StatePart<SessionRecord> {
       },
     };
   }
-}
-
-function fieldsOf(name: string, { sequence, result, print, usedAt }: LastRequest): RecordFields {
-  return [name, sequence, result, print, usedAt];
 }
 
 /** Restores the LRU order. Records come in no particular order, but all servers must evict in the same order. */

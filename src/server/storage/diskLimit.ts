@@ -21,7 +21,7 @@ const EXPANSION_MAX = 6;
 /** The longest possible delete command, with the longest key and client name. */
 const DELETE_CHARS_MAX = 32_768;
 /** The commands that may be longer, because they remove or renew many names. */
-const BATCH = /^\{"type":"(?:transact|renewLeases|expireLeases)"/;
+const BATCH = /^\{"type":"(?:transact|kvTxn|renewLeases|expireLeases)"/;
 /** A compaction frees more than it must, so that the next write does not need another compaction. */
 const KEPT_SHARE = 0.75;
 

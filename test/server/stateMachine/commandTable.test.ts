@@ -28,6 +28,7 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
   transact: ['{"type":"transact","steps":[{"key":"t","value":1,"ttl_ms":1000}],"epoch":1}', 'transact 1'],
   expireKeys: ['{"type":"expireKeys","keys":[["t",10]]}', 'expire 1'],
   beginTimeline: ['{"type":"beginTimeline","id":"x","atLeast":99}', 'timeline'],
+  offerHistory: ['{"type":"offerHistory","bytes":3000}', 'history'],
   keepHistory: ['{"type":"keepHistory","files_bytes":1000,"keys_bytes":2000,"files_for_ms":5}', 'history'],
   kvDeletePrefix: ['{"type":"kvDeletePrefix","prefix":"l"}', '-l*'],
   holdHistory: ['{"type":"holdHistory","of":"keys","revision":100,"untilMs":9}', 'hold keys'],
@@ -35,8 +36,12 @@ const examples: Readonly<Record<Command['type'], readonly [text: string, label: 
   compact: ['{"type":"compact","of":"keys","revision":102}', 'compact keys'],
   grantLease: [GRANT, 'lease'],
   renewLeases: ['{"type":"renewLeases","ids":["7"]}', 'renew 1'],
-  expireLeases: ['{"type":"expireLeases","leases":[["7",106]]}', 'expire 1 leases'],
+  expireLeases: ['{"type":"expireLeases","leases":[["7",107]]}', 'expire 1 leases'],
   revokeLease: ['{"type":"revokeLease","id":"7"}', 'revoke'],
+  kvTxn: [
+    '{"type":"kvTxn","compare":[{"key":"a","target":"created","is":"=","operand":"0"}],"success":[{"put":"a","value":"b"},{"read":{"revision":0}}],"failure":[{"delete":{"key":"a","end":"b"}}]}',
+    'txn 2',
+  ],
 };
 
 describe('the table of commands', () => {
@@ -64,7 +69,7 @@ describe('the table of commands', () => {
       const bytes = state.bytes + state.growthBy(command);
       const result = state.apply(entry);
       expect(result, command)
-        .to.match(/^applied|^opened:/)
+        .to.match(/^applied|^opened:|^txn:\d+:1:1$/)
         .and.to.equal(reference.apply(entry).result);
       expect(state.bytes, command).to.equal(bytes);
       expect(isAsReference(state, reference), command).to.equal(true);

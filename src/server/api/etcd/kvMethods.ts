@@ -1,0 +1,99 @@
+import { inSlices } from '../../../wire/slices/inSlices.js';
+import type { Sliced } from '../../../wire/slices/sliced.js';
+import { answerBytesOf } from '../../revisions/keyView.js';
+import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
+import {
+  type RangeRequest,
+  type PutRequest,
+  type TxnRequest,
+  rangeQueryIn,
+  putIn,
+  type DeleteRangeRequest,
+  deleteIn,
+  txnIn,
+  isSerializable,
+} from './kvRequests.js';
+import { type EtcdParts, type EtcdMethod, type EtcdContext, type Int64, keyValueMessage } from './method.js';
+
+const BYTES_PER_SLICE = 512 * 1024;
+
+export function kvMethods({ ranges, header }: EtcdParts): EtcdMethod[] {
+  const write = async (action: RangeAction, context: EtcdContext): Promise<object> => {
+    const { revision, answers } = await ranges.transact(
+      { compare: [], success: [action], failure: [] },
+      context,
+    );
+    return inSlices(responseTo(answers[0] as ActionAnswer, header(revision)));
+  };
+  return [
+    {
+      name: 'KV/Range',
+      paths: ['kv/range'],
+      needs: 'prefix read',
+      run: async (request: RangeRequest, context) => {
+        const answer = await ranges.read(rangeQueryIn(request), request.serializable, context);
+        return inSlices(responseTo(answer, header(answer.revision)));
+      },
+    },
+    {
+      name: 'KV/Put',
+      paths: ['kv/put'],
+      needs: 'prefix write',
+      run: (request: PutRequest, context) => write(putIn(request), context),
+    },
+    {
+      name: 'KV/DeleteRange',
+      paths: ['kv/deleterange'],
+      needs: 'prefix write',
+      run: (request: DeleteRangeRequest, context) => write(deleteIn(request), context),
+    },
+    {
+      name: 'KV/Txn',
+      paths: ['kv/txn'],
+      needs: 'prefix read',
+      run: async (request: TxnRequest, context) => {
+        const answer = await ranges.transact(txnIn(request), context, isSerializable(request));
+        return inSlices(txnResponse(answer, header(answer.revision)));
+      },
+    },
+    {
+      name: 'KV/Compact',
+      paths: ['kv/compaction'],
+      needs: 'prefix write',
+      run: async ({ revision }: { readonly revision: Int64 }, context) => {
+        await ranges.compact(revision.toNumber(), context);
+        return { header: header() };
+      },
+    },
+  ];
+}
+
+function* responseTo({ action, keys, count, more }: ActionAnswer, header: object): Sliced<object> {
+  const withValues = !('read' in action) || action.read.wants === 'values';
+  const kvs: object[] = [];
+  let bytes = 0;
+  for (const key of keys) {
+    kvs.push(keyValueMessage(key, withValues));
+    if ((bytes += answerBytesOf(key, withValues)) < BYTES_PER_SLICE) continue;
+    bytes = 0;
+    yield;
+  }
+  if ('read' in action) return { header, kvs, more, count };
+  return 'put' in action ? { header, prev_kv: kvs[0] } : { header, deleted: count, prev_kvs: kvs };
+}
+
+/** As in etcd, the header of an operation has only a revision, and that of a nested transaction is empty. */
+function* txnResponse({ succeeded, answers }: TxnAnswer, header: object): Sliced<object> {
+  const responses: object[] = [];
+  for (const answer of answers)
+    if ('answers' in answer) responses.push({ response_txn: yield* txnResponse(answer, {}) });
+    else {
+      const response = yield* responseTo(answer, { revision: answer.revision });
+      if ('read' in answer.action) responses.push({ response_range: response });
+      else
+        responses.push(
+          'put' in answer.action ? { response_put: response } : { response_delete_range: response },
+        );
+    }
+  return { header, succeeded, responses };
+}

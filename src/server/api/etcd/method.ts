@@ -1,0 +1,110 @@
+// What the methods of the etcd API have in common. gRPC and the JSON gateway both serve them.
+import type { Caller } from '../../../node/pendingRequests.js';
+import { nameOfBytes, bytesOfName } from '../../../protocol/binaryNames.js';
+import { InputError } from '../../../protocol/inputError.js';
+import type { KeyVersion } from '../../revisions/keyView.js';
+import { KEY_BYTES_MAX } from '../../service/commands.js';
+import type { RequestContext } from '../../service/context.js';
+import type { RangeService } from '../../service/rangeService.js';
+import type { WatchService } from '../../service/watchService.js';
+import { plainValueOf } from '../../stateMachine/txnCommand.js';
+import type { Needs } from '../access.js';
+import type { Services } from '../../service/services.js';
+
+/** A 64-bit number as protobufjs decodes it. A response may have a number or a decimal string instead. */
+export interface Int64 {
+  toNumber(): number;
+  toString(): string;
+  isZero(): boolean;
+}
+
+/** A decoded field of bytes. protobufjs gives an empty array for an absent field. */
+export type BytesField = Buffer | readonly never[];
+
+/**
+ * `timeoutMs` limits each wait for a majority. The caller hangs up when the client cancels or its deadline passes, and
+ * for a stream whenever that has ended.
+ */
+export interface EtcdContext extends RequestContext {
+  /** The client has sent `hasleader`, and prefers an error to waiting. */
+  readonly requiresLeader: boolean;
+  readonly isSecure: boolean;
+}
+
+/** The responses of a stream. After its end, all calls are ignored. */
+export interface Outlet {
+  /** Queues a message, even if the stream is full. Other streams may share the objects in the message. */
+  send(response: object): void;
+  /** The client is behind. {@link Inlet.drained} follows when it has caught up. */
+  readonly isFull: boolean;
+  /** Ends the stream after the queued messages. */
+  end(error?: unknown): void;
+}
+
+/** The requests of a stream. An exception or a rejection ends the stream. */
+export interface Inlet<Request = never> {
+  /** The next request waits until a returned promise has settled, and while the outlet is full. */
+  receive(request: Request): Promise<void> | void;
+  /** The client has sent its last request, and `receive` has finished with it. */
+  end?(): void;
+  drained?(): void;
+}
+
+interface MethodBase {
+  /** The service and the method, such as `KV/Range`. */
+  readonly name: string;
+  /** The paths of the gateway below `/v3/`. */
+  readonly paths: readonly string[];
+  readonly needs: Needs;
+}
+
+/** Requests are messages of protobufjs, with defaults for absent fields. Responses are plain objects. */
+export type EtcdMethod = MethodBase &
+  (
+    | { readonly run: (request: never, context: EtcdContext) => Promise<object> | object }
+    | { readonly open: (outlet: Outlet, context: EtcdContext) => Inlet }
+  );
+
+/** What the methods are built from. */
+export interface EtcdParts extends Pick<Services, 'leases' | 'cluster'> {
+  readonly ranges: RangeService;
+  readonly watches: WatchService;
+  /** The header of a response, by default with the last revision that has changed a key. */
+  readonly header: (revision?: number) => object;
+}
+
+const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
+
+/** For the steps of a long call. They run to their end, and leave no listeners on the call's own caller. */
+export function detached({ principal }: RequestContext): RequestContext {
+  return { principal, caller: NEVER_HANGS_UP };
+}
+
+export function bufferOf(field: BytesField): Buffer {
+  return Buffer.isBuffer(field) ? field : Buffer.alloc(0);
+}
+
+/** A key, or a bound of a range, which may be the successor of the longest key. @throws InputError */
+export function nameIn(field: BytesField, bytesMax = KEY_BYTES_MAX + 1): string {
+  if (field.length > bytesMax)
+    throw new InputError(`the key is ${field.length} bytes long; at most ${KEY_BYTES_MAX} are allowed`);
+  return nameOfBytes(bufferOf(field).toString('latin1'));
+}
+
+export function keyField(name: string): Buffer {
+  return Buffer.from(bytesOfName(name), 'latin1');
+}
+
+export function keyValueMessage(
+  { name, revision, created, version, stored }: KeyVersion,
+  withValue = true,
+): object {
+  return {
+    key: keyField(name),
+    create_revision: created,
+    mod_revision: revision,
+    version,
+    value: withValue ? plainValueOf(stored) : undefined,
+    lease: stored.lease,
+  };
+}

@@ -1,0 +1,242 @@
+import { ServiceError } from '../../../protocol/errors.js';
+import { InputError } from '../../../protocol/inputError.js';
+import {
+  type RangeWatcher,
+  type WatchSink,
+  type EventPage,
+  eventBytesOf,
+  type KeyEvent,
+} from '../../revisions/watchHub.js';
+import type { RequestContext } from '../../service/context.js';
+import { PermissionError } from '../../service/permissions.js';
+import { ANSWER_BYTES_MAX } from '../../service/rangeService.js';
+import { boundsOf } from '../../stateMachine/keyRange.js';
+import { etcdError } from './errors.js';
+import { rangeIn, type RangeFields } from './kvRequests.js';
+import {
+  type Int64,
+  type Inlet,
+  type EtcdParts,
+  type Outlet,
+  detached,
+  keyField,
+  keyValueMessage,
+} from './method.js';
+
+interface CreateRequest extends RangeFields {
+  readonly start_revision: Int64;
+  readonly progress_notify: boolean;
+  readonly filters: readonly number[];
+  readonly prev_kv: boolean;
+  readonly watch_id: Int64;
+  readonly fragment: boolean;
+}
+
+interface WatchRequest {
+  readonly create_request: CreateRequest | null;
+  readonly cancel_request: { readonly watch_id: Int64 } | null;
+  readonly progress_request: object | null;
+}
+
+/** Copied from the request, whose bytes would keep the whole buffer of its connection in memory. */
+interface WatchOptions {
+  readonly id: number | Int64;
+  readonly omitsPuts: boolean;
+  readonly omitsDeletes: boolean;
+  readonly withPrevious: boolean;
+  readonly mayFragment: boolean;
+  readonly wantsProgress: boolean;
+}
+
+/** The numbers of the two types of event, and of the filters that omit them. */
+const [PUT, DELETE] = [0, 1];
+/** The id in a response that is for the whole stream, or for a watcher that was not created. */
+const NO_ID = -1;
+const PROGRESS_MS = 5_000;
+const FRAGMENT_BYTES = 1.5 * 1024 * 1024;
+
+/** One call of Watch, with any number of watchers. Progress is sent behind the events that it covers. */
+export class WatchStream implements Inlet<WatchRequest> {
+  private readonly watchers = new Map<string, WatchOptions & { readonly watcher: RangeWatcher }>();
+  private readonly timer = setInterval(() => this.notifyProgress(), PROGRESS_MS).unref();
+  private nextId = 0;
+  private owesProgress = false;
+  private hasLastRequest = false;
+  private isClosed = false;
+
+  constructor(
+    private readonly parts: EtcdParts,
+    private readonly outlet: Outlet,
+    private readonly context: RequestContext,
+  ) {
+    context.caller.onHangUp(() => {
+      this.isClosed = true;
+      clearInterval(this.timer);
+      for (const { watcher } of this.watchers.values()) parts.watches.hub.remove(watcher);
+    });
+  }
+
+  async receive({
+    create_request: create,
+    cancel_request: cancel,
+    progress_request: progress,
+  }: WatchRequest): Promise<void> {
+    if (cancel) {
+      if (this.watchers.has(cancel.watch_id.toString())) this.cancel(cancel.watch_id);
+      return;
+    }
+    await this.parts.ranges.confirmOwnWrites(detached(this.context));
+    if (create && !this.isClosed) this.create(create);
+    if (progress) this.owesProgress = true;
+    this.answerProgress();
+  }
+
+  end(): void {
+    this.hasLastRequest = true;
+    this.endIfUnused();
+  }
+
+  drained(): void {
+    for (const { watcher } of this.watchers.values()) this.parts.watches.hub.resume(watcher);
+  }
+
+  private create(request: CreateRequest): void {
+    const { outlet, watchers } = this;
+    const { watches } = this.parts;
+    const header = this.parts.header(watches.revision);
+    while (watchers.has(String(this.nextId))) this.nextId += 1;
+    const options = optionsIn(request, this.nextId);
+    const { id } = options;
+    try {
+      const range = rangeIn(
+        request.key.length === 0 ? { key: Buffer.of(0), range_end: request.range_end } : request,
+      );
+      const { from, end } = boundsOf(range);
+      if (from >= end) throw new InputError('mvcc: watcher range is empty');
+      if (watchers.has(id.toString()))
+        throw new InputError('mvcc: duplicate watch ID provided on the WatchStream');
+      const start = request.start_revision.toNumber() || watches.revision + 1;
+      const watcher = watches.watch(range, start, this.sinkFor(options), this.context);
+      if (id === this.nextId) this.nextId += 1;
+      if (typeof watcher !== 'number') watchers.set(id.toString(), { ...options, watcher });
+      outlet.send({ header, watch_id: id, created: true });
+      if (typeof watcher === 'number') this.cancel(id, watcher);
+    } catch (error) {
+      outlet.send({ header, watch_id: NO_ID, created: true, canceled: true, cancel_reason: reasonOf(error) });
+    }
+  }
+
+  private sinkFor(options: WatchOptions): WatchSink {
+    const { outlet } = this;
+    return {
+      get isFull() {
+        return outlet.isFull;
+      },
+      deliver: (page) => {
+        this.deliver(page, options);
+        this.answerProgress();
+      },
+      compacted: (revision) => this.cancel(options.id, revision),
+    };
+  }
+
+  private deliver(
+    page: EventPage,
+    { id, omitsPuts, omitsDeletes, withPrevious, mayFragment }: WatchOptions,
+  ): void {
+    const wanted = page.events.filter(({ written }) => !(written === undefined ? omitsDeletes : omitsPuts));
+    if (wanted.length === 0) return;
+    if (wanted.reduce((sum, event) => sum + eventBytesOf(event, withPrevious), 0) > ANSWER_BYTES_MAX) {
+      // The client lists the keys again, as after a compaction.
+      this.cancel(id, page.until + 1);
+      return;
+    }
+    // Some clients resume after the header's revision, so that revision must not be ahead of the events.
+    const header = this.parts.header(page.until);
+    let events: object[] = [];
+    let bytes = 0;
+    for (const event of wanted) {
+      const size = mayFragment ? eventBytesOf(event, withPrevious) : 0;
+      if (bytes > 0 && bytes + size > FRAGMENT_BYTES) {
+        this.outlet.send({ header, watch_id: id, events, fragment: true });
+        [events, bytes] = [[], 0];
+      }
+      events.push(eventMessage(event, withPrevious));
+      bytes += size;
+    }
+    this.outlet.send({ header, watch_id: id, events });
+  }
+
+  private cancel(id: number | Int64, compacted?: number): void {
+    const { watches, header } = this.parts;
+    const found = this.watchers.get(id.toString());
+    if (found !== undefined) watches.hub.remove(found.watcher);
+    this.watchers.delete(id.toString());
+    // A client must not mistake the revision of this header for progress.
+    this.outlet.send({
+      header: header(compacted === undefined ? watches.revision : 0),
+      watch_id: id,
+      canceled: true,
+      compact_revision: compacted,
+    });
+    this.answerProgress();
+    this.endIfUnused();
+  }
+
+  /** Patroni ignores `canceled`, and notices only the end of the gateway's response. */
+  private endIfUnused(): void {
+    if (this.hasLastRequest && this.watchers.size === 0) this.outlet.end();
+  }
+
+  private answerProgress(): void {
+    if (!this.owesProgress) return;
+    const { watches, header } = this.parts;
+    for (const { watcher } of this.watchers.values())
+      if (watches.hub.progressOf(watcher) === undefined) return;
+    this.owesProgress = false;
+    this.outlet.send({ header: header(watches.revision), watch_id: NO_ID });
+  }
+
+  private notifyProgress(): void {
+    const { watches, header } = this.parts;
+    this.answerProgress();
+    for (const { id, watcher, wantsProgress } of this.watchers.values()) {
+      const revision = wantsProgress && !this.outlet.isFull ? watches.hub.progressOf(watcher) : undefined;
+      if (revision !== undefined) this.outlet.send({ header: header(revision), watch_id: id });
+    }
+  }
+}
+
+function optionsIn(request: CreateRequest, freeId: number): WatchOptions {
+  return {
+    id: request.watch_id.isZero() ? freeId : request.watch_id,
+    omitsPuts: request.filters.includes(PUT),
+    omitsDeletes: request.filters.includes(DELETE),
+    withPrevious: request.prev_kv,
+    mayFragment: request.fragment,
+    wantsProgress: request.progress_notify,
+  };
+}
+
+/** Why a watcher was not created. Rethrows an internal error. */
+function reasonOf(error: unknown): string {
+  if (error instanceof PermissionError)
+    return `rpc error: code = PermissionDenied desc = ${etcdError('permissionDenied').message}`;
+  if (error instanceof InputError || error instanceof ServiceError) return error.message;
+  throw error;
+}
+
+/** The watchers of an event share its message. */
+const messages = { plain: new WeakMap<KeyEvent, object>(), withPrevious: new WeakMap<KeyEvent, object>() };
+
+function eventMessage(event: KeyEvent, withPrevious: boolean): object {
+  const known = withPrevious ? messages.withPrevious : messages.plain;
+  const { name, revision, written, previous } = event;
+  const message = known.get(event) ?? {
+    type: written === undefined ? DELETE : PUT,
+    kv: written === undefined ? { key: keyField(name), mod_revision: revision } : keyValueMessage(written),
+    prev_kv: withPrevious ? previous && keyValueMessage(previous) : undefined,
+  };
+  known.set(event, message);
+  return message;
+}

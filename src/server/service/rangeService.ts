@@ -1,0 +1,184 @@
+import { waitFor } from '../../node/pendingRequests.js';
+import { TIMEOUT_MS } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { isLeaseId } from '../../protocol/history.js';
+import { InputError, TooLargeError } from '../../protocol/inputError.js';
+import { whenReady, inSlices } from '../../wire/slices/inSlices.js';
+import { type RangeQuery, KeyView } from '../revisions/keyView.js';
+import { encodeCommand } from '../stateMachine/commandText.js';
+import {
+  type TxnObstacle,
+  type Txn,
+  partsOfTxn,
+  type TxnOutcome,
+  txnOutcomeIn,
+  type KeyComparison,
+} from '../stateMachine/txn.js';
+import { obstacleToRead, TxnPlan } from '../stateMachine/txnCommand.js';
+import type { RequestContext } from './context.js';
+import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
+import type { Services } from './services.js';
+import type { Replica } from '../replica/replica.js';
+import { type ActionAnswer, type RangeAction, type TxnAnswer, readsState, TxnAnswers } from './txnAnswers.js';
+
+/** The budget for the history of keys, unless the operator has chosen one. */
+const HISTORY_BYTES = 64 * 1024 * 1024;
+export const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
+/** The memory of an answer is reserved in steps of this size, so a small answer reserves none. */
+const RESERVED_STEP_BYTES = 64 * 1024;
+
+/** The state of the keys does not allow the call; nothing was done. */
+export class ObstacleError extends Error {
+  override readonly name = 'ObstacleError';
+
+  constructor(readonly obstacle: TxnObstacle) {
+    super(obstacle);
+  }
+}
+
+/**
+ * Reads and transactions on ranges of keys, on any server. Callers validate the arguments, and {@link enable} the
+ * service first. Each method fails with a ServiceError, an InputError or an ObstacleError.
+ */
+export class RangeService {
+  /** The highest revision of a write that this server has answered. A follower may not have applied it yet. */
+  private answered = 0;
+
+  constructor(
+    private readonly replica: Pick<Replica, 'state' | 'node' | 'router'>,
+    private readonly services: Pick<Services, 'keys' | 'revisions' | 'reserve'>,
+  ) {}
+
+  /** The last revision that has changed a key, as far as this server knows. */
+  get revision(): number {
+    return Math.max(1, this.answered, this.replica.state.keys.history.lastRevision);
+  }
+
+  get isEnabled(): boolean {
+    const { bytesMax, isChosen } = this.replica.state.keys.history.retention;
+    return isChosen === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
+  }
+
+  /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
+  async enable(context: RequestContext): Promise<void> {
+    requireAnyPrefix(context, 'read');
+    const { keys, revisions } = this.services;
+    const { state } = this.replica;
+    await keys.confirm(context);
+    if (!this.isEnabled && state.keys.history.retention.isChosen !== true) {
+      await keys.write(
+        { type: 'offerHistory', bytes: HISTORY_BYTES },
+        await revisions.requireHistoryLevel(context),
+      );
+      await keys.confirm(context);
+    }
+    if (!this.isEnabled) throw new ObstacleError('noHistory');
+  }
+
+  /** Resolves once this server has applied the writes that it has answered. Usually that needs no other server. */
+  async confirmOwnWrites(context: RequestContext): Promise<void> {
+    this.replica.node.requireRunning();
+    if (this.replica.state.revisions.current < this.answered) await this.services.keys.confirm(context);
+  }
+
+  /** @param mayBeStale reads this server's state without asking a majority */
+  async read(query: RangeQuery, mayBeStale: boolean, context: RequestContext): Promise<ActionAnswer> {
+    requireRange(context, 'read', query);
+    await (mayBeStale ? this.confirmOwnWrites(context) : this.services.keys.confirm(context));
+    const { state } = this.replica;
+    const obstacle = obstacleToRead(state.keys, query.revision);
+    if (obstacle !== undefined) throw new ObstacleError(obstacle);
+    const revision = state.keys.history.lastRevision;
+    const view = new KeyView(state, query.revision || revision, this.reserverFor(context));
+    return whenReady(inSlices(view.read(query)), ({ keys, count, more }) => ({
+      keys,
+      count,
+      more,
+      action: { read: query },
+      revision,
+    }));
+  }
+
+  /** Needs the permissions for both branches. @param mayBeStale as for {@link read}, if no branch writes */
+  async transact(txn: Txn<RangeAction>, context: RequestContext, mayBeStale = false): Promise<TxnAnswer> {
+    const { state } = this.replica;
+    const { keys } = this.services;
+    const parts = partsOfTxn(txn);
+    if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
+    let outcome: TxnOutcome | TxnObstacle;
+    if (parts.some((part) => 'put' in part || 'delete' in part)) {
+      const { compare, success, failure } = txn;
+      outcome = txnOutcomeIn(await keys.write({ type: 'kvTxn', compare, success, failure }, context));
+    } else {
+      await (mayBeStale ? this.confirmOwnWrites(context) : keys.confirm(context));
+      const { branches, obstacle } = new TxnPlan(state, txn);
+      outcome = obstacle ?? { revision: state.keys.history.lastRevision, hasChanged: false, branches };
+    }
+    if (typeof outcome === 'string') throw new ObstacleError(outcome);
+    this.answered = Math.max(this.answered, outcome.revision);
+    try {
+      if (state.revisions.current < outcome.revision && readsState(txn, outcome)) await keys.confirm(context);
+      const answer = inSlices(new TxnAnswers(state, outcome, this.reserverFor(context)).to(txn));
+      return answer instanceof Promise ? await answer : answer;
+    } catch (error) {
+      // Any other error would tell the client that nothing was done.
+      if (!outcome.hasChanged || !(error instanceof ServiceError || error instanceof InputError)) throw error;
+      throw new ServiceError(
+        'timedOut',
+        `the transaction was applied, but cannot be answered: ${error.message}`,
+      );
+    }
+  }
+
+  /** Discards the versions that were replaced before a revision. */
+  async compact(revision: number, context: RequestContext): Promise<void> {
+    requireName(context, 'write', 'keys', '');
+    const { state, router } = this.replica;
+    await this.services.keys.confirm(context);
+    const obstacle =
+      revision <= state.keys.history.retention.compacted ? 'compacted' : obstacleToRead(state.keys, revision);
+    if (obstacle !== undefined) throw new ObstacleError(obstacle);
+    const command = encodeCommand({ type: 'compact', of: 'keys', revision });
+    await waitFor(router.propose(command, context.timeoutMs ?? TIMEOUT_MS), context.caller);
+    await this.catchUp(context);
+  }
+
+  /** After a write whose revision is not known. The write has succeeded, so a failure here is not reported. */
+  async catchUp(context: RequestContext): Promise<void> {
+    try {
+      if (!this.replica.node.isLeader) await this.services.keys.confirm(context);
+    } catch (error) {
+      if (!(error instanceof ServiceError)) throw error;
+    }
+  }
+
+  private async authorize(
+    parts: readonly (KeyComparison | RangeAction)[],
+    context: RequestContext,
+  ): Promise<void> {
+    requireAnyPrefix(context, 'read', 'keys');
+    const leases = new Set<string>();
+    for (const part of parts)
+      if ('put' in part) {
+        requireName(context, 'write', 'keys', part.put);
+        if (isLeaseId(part.lease)) leases.add(part.lease);
+      } else if ('delete' in part) requireRange(context, 'write', part.delete);
+      else requireRange(context, 'read', 'read' in part ? part.read : part);
+    if (leases.size > 0) await this.services.keys.confirm(context);
+    for (const id of leases) requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
+  }
+
+  private reserverFor({ caller }: RequestContext): (bytes: number) => void {
+    let [total, reserved] = [0, 0];
+    return (bytes) => {
+      total += bytes;
+      if (total - reserved < RESERVED_STEP_BYTES) return;
+      if (total > ANSWER_BYTES_MAX)
+        throw new TooLargeError(
+          `an answer can take at most ${ANSWER_BYTES_MAX} bytes; read the range in pages, with a limit`,
+        );
+      this.services.reserve(caller, total - reserved);
+      reserved = total;
+    };
+  }
+}
