@@ -14,6 +14,7 @@ mutations    | sources | tsx lab/mutations/main.ts                          | re
 kills        | build   | tsx lab/system/killsMain.ts                        | kills real servers under load, and checks the client history
 field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
 locks        | build   | tsx lab/system/locksMain.ts                        | `surfstore lock` from four shells under faults: no two commands overlap
+etcd         | build   | tsx lab/etcd/main.ts                               | the etcd API: compared with etcd, and used by real programs
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
 large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files

@@ -1,7 +1,7 @@
 import { freePorts } from '../../../src/wire/net/freePorts.js';
 import type { Roles } from '../results.js';
 import type { System, SystemServer } from '../results.js';
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Connection } from '../connection.js';
 import { BENCH_KEY } from '../protocols/conversation.js';
@@ -11,7 +11,7 @@ import { rolesOf } from '../rounds.js';
 import { startLogged, whenReady } from './peerServers.js';
 
 const HOST = '127.0.0.1';
-const BINARY = '/usr/bin/etcd';
+const BINARY = 'etcd';
 
 interface MaintenanceStatus {
   readonly header: { readonly member_id: string };
@@ -27,7 +27,7 @@ export class EtcdCluster implements System {
 
   /** Why it cannot be measured here; undefined when it can. */
   static missing(): string | undefined {
-    return existsSync(BINARY) ? undefined : `there is no ${BINARY} (Debian: etcd-server)`;
+    return spawnSync(BINARY, ['--version']).status === 0 ? undefined : `there is no ${BINARY} on PATH (Debian: etcd-server)`;
   }
 
   /** Resolves when it has a leader and {@link BENCH_KEY} has a value. */

@@ -1,0 +1,60 @@
+import { Argument, Command } from 'commander';
+import { atEnd, runAndCleanUp } from '../bench/processes.js';
+import { stopEverything } from '../cluster/cluster.js';
+import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { install, type Package } from './installation.js';
+
+interface Options {
+  readonly seed: number;
+  readonly seconds?: number;
+  readonly calls?: number;
+}
+
+/** Each check prints what it saw, and throws if it fails. */
+const checks = {
+  compare: { needs: ['etcd-server'], run: async (o) => (await import('./compare.js')).checkCompare(o) },
+  etcdctl: { needs: ['etcd-client', 'etcd-server'], run: async (o) => (await import('./etcdctl.js')).checkEtcdctl(o) },
+  perf: { needs: ['etcd-client'], run: async (o) => (await import('./perf.js')).checkPerf(o) },
+  clients: { needs: ['python3-etcd3'], run: async (o) => (await import('./clients.js')).checkClients(o) },
+  kubernetes: { needs: ['kubernetes-server', 'etcd-client', 'curl'], run: async (o) => (await import('./kubernetes.js')).checkKubernetes(o) },
+  patroni: { needs: ['patroni', 'postgresql', 'python3-etcd', 'etcd-client'], run: async (o) => (await import('./patroni.js')).checkPatroni(o) },
+  traefik: { needs: ['traefik', 'etcd-client'], run: async (o) => (await import('./traefik.js')).checkTraefik(o) },
+  monkey: { needs: ['golang-go', 'golang-etcd-server-dev'], run: async (o) => (await import('./monkey.js')).checkMonkey(o) },
+} satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
+
+type Name = keyof typeof checks;
+
+/** The exit status if no check has failed, but a check cannot run on this machine. */
+const SKIPPED = 77;
+
+async function runCheck(name: Name, options: Options): Promise<void> {
+  atEnd(stopEverything);
+  const advice = install(checks[name].needs);
+  if (advice.length > 0) {
+    console.log(`${name}: skipped, because programs are missing: ${advice.join('; ')}`);
+    process.exitCode ??= SKIPPED;
+    return;
+  }
+  const startedAt = performance.now();
+  try {
+    await checks[name].run(options);
+    console.log(`${name}: passed in ${Math.round((performance.now() - startedAt) / 1000)} s`);
+  } catch (error) {
+    console.log(`${name}: FAILED with seed ${options.seed}:`, error);
+    process.exitCode = 1;
+  }
+}
+
+const command = new Command('etcd')
+  .description(
+    'checks the etcd API on loopback; installs missing programs from Debian (as root) and conda-forge (with micromamba)',
+  )
+  .addArgument(new Argument('[name...]', 'the checks to run; all by default').choices(Object.keys(checks)))
+  .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 31)
+  .option('--seconds <n>', 'duration of the faults of "monkey"', wholeNumber)
+  .option('--calls <n>', 'number of calls of "compare"', wholeNumber)
+  .exitOverride(exitOnBadUsage)
+  .parse();
+
+for (const name of command.args.length > 0 ? command.args : Object.keys(checks))
+  await runAndCleanUp(() => runCheck(name as Name, command.opts<Options>()));
