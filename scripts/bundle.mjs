@@ -54,8 +54,7 @@ const options = {
     },
   },
   plugins: [replacements],
-  // With the simulator ahead of the page's own modules, similar code is close together and compresses better.
-  inject: [join(root, 'lab', 'sim', 'run.ts'), 'preact'],
+  inject: ['preact'],
   define: { 'Number.POSITIVE_INFINITY': 'Infinity' },
   legalComments: 'none',
   logLevel: 'error',
