@@ -3,6 +3,7 @@ import type { Mutation } from '../mutation.js';
 const history = 'src/server/stateMachine/history.ts';
 const feed = 'src/server/stateMachine/changeFeed.ts';
 const keys = 'src/server/stateMachine/keyValue.ts';
+const hub = 'src/server/revisions/watchHub.ts';
 const timer = 'src/server/revisions/leaseTimer.ts';
 
 /** New rows go at the end: a row's position is its id. */
@@ -52,6 +53,20 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
     'src/server/stateMachine/keyRecords.ts',
     'list.items = itemsIn(stored);',
     'void list;',
+  ],
+  [
+    'a watcher gets events from before its first revision',
+    hub,
+    'Math.max(watcher.next, revision)',
+    'revision',
+  ],
+  ['a watcher of a range skips what a snapshot lacks', hub, 'history.retainedAfter > seen', 'false'],
+  ['progress overtakes the events of a watcher', hub, 'watcher.group.idle.has(watcher) && ', ''],
+  [
+    'a long read continues after its revision was released',
+    'src/server/revisions/keyView.ts',
+    ' && history.retainedAfter <= this.revision',
+    '',
   ],
 ];
 

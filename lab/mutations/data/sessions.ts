@@ -46,7 +46,7 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: state,
-        find: '      this.sessions.records(),\n',
+        find: '      this.sessions.records(level),\n',
         replace: '',
       },
     ],
