@@ -1,5 +1,6 @@
 import type { TracedEvent } from '../../node/traceRing.js';
 import type { NodeId } from '../../raft/types.js';
+import type { Members } from '../peers/members.js';
 import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Replica } from '../replica/replica.js';
 import type { StatusSource } from '../replica/statusSource.js';
@@ -27,6 +28,11 @@ export class ClusterService {
   /** Needs no permission. */
   get isCrashed(): boolean {
     return this.replica.node.isCrashed;
+  }
+
+  /** Needs no permission, because clients of the etcd API discover the servers before they authenticate. */
+  get members(): Members['list'] {
+    return this.replica.status.members.list;
   }
 
   status(context: RequestContext): StatusSource {

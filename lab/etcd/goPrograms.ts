@@ -1,0 +1,17 @@
+import { join } from 'node:path';
+import { temporaryFolder } from '../cluster/cluster.js';
+import { Program } from '../cluster/program.js';
+
+/**
+ * Compiles `go/NAME` against etcd's Go client from Debian's golang-etcd-server-dev.
+ * @returns the path of the executable, which `stopEverything` removes
+ */
+export async function buildGo(name: string): Promise<string> {
+  const executable = join(temporaryFolder(), name);
+  const compiler = new Program(['go', 'build', '-o', executable, '.'], {
+    cwd: join(import.meta.dirname, 'go', name),
+    env: { GO111MODULE: 'off', GOPATH: '/usr/share/gocode', CGO_ENABLED: '0' },
+  });
+  if ((await compiler.closed) !== 0) throw new Error(`cannot compile ${name}: ${compiler.stderr}`);
+  return executable;
+}

@@ -1,0 +1,113 @@
+import { InputError } from '../../../protocol/inputError.js';
+import type { StatusSource } from '../../replica/statusSource.js';
+import { requireLevel } from '../../service/permissions.js';
+import { etcdError } from './errors.js';
+import type { EtcdContext, EtcdMethod, EtcdParts, Int64 } from './method.js';
+import { memberIdOf } from './parts.js';
+
+/** The lowest release of etcd 3.5 to which Kubernetes sends progress requests. */
+export const ETCD_VERSION = '3.5.13';
+
+const ACTION = { get: 0, activate: 1 } as const;
+const ALARM = { any: 0, noSpace: 1 } as const;
+/** The state never quite reaches its limit, so it counts as full when less than both of these amounts is free. */
+const FREE_BYTES_MIN = 1.5 * 1024 * 1024;
+const FREE_SHARE_MIN = 0.05;
+
+interface AlarmRequest {
+  readonly action: number;
+  readonly alarm: number;
+}
+
+/** The supported methods of the services Cluster and Maintenance. They answer from this server's own view. */
+export function clusterMethods(parts: EtcdParts): EtcdMethod[] {
+  const method = (
+    name: string,
+    path: string,
+    needs: EtcdMethod['needs'],
+    answer: (parts: EtcdParts, context: EtcdContext, request: never) => Promise<object> | object,
+  ): EtcdMethod => ({
+    name,
+    paths: [path],
+    needs,
+    run: async (request, context) => {
+      parts.watches.requireServing(context.requiresLeader);
+      return { ...(await answer(parts, context, request)), header: parts.header() };
+    },
+  });
+  return [
+    method('Cluster/MemberList', 'cluster/member/list', 'open', memberList),
+    method('Maintenance/Status', 'maintenance/status', 'prefix read', status),
+    method('Maintenance/Alarm', 'maintenance/alarm', 'prefix read', alarms),
+    method('Maintenance/MoveLeader', 'maintenance/transfer-leadership', 'operate', moveLeader),
+    method('Maintenance/Defragment', 'maintenance/defragment', 'operate', defragment),
+  ];
+}
+
+function memberList({ cluster }: EtcdParts, { isSecure }: EtcdContext): object {
+  const members = cluster.members.map(({ id, address, state }) => {
+    const urls = address === '' ? [] : [`${isSecure ? 'https' : 'http'}://${address}`];
+    return {
+      ID: memberIdOf(id),
+      name: `server${id}`,
+      peerURLs: urls,
+      clientURLs: urls,
+      isLearner: state === 'learner',
+    };
+  });
+  return { members };
+}
+
+function status({ cluster }: EtcdParts, context: EtcdContext): object {
+  const source = cluster.status(context);
+  const { core, lastApplied } = source.node.status;
+  const { stateBytes } = source.counts();
+  return {
+    version: ETCD_VERSION,
+    dbSize: stateBytes,
+    dbSizeInUse: stateBytes,
+    leader: core.leader === null ? 0 : memberIdOf(core.leader),
+    raftIndex: core.commitIndex,
+    raftTerm: core.term,
+    raftAppliedIndex: lastApplied,
+    errors: [
+      ...(core.leader === null ? [etcdError('noLeader').message] : []),
+      ...(isFull(source) ? [`memberID:${memberIdOf(source.id)} alarm:NOSPACE `] : []),
+    ],
+    isLearner: core.standing === 'learner',
+  };
+}
+
+/** The alarm is not stored: it ends when space is freed, so a request to disarm it has nothing to do. */
+function alarms({ cluster }: EtcdParts, context: EtcdContext, { action, alarm }: AlarmRequest): object {
+  const source = cluster.status(context);
+  if (action === ACTION.activate)
+    throw new InputError('an alarm cannot be activated; NOSPACE is reported while the store is full');
+  const isListed = action === ACTION.get && (alarm === ALARM.any || alarm === ALARM.noSpace);
+  return {
+    alarms: isListed && isFull(source) ? [{ memberID: memberIdOf(source.id), alarm: ALARM.noSpace }] : [],
+  };
+}
+
+function isFull(source: StatusSource): boolean {
+  const { stateBytes, stateBytesMax } = source.counts();
+  return stateBytesMax - stateBytes < Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * stateBytesMax);
+}
+
+async function moveLeader(
+  { cluster }: EtcdParts,
+  context: EtcdContext,
+  { targetID }: { readonly targetID: Int64 },
+): Promise<object> {
+  if (!cluster.isLeader) throw etcdError('notLeader');
+  const target = cluster.members.find(({ id }) => memberIdOf(id) === targetID.toNumber());
+  if (target?.state !== 'voter') throw etcdError('badTransferee');
+  await cluster.transfer(target.id, context);
+  return {};
+}
+
+/** Every snapshot is written anew, so there is no fragmentation. */
+function defragment(_parts: EtcdParts, context: EtcdContext): object {
+  requireLevel(context, 'operate');
+  return {};
+}
