@@ -6,7 +6,14 @@ import { domainToASCII } from 'node:url';
 import { ConfigError } from '../config/clusterFile.js';
 import { decodeText, shown } from '../config/savedText.js';
 import { certificatesOf, endOf, isVouchedFor, keyOf, tlsPathsIn } from '../config/tlsFiles.js';
-import { authorityCertificate, CURVE, serverCertificate, type Authority, type Validity } from './issuing.js';
+import {
+  authorityCertificate,
+  clientCertificate,
+  CURVE,
+  serverCertificate,
+  type Authority,
+  type Validity,
+} from './issuing.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 const AUTHORITY_DAYS = 3650;
@@ -69,6 +76,21 @@ export class CertificateFolder {
     if (!hasKey) writeFileSync(paths.key, pemOf(key), { ...PRIVATE, flag: 'wx' });
     replace(paths.certificate, certificate);
     return { hosts: names, endsAt: validity.notAfter };
+  }
+
+  /** Writes a client certificate to `STEM.crt`, and a key to `STEM.key` unless that exists. @returns the expiry */
+  async issueClient(name: string, stem: string, days: number): Promise<Date> {
+    const authority = this.signer();
+    const keyPath = `${stem}.key`;
+    const hasKey = existsSync(keyPath);
+    const key = hasKey ? keyOf(keyPath, textAt(keyPath)) : newKey();
+    if (this.authorities().some((each) => each.key.equals(key)))
+      throw new ConfigError(`${keyPath} is the key of the authority; choose another name for the client`);
+    const validity = this.validity(days, endOf(authority.certificate));
+    const certificate = await clientCertificate(authority, key, name, validity);
+    if (!hasKey) writeFileSync(keyPath, pemOf(key), { ...PRIVATE, flag: 'wx' });
+    replace(`${stem}.crt`, certificate);
+    return validity.notAfter;
   }
 
   /** Adds a new authority to those that are trusted. The keys of the earlier ones are not needed. */

@@ -34,23 +34,47 @@ export async function authorityCertificate(key: KeyObject, validity: Validity): 
 }
 
 /** A certificate for servers, in PEM. @param hosts names in ASCII, and addresses */
-export async function serverCertificate(
+export function serverCertificate(
   authority: Authority,
   key: KeyObject,
   hosts: readonly string[],
   validity: Validity,
 ): Promise<string> {
+  return leafCertificate(authority, key, 'CN=SurfStore server', validity, [
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+    new x509.SubjectAlternativeNameExtension(
+      hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
+    ),
+  ]);
+}
+
+/** A certificate for a client, in PEM. Its holder cannot pose as a server. */
+export function clientCertificate(
+  authority: Authority,
+  key: KeyObject,
+  name: string,
+  validity: Validity,
+): Promise<string> {
+  return leafCertificate(authority, key, `CN=${name}`, validity, [
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth]),
+  ]);
+}
+
+async function leafCertificate(
+  authority: Authority,
+  key: KeyObject,
+  subject: string,
+  validity: Validity,
+  purpose: readonly x509.Extension[],
+): Promise<string> {
   const publicKey = publicKeyOf(key);
   const issuer = new x509.X509Certificate(authority.certificate.toString());
   return signed(authority.key, {
-    ...{ subject: 'CN=SurfStore server', issuer: issuer.subjectName, publicKey, ...validity },
+    ...{ subject, issuer: issuer.subjectName, publicKey, ...validity },
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension(
-        hosts.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
-      ),
+      ...purpose,
       await x509.SubjectKeyIdentifierExtension.create(publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],

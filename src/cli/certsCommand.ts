@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 import type { IssuedCertificate } from '../certs/certificateFolder.js';
 import { withFolderLock } from '../certs/folderLock.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
+import { COMMON_NAME_FORM, isCommonName } from '../config/tokensFile.js';
 import { codeOf } from '../util/errors.js';
 import { readCluster } from './clusterArgument.js';
 import { CommandError, EXIT, print } from './command.js';
@@ -10,6 +11,7 @@ import { CommandError, EXIT, print } from './command.js';
 interface CertsFlags {
   readonly caKey?: string;
   readonly host?: readonly string[];
+  readonly client?: string;
   readonly days: number;
   readonly renew?: boolean;
   readonly newCa?: boolean;
@@ -42,6 +44,11 @@ export function certsCommand(program: Command): void {
         'newCa',
       ]),
     )
+    .addOption(
+      new Option('--client <name>', 'write FOLDER-NAME.crt and FOLDER-NAME.key, for a client of the etcd API')
+        .argParser(parseName)
+        .conflicts(['renew', 'host', 'newCa', 'dropOldCa']),
+    )
     .action((config: string, folder: string, flags: CertsFlags) =>
       withFolderLock(folder, () => run(config, folder, flags)).catch((error: unknown) => {
         if (codeOf(error) === 'ELOCKED')
@@ -66,7 +73,13 @@ async function run(config: string, directory: string, flags: CertsFlags): Promis
   const describe = ({ hosts: names, endsAt }: IssuedCertificate): string =>
     `${certificate} is valid until ${endsAt.toISOString().slice(0, 10)} for ${names.join(', ')}.`;
   const copy = `Copy ${directory} to every server`;
-  if (flags.newCa === true) {
+  if (flags.client !== undefined) {
+    const stem = `${resolve(directory)}-${flags.client}`;
+    const endsAt = await folder.issueClient(flags.client, stem, flags.days);
+    print(`${stem}.crt is valid until ${endsAt.toISOString().slice(0, 10)}.`);
+    print(`Copy it to the client, with ${stem}.key and ${ca}.`);
+    print(`Add a line such as "cert:write ${flags.client}" to the file of --tokens.`);
+  } else if (flags.newCa === true) {
     await folder.addAuthority();
     print(`${ca} trusts a new authority too, whose key was added to ${caKey}.`);
     print(`${copy}, and ca.crt to every client. Only then run --renew.`);
@@ -98,6 +111,11 @@ function caKeyPathOf(directory: string, given: string | undefined): string {
 
 function collect(value: string, earlier: readonly string[] = []): string[] {
   return [...earlier, value];
+}
+
+function parseName(text: string): string {
+  if (isCommonName(text)) return text;
+  throw new InvalidArgumentError(`Write ${COMMON_NAME_FORM}`);
 }
 
 function parseDays(text: string): number {

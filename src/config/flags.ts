@@ -128,6 +128,11 @@ export const serverFlags = {
     default: false,
     text: 'refuse plain connections, and never call a peer without TLS',
   },
+  etcd: {
+    kind: 'switch',
+    default: false,
+    text: 'also serve the etcd v3 API, as gRPC and as JSON at /v3/; its first call turns on the history of keys',
+  },
   chaosHooks: {
     kind: 'switch',
     default: true,

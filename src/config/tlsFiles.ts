@@ -1,6 +1,6 @@
 import { constants, createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { domainToASCII } from 'node:url';
 import { certificatesIn } from '../wire/net/pem.js';
 import { certificateErrorText, tryHandshake, WRONG_NAME } from '../wire/net/tlsClient.js';
@@ -12,6 +12,8 @@ import { WatchedFiles } from './watchedFiles.js';
 export interface TlsFiles {
   /** The server's key and certificate. */
   readonly context: SecureContext;
+  /** The same with the authorities, for handshakes that ask for a client certificate. */
+  readonly verifyingContext: () => SecureContext;
   /** The authorities that it trusts when it calls its peers, in PEM. */
   readonly ca: string;
   /** The serial number of the certificate, in hexadecimal. */
@@ -97,7 +99,17 @@ function parse(paths: Three, texts: Three): TlsFiles {
   // If an authority's validity was extended, the file may contain both its old and its new certificate.
   const vouchedUntil = vouching.length === 0 ? Infinity : Math.max(...vouching.map(endOf));
   const endsAt = Math.min(...chain.map(endOf), vouchedUntil);
-  return { context: contextOf(paths, texts), ca: texts.ca, serial: own.serialNumber, endsAt };
+  let verifying: SecureContext | undefined;
+  // Without a session id context, OpenSSL fails the handshake of a client that resumes a session.
+  const verifyingContext = (): SecureContext =>
+    (verifying ??= contextOf(paths, texts, { ca: texts.ca, sessionIdContext: 'surfstore' }));
+  return {
+    context: contextOf(paths, texts),
+    verifyingContext,
+    ca: texts.ca,
+    serial: own.serialNumber,
+    endsAt,
+  };
 }
 
 /** Whether the certificate is signed by the authority, or is trusted by itself. */
@@ -134,10 +146,19 @@ export function keyOf(path: string, text: string): KeyObject {
   }
 }
 
-function contextOf(paths: Three, { certificate, key }: Three): SecureContext {
+function contextOf(
+  paths: Three,
+  { certificate, key }: Three,
+  more: SecureContextOptions = {},
+): SecureContext {
   try {
     // Disable renegotiation, because it would bypass the limit on concurrent handshakes.
-    return createSecureContext({ cert: certificate, key, secureOptions: constants.SSL_OP_NO_RENEGOTIATION });
+    return createSecureContext({
+      cert: certificate,
+      key,
+      secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
+      ...more,
+    });
   } catch (error) {
     throw new ConfigError(`${paths.certificate} cannot be used: ${(error as Error).message}`);
   }

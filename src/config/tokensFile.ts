@@ -38,6 +38,8 @@ export interface Tokens {
   readonly everybody: Principal;
   /** The token that this server sends to its peers: the first of that level. Undefined when there is only `peer *`. */
   readonly peerToken: string | undefined;
+  /** The holders of client certificates, by common name. Only the etcd API accepts certificates. */
+  readonly certified: ReadonlyMap<string, Principal>;
   /** The numbers of the lines whose token can be guessed. */
   readonly guessableLines: readonly number[];
   /** Warnings for the operator. They never contain a token. */
@@ -52,6 +54,8 @@ interface Line extends Principal {
   readonly number: number;
   readonly token: string;
   readonly isNamed: boolean;
+  /** The line is for a client certificate, and `token` is its common name. */
+  readonly isCertificate?: true;
 }
 
 const FORM = 'a line is "LEVEL TOKEN NAME"';
@@ -63,6 +67,8 @@ const TOKEN_CHARS_MAX = 1024;
 const NAME_CHARS_MAX = 64;
 const LIMITED_FORM = '"write:keys=app-a/,read:files=shared/ TOKEN NAME"';
 const GRANT_PART = /\b(?:keys|files)=/i;
+/** It is part of the first word, so that release 0.4 refuses the line instead of reading the name as a token. */
+const CERTIFICATE_MARK = /^cert:/i;
 const MAKE_ONE = '`openssl rand -hex 16` makes one';
 
 /** @throws ConfigError with the line and the reason */
@@ -87,11 +93,14 @@ function modeWarnings(path: string): string[] {
  * @throws ConfigError
  */
 export function parseTokens(text: string, source: string): Tokens {
-  const lines = text.split(/\r\n|\r|\n/).flatMap((line, at) => lineOf(line, at + 1, source) ?? []);
+  const all = text.split(/\r\n|\r|\n/).flatMap((line, at) => lineOf(line, at + 1, source) ?? []);
+  const lines = all.filter(({ isCertificate }) => !isCertificate);
+  const certificates = all.filter(({ isCertificate }) => isCertificate);
   if (lines.length === 0)
     throw new ConfigError(`${source} has no tokens: ${FORM}, such as "peer TOKEN servers"`);
   const secret = lines.filter(({ token }) => token !== EVERYBODY);
   refuseAmbiguity(lines, source);
+  refuseAmbiguousCertificates(certificates, secret, source);
   if (!lines.some(({ level }) => level === 'peer'))
     throw new ConfigError(
       `${source} has no token of level peer, which the servers need: add "peer TOKEN servers"`,
@@ -110,7 +119,7 @@ export function parseTokens(text: string, source: string): Tokens {
   const warnings = weaknesses.map(
     ({ number, kind }) => `${source}:${number}: ${kind} can be guessed; ${MAKE_ONE}`,
   );
-  for (const line of secret) {
+  for (const line of [...secret, ...certificates]) {
     const warning = whyNotLimited(line, everybody);
     if (warning !== undefined) warnings.push(`${source}:${line.number}: ${warning}`);
   }
@@ -123,6 +132,7 @@ export function parseTokens(text: string, source: string): Tokens {
   return {
     everybody,
     peerToken: secret.find(({ level }) => level === 'peer')?.token,
+    certified: new Map(certificates.map((line) => [line.token, principalOf(line, everybody)])),
     guessableLines: weaknesses.map(({ number }) => number),
     warnings,
     holderOf: (token) => holders.get(digestOf(token)),
@@ -173,8 +183,9 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   const wrong = (reason: string): ConfigError => new ConfigError(`${source}:${number}: ${reason}`);
   const words = text.trim().split(/\s+/);
   const commentAt = words.findIndex((word) => word.startsWith('#'));
-  const [first = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
-  if (first === '') return undefined;
+  const [marked = '', token, ...rest] = commentAt < 0 ? words : words.slice(0, commentAt);
+  if (marked === '') return undefined;
+  const first = marked.replace(CERTIFICATE_MARK, '');
   const isLimited = /^(?:read|write):/i.test(first) || GRANT_PART.test(first);
   const level = isLimited
     ? 'open'
@@ -185,6 +196,14 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
     if (typeof grant === 'string') throw wrong(`permission ${at + 1} is not valid: ${grant}`);
     return grant;
   });
+  if (first !== marked) {
+    if (level === 'peer') throw wrong('a client certificate cannot have the level peer');
+    if (token === undefined || rest.length > 0 || !isCommonName(token))
+      throw wrong(
+        `a line for a client certificate is "cert:LEVEL NAME", with a common name of ${COMMON_NAME_FORM}`,
+      );
+    return { number, level, grants, token, name: token, isNamed: true, isCertificate: true };
+  }
   if (isLimited && hasStraySpace(token ?? '', rest))
     throw wrong(
       `the permissions must be one word, as in ${LIMITED_FORM}: write a space in a prefix as %20, choose a token that does not end with a slash, and a name that does not look like a token`,
@@ -201,6 +220,26 @@ function lineOf(text: string, number: number, source: string): Line | undefined 
   if (token.length < TOKEN_CHARS_MIN && rest.some((word) => word.length >= TOKEN_CHARS_MIN))
     throw wrong(`the name looks more like a token than the token does: ${FORM}`);
   return { number, level, grants, token, name: name === '' ? `line ${number}` : name, isNamed: name !== '' };
+}
+
+export const COMMON_NAME_FORM = `up to ${NAME_CHARS_MAX} letters, digits and characters of _.:@-`;
+
+export function isCommonName(name: string): boolean {
+  return name.length <= NAME_CHARS_MAX && /^[\w.:@-]+$/.test(name);
+}
+
+function refuseAmbiguousCertificates(
+  certificates: readonly Line[],
+  secret: readonly Line[],
+  source: string,
+): void {
+  const taken = new Map(secret.map(({ token, number }) => [token, number]));
+  for (const { name, number } of certificates) {
+    const other = taken.get(name);
+    if (other !== undefined)
+      throw new ConfigError(`${source}:${number}: line ${other} has the same second word; keep one of them`);
+    taken.set(name, number);
+  }
 }
 
 /** A space inside the permissions would shorten a prefix, and make the next word the token and the secret a name. */

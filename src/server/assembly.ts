@@ -14,6 +14,7 @@ import { peerMethods } from './api/xmlrpc/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
 import { clusterIdOf } from './peers/recipient.js';
 import { openAccessControl } from './listener/accessControl.js';
+import { etcdHint } from './listener/etcdHint.js';
 import { tokenIn } from './api/access.js';
 import { AdminStatus } from './api/http/adminStatus.js';
 import { BackupHttp } from './api/http/backupHttp.js';
@@ -84,6 +85,18 @@ export async function assembleApis(
     new FaultTranslator(members),
     access,
   );
+  const events = metrics.calls.events(({ method }, error) =>
+    log.error({ err: error, method }, 'internal error'),
+  );
+  const etcd = options.etcd
+    ? new (await import('./api/etcd/etcdServer.js')).EtcdServer(
+        replica,
+        services,
+        events,
+        access,
+        bodyBytesMax,
+      )
+    : undefined;
   const apis: Apis = {
     xmlrpc: {
       dispatch: xmlrpc.dispatch,
@@ -116,9 +129,12 @@ export async function assembleApis(
     membersIndex: () => members.announcedIndex,
     memberHosts: () => members.ids.flatMap((id) => members.addressesOf(id).map(({ host }) => host)),
     allowedOrigins: options.allowOrigins?.split(',') ?? [],
-    events: metrics.calls.events(({ method }, error) => log.error({ err: error, method }, 'internal error')),
+    events,
+    etcd,
+    onEtcdClient: options.etcd ? undefined : etcdHint(log),
   };
   const close = (): void => {
+    etcd?.close();
     control?.close();
     restart.close();
     services.close();

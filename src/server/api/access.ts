@@ -36,6 +36,10 @@ export class Access {
     private readonly counted: (name: string) => void,
   ) {}
 
+  get current(): Tokens {
+    return this.tokens.current;
+  }
+
   /** @param headers undefined for a JSON lines connection */
   allows(headers: IncomingHttpHeaders | undefined, needs: Needs): boolean {
     const holder = this.holderOf(headers);
@@ -59,7 +63,12 @@ export class Access {
 
   /** Counts a request, or a JSON lines connection, under the name of its token. */
   count(headers: IncomingHttpHeaders | undefined): void {
-    this.counted(this.holderOf(headers)?.name ?? WRONG);
+    this.countAs(this.holderOf(headers));
+  }
+
+  /** @param principal undefined for an unknown token */
+  countAs(principal: Principal | undefined): void {
+    this.counted(principal?.name ?? WRONG);
   }
 
   /** Registers a callback for changes of the tokens. */
@@ -96,7 +105,7 @@ export class Access {
   }
 }
 
-function meets(principal: Principal, needs: Needs): boolean {
+export function meets(principal: Principal, needs: Needs): boolean {
   const level = levelOf(needs);
   return (
     isAtLeast(principal.level, level) ||
@@ -105,7 +114,7 @@ function meets(principal: Principal, needs: Needs): boolean {
 }
 
 /** Whether a token still has everything that it had for calls of this level. The names of a call are not recorded. */
-function retains(now: Principal | undefined, before: Principal, level: AccessLevel): boolean {
+export function retains(now: Principal | undefined, before: Principal, level: AccessLevel): boolean {
   if (now === undefined) return false;
   if (isAtLeast(now.level, level)) return true;
   return (

@@ -1,4 +1,5 @@
 import type { Principal } from '../../config/tokensFile.js';
+import type { GrpcServer } from '../../wire/grpc/server.js';
 import type { ByteBudget } from '../../wire/http/limits.js';
 import type { CallEvents, ClientCall, HttpCall } from '../../wire/http/httpCall.js';
 import type { XmlRpcServerOptions } from '../../wire/xmlrpc/index.js';
@@ -15,6 +16,9 @@ export interface Apis {
   readonly routes?: readonly Route[];
   /** JSON lines over plain TCP. Without it every connection is HTTP. */
   readonly lines?: LineApi;
+  readonly etcd?: EtcdApi | undefined;
+  /** Called for each apparent client of etcd, if that API is off. */
+  readonly onEtcdClient?: (() => void) | undefined;
   /** Without it every caller may do everything. */
   readonly access?: Access | undefined;
   /** Receives the events of every call on any API. */
@@ -50,6 +54,14 @@ export interface Route {
   claimsPeer?(call: HttpCall): boolean;
   /** Answers the request, now or later. Must not throw; errors of the connection are handled elsewhere. */
   handle(call: HttpCall, principal: Principal): void;
+}
+
+/** The etcd API. It authorizes its calls itself, because its clients have their own credentials and errors. */
+export interface EtcdApi {
+  /** Gets the connections that begin with the preface of HTTP/2. */
+  readonly grpc: Pick<GrpcServer, 'accept' | 'closeIdle' | 'close' | 'cut'>;
+  /** Answers the request, now or later, or returns false if the path is not etcd's. */
+  answers(call: HttpCall): boolean;
 }
 
 /** An API with one JSON message per line, and one reply line for each. */

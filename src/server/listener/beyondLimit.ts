@@ -33,6 +33,7 @@ export class BeyondLimit {
   constructor(
     private readonly limit: ConnectionLimit,
     private readonly xmlrpc: XmlRpcServerOptions,
+    private readonly servesEtcd = false,
   ) {}
 
   /**
@@ -44,7 +45,7 @@ export class BeyondLimit {
     addHeaders(call.reply, { Connection: 'close' });
     const mayBeMonitor = isXmlRpc
       ? isShortCall(request)
-      : MONITOR_PATH.test(path) &&
+      : (MONITOR_PATH.test(path) || (this.servesEtcd && path === '/health')) &&
         this.limit.admitsMonitor(connection, path === STREAM_PATH ? 'stream' : 'probe');
     if (mayBeMonitor) return true;
     this.limit.refuse(connection);

@@ -18,6 +18,7 @@ import { answersCorsPreflight, CorsPolicy } from './cors.js';
 import { addMembersHeader } from '../api/addedHeaders.js';
 import { AllowedHosts } from './allowedHosts.js';
 import { ConnectionBatch } from './connectionBatch.js';
+import { isForEtcd } from './etcdHint.js';
 import { BeyondLimit } from './beyondLimit.js';
 import { Authorization } from './authorization.js';
 import { pageLevels, servePage } from '../api/http/pages.js';
@@ -84,8 +85,12 @@ export class HttpListener {
     const { access } = apis;
     this.peerHeader = limits.peerHeader;
     this.authorization = access && new Authorization(access, limits.peerHeader);
-    this.connections = new ConnectionLimit(limits, () => this.fastPath.closeIdle(), access);
-    this.beyondLimit = new BeyondLimit(this.connections, apis.xmlrpc);
+    const closeIdle = (): void => {
+      this.fastPath.closeIdle();
+      apis.etcd?.grpc.closeIdle();
+    };
+    this.connections = new ConnectionLimit(limits, closeIdle, access);
+    this.beyondLimit = new BeyondLimit(this.connections, apis.xmlrpc, apis.etcd !== undefined);
     const times = { ...SWITCH_TIMEOUTS, ...timeouts };
     this.fastPath = new FastPath({ ...times, serve: this.route, keepAliveMs: KEEP_ALIVE_MS });
     this.protocolSwitch = new ProtocolSwitch(
@@ -95,8 +100,10 @@ export class HttpListener {
       this.connections,
       apis.events,
       access,
+      apis,
     );
-    this.tlsSwitch = tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections);
+    this.tlsSwitch =
+      tls && new TlsSwitch(tls, times, this.protocolSwitch, this.connections, apis.onEtcdClient);
   }
 
   get connectionCounts(): ConnectionCounts {
@@ -128,11 +135,13 @@ export class HttpListener {
     const cut = setTimeout(() => {
       this.protocolSwitch.cut();
       this.fastPath.cut();
+      this.apis.etcd?.grpc.cut();
     }, CLOSE_GRACE_MS);
     this.batch.flush();
     this.tlsSwitch?.close();
     this.protocolSwitch.close();
     this.fastPath.close();
+    this.apis.etcd?.grpc.close();
     await Promise.all(this.servers.map(closed));
     clearTimeout(cut);
   }
@@ -194,6 +203,10 @@ export class HttpListener {
         this.authorization === undefined ? xmlrpc : this.authorization.xmlrpcFor(call, xmlrpc);
       if (authorized !== undefined) handleXmlRpc(call, authorized);
       return;
+    }
+    if (route === undefined) {
+      if (this.apis.etcd?.answers(call) === true) return;
+      if (isForEtcd(call)) this.apis.onEtcdClient?.();
     }
     const page = pages?.get(path);
     const principal =

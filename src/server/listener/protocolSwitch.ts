@@ -5,7 +5,7 @@ import type { FastPath } from '../../wire/http/fastPath.js';
 import type { RequestTimeouts } from '../../wire/http/unusualRequest.js';
 import type { Access } from '../api/access.js';
 import { LineConnection, type LineTimeouts } from './lineConnection.js';
-import type { LineApi } from '../api/apis.js';
+import type { Apis, EtcdApi, LineApi } from '../api/apis.js';
 import { TOO_MANY_CONNECTIONS, type ConnectionLimit } from './connectionLimit.js';
 
 export interface SwitchTimeouts extends LineTimeouts, RequestTimeouts {
@@ -21,7 +21,7 @@ const WHITE_BYTES_MAX = 1_024;
 /**
  * Protocol detection, so that HTTP and JSON lines can share a port. A connection is JSON lines if its first byte, after
  * an optional byte order mark and white space, begins a JSON object, array or string. Any other connection is HTTP, and
- * starts on the fast path.
+ * starts on the fast path, except that HTTP/2 goes to the etcd API.
  */
 export class ProtocolSwitch {
   private readonly undecided = new Set<Socket>();
@@ -35,6 +35,7 @@ export class ProtocolSwitch {
     private readonly limit: ConnectionLimit,
     private readonly events?: CallEvents,
     private readonly access?: Access,
+    private readonly http2: Pick<Apis, 'etcd' | 'onEtcdClient'> = {},
   ) {
     access?.onChange(() => this.lineConnections.forEach((connection) => this.checkLines(connection)));
   }
@@ -55,6 +56,17 @@ export class ProtocolSwitch {
     let held: Buffer = Buffer.alloc(0);
     const onData = (chunk: Buffer): void => {
       held = held.length === 0 ? chunk : Buffer.concat([held, chunk]);
+      if (mayBeHttp2(held)) {
+        const { etcd, onEtcdClient } = this.http2;
+        const isCertain = held.length >= HTTP2.length;
+        if (isCertain) onEtcdClient?.();
+        if (etcd !== undefined) {
+          if (!isCertain) return;
+          detach();
+          this.serveGrpc(socket, held, etcd);
+          return;
+        }
+      }
       const protocol = this.surface === undefined ? 'http' : protocolOf(held);
       if (protocol === undefined) return;
       detach();
@@ -79,6 +91,14 @@ export class ProtocolSwitch {
     socket.on('data', onData).on('end', onEnd).on('close', detach);
   }
 
+  private serveGrpc(socket: Socket, first: Buffer, { grpc }: EtcdApi): void {
+    if (this.limit.admits(socket)) grpc.accept(socket, first);
+    else {
+      this.limit.refuse(socket);
+      socket.destroy();
+    }
+  }
+
   private serveLines(socket: Socket, surface: LineApi): void {
     if (!this.limit.admits(socket)) {
       this.limit.refuse(socket);
@@ -100,6 +120,13 @@ export class ProtocolSwitch {
     if (this.access?.allows(undefined, 'prefix write') === false)
       connection.refuseRest('notAllowed', NO_LINES);
   }
+}
+
+/** The beginning of the connection preface (RFC 9113, section 3.4). */
+const HTTP2 = Buffer.from('PRI * HTTP/2.0');
+
+function mayBeHttp2(bytes: Buffer): boolean {
+  return HTTP2.every((byte, at) => byte === (bytes[at] ?? byte));
 }
 
 /** Undefined while the input consists only of a byte order mark and a permitted amount of white space. */

@@ -1,3 +1,4 @@
+import type { TLSSocketOptions } from 'node:tls';
 import { flawOf, type TlsFiles } from '../../config/tlsFiles.js';
 import { DenialLog } from '../peers/denialLog.js';
 import type { Credentials } from '../../wire/net/credentials.js';
@@ -5,8 +6,22 @@ import type { TlsOffer } from './tlsSwitch.js';
 import type { ServerSetup } from '../setup.js';
 
 /** How this server offers TLS; undefined without `--tls`. */
-export function tlsOfferOf({ tls, options }: ServerSetup): TlsOffer | undefined {
-  return tls && { context: () => tls.current.context, isRequired: options.tlsOnly };
+export function tlsOfferOf({ tls, tokens, options }: ServerSetup): TlsOffer | undefined {
+  if (tls === undefined) return undefined;
+  const forEtcd = (): TLSSocketOptions => ({
+    // HTTP/2 serves only gRPC, so a client that offers both versions must get HTTP/1.
+    ALPNProtocols: ['http/1.1', 'http/1.0', 'h2'],
+    ...((tokens?.current.certified.size ?? 0) > 0 && {
+      secureContext: tls.current.verifyingContext(),
+      requestCert: true,
+      rejectUnauthorized: false,
+    }),
+  });
+  return {
+    context: () => tls.current.context,
+    options: options.etcd ? forEtcd : undefined,
+    isRequired: options.tlsOnly,
+  };
 }
 
 /**

@@ -1,16 +1,19 @@
 import type { Socket } from 'node:net';
-import { TLSSocket, type SecureContext } from 'node:tls';
+import { TLSSocket, type SecureContext, type TLSSocketOptions } from 'node:tls';
 import { ignore } from '../../wire/net/connections.js';
 import { TOKEN_EXPOSED } from '../../wire/net/credentials.js';
 import { closeLingering } from '../../wire/http/pace.js';
 import { responseTextOf } from '../../wire/http/unusualRequest.js';
 import type { ConnectionLimit } from './connectionLimit.js';
+import { ONLY_HTTP2 } from './etcdHint.js';
 import type { ProtocolSwitch } from './protocolSwitch.js';
 
 /** How a server offers TLS. */
 export interface TlsOffer {
   /** Called for each handshake. */
   readonly context: () => SecureContext;
+  /** Called for each handshake; the result overrides the defaults. */
+  readonly options?: (() => TLSSocketOptions) | undefined;
   /** Whether plain connections are refused. */
   readonly isRequired: boolean;
 }
@@ -60,6 +63,7 @@ export class TlsSwitch {
     private readonly timeouts: TlsTimeouts,
     private readonly next: Pick<ProtocolSwitch, 'accept'>,
     private readonly limit: Pick<ConnectionLimit, 'secured'>,
+    private readonly onEtcdClient?: () => void,
   ) {}
 
   /** @param socket new, with `allowHalfOpen` */
@@ -105,6 +109,7 @@ export class TlsSwitch {
     };
     const onTurn = (): void => {
       if (socket.destroyed) return;
+      if (hello.includes(ONLY_HTTP2)) this.onEtcdClient?.();
       socket.off('data', onData).pause().unshift(hello);
       begin();
     };
@@ -129,7 +134,11 @@ export class TlsSwitch {
   }
 
   private shakeHands(plain: Socket, onDone: () => void): void {
-    const socket = new TLSSocket(plain, { isServer: true, secureContext: this.offer.context() });
+    const socket = new TLSSocket(plain, {
+      isServer: true,
+      secureContext: this.offer.context(),
+      ...this.offer.options?.(),
+    });
     const drop = (): void => void socket.destroy();
     socket.on('error', drop).once('end', drop);
     socket.once('secure', () => {

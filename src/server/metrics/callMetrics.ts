@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { CallEvents, ClientCall } from '../../wire/http/httpCall.js';
+import type { CallEvents, CountedCall } from '../../wire/http/httpCall.js';
 import { ServiceError, errorKindOf, errorTable } from '../../protocol/errors.js';
 import type { NodeListener, RequestInFlight, WaitingCall } from '../../node/listener.js';
 import type { Configuration } from '../../raft/membership/configuration.js';
@@ -68,7 +68,7 @@ export class CallMetrics {
     };
   }
 
-  private answered({ surface, method, startedAt }: ClientCall, outcome: string): void {
+  private answered({ surface, method, startedAt }: CountedCall, outcome: string): void {
     const { countOf, durations } = this.seriesOf(surface)(method);
     countOf(outcome).inc();
     durations.observe((this.now() - startedAt) / 1000);

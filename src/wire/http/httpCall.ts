@@ -24,22 +24,26 @@ export interface Caller {
    * never called after the response.
    */
   onHangUp(listener: () => void): void;
+  /** Implements `reserveForReply` for a call that is not an {@link HttpCall}. */
+  reserve?(bytes: number): boolean;
 }
+
+export type CountedCall = Pick<ClientCall, 'surface' | 'method' | 'startedAt'>;
 
 /**
  * Receives the events of all client and peer calls, on every API; must not throw. Each counted call starts once and
  * ends once, as `answered`, `failed` or `abandoned`.
  */
 export interface CallEvents {
-  started(call: ClientCall): void;
+  started(call: CountedCall): void;
   /** @param outcome a label from a bounded set, such as `ok` or `503` */
-  answered(call: ClientCall, outcome: string): void;
+  answered(call: CountedCall, outcome: string): void;
   /** The client received a fault or an error reply, built from this error. */
-  failed(call: ClientCall, error: unknown): void;
+  failed(call: CountedCall, error: unknown): void;
   /** The client disconnected before the response. */
-  abandoned(call: ClientCall): void;
+  abandoned(call: CountedCall): void;
   /** A bug: an error that is not meant for a client. */
-  internalError(call: ClientCall, error: unknown): void;
+  internalError(call: CountedCall, error: unknown): void;
 }
 
 /** Ignores all events; the default when nothing observes the calls. */

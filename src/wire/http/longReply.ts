@@ -13,6 +13,7 @@ const reservations = new WeakMap<HttpCall, UnfinishedReply>();
  * Returns false if there is no room for them.
  */
 export function reserveForReply(call: Caller, bytes: number): boolean {
+  if (bytes > UNCOUNTED_BYTES && call.reserve !== undefined) return call.reserve(bytes);
   if (bytes <= UNCOUNTED_BYTES || !(call instanceof HttpCall) || call.isGone) return true;
   const held = reservations.get(call) ?? new UnfinishedReply();
   if (!reservations.has(call)) call.reply.once('close', () => held.release());

@@ -22,7 +22,11 @@ export function textPage(status: Page['status'], line: string): Page {
   return { status, contentType: TEXT, body: `${line}\n` };
 }
 
-function jsonPage(value: object): Page {
+export function versionOf({ version }: StatusSource): object {
+  return { name: 'surfstore', version, node: process.version };
+}
+
+export function jsonPage(value: object): Page {
   return { status: 200, contentType: 'application/json; charset=utf-8', body: `${JSON.stringify(value)}\n` };
 }
 
@@ -51,7 +55,7 @@ export function probePages(source: StatusSource, methodNames: readonly string[],
     ['/livez', () => textPage(200, 'ok')],
     ['/readyz', () => readiness(source)],
     ['/leader', () => leadership(source)],
-    ['/version', () => jsonPage({ name: 'surfstore', version: source.version, node: process.version })],
+    ['/version', () => jsonPage(versionOf(source))],
   ]);
 }
 

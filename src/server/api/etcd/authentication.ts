@@ -1,0 +1,56 @@
+import type { Principal } from '../../../config/tokensFile.js';
+import type { Exchange } from '../../../wire/grpc/exchange.js';
+import type { GrpcError } from '../../../wire/grpc/status.js';
+import { certifiedNameOf } from '../../../wire/net/clientCertificate.js';
+import { type Access, levelOf, meets, type Needs, retains, tokenIn } from '../access.js';
+import { etcdError } from './errors.js';
+import type { EtcdMethod, EtcdParts } from './method.js';
+
+/** The password is one of our tokens, and is also the result, which is therefore valid on every server and after restarts. */
+export function authenticateMethod({ header }: EtcdParts, access: Access | undefined): EtcdMethod {
+  return {
+    name: 'Auth/Authenticate',
+    paths: ['auth/authenticate'],
+    needs: 'open',
+    run: ({ password }: { readonly password: string }) => {
+      if (access === undefined) throw etcdError('noAuthentication');
+      if (access.current.holderOf(password) !== undefined) return { header: header(), token: password };
+      access.countAs(undefined);
+      throw etcdError('wrongPassword');
+    },
+  };
+}
+
+/** Counts and authorizes a call. Open methods ignore an unknown token, because clients send it while they log in again. */
+export function admit(access: Access, exchange: Exchange, needs: Needs): Principal | GrpcError {
+  const principal = holderOf(access, exchange);
+  access.countAs(principal);
+  if (needs === 'open') return principal ?? access.current.everybody;
+  return principal !== undefined && meets(principal, needs) ? principal : refusalOf(access, principal);
+}
+
+/** The error for a call in progress that has lost a permission since it was admitted. */
+export function revocationOf(
+  access: Access,
+  exchange: Exchange,
+  needs: Needs,
+  admitted: Principal,
+): GrpcError | undefined {
+  const principal = holderOf(access, exchange);
+  return needs === 'open' || retains(principal, admitted, levelOf(needs))
+    ? undefined
+    : refusalOf(access, principal);
+}
+
+/** A token takes precedence over a certificate. Undefined for an unknown token. */
+function holderOf({ current }: Access, { metadata, connection }: Exchange): Principal | undefined {
+  const { authorization, token = authorization?.includes(' ') === true ? tokenIn(metadata) : authorization } =
+    metadata;
+  if (token !== undefined) return current.holderOf(String(token));
+  return current.certified.get(certifiedNameOf(connection) ?? '') ?? current.everybody;
+}
+
+function refusalOf({ current }: Access, principal: Principal | undefined): GrpcError {
+  if (principal === undefined) return etcdError('invalidToken');
+  return etcdError(principal === current.everybody ? 'noUser' : 'permissionDenied');
+}

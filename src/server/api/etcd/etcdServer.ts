@@ -1,0 +1,120 @@
+import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import type { Exchange } from '../../../wire/grpc/exchange.js';
+import { GrpcServer } from '../../../wire/grpc/server.js';
+import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
+import type { CallEvents, HttpCall } from '../../../wire/http/httpCall.js';
+import type { Replica } from '../../replica/replica.js';
+import type { Services } from '../../service/services.js';
+import type { Access } from '../access.js';
+import type { EtcdApi } from '../apis.js';
+import { admit, revocationOf } from './authentication.js';
+import { etcdError } from './errors.js';
+import type { EtcdParts } from './method.js';
+import { etcdMethods } from './methodTable.js';
+import { EtcdPages } from './pages.js';
+import { etcdParts } from './parts.js';
+import { encodeFrame } from './transport/binaryMessages.js';
+import type { Endpoint, EtcdCall } from './transport/call.js';
+import { GatewayExchange } from './transport/gateway.js';
+import { encodeJson, encodeJsonResult } from './transport/jsonResponses.js';
+import { signatureOf } from './transport/schema.js';
+import { StreamCall } from './transport/streamCall.js';
+import { UnaryCall } from './transport/unaryCall.js';
+import { unimplemented } from './unimplemented.js';
+
+/** As in etcd, this is above the limit on requests, which has an error of its own. */
+const MESSAGE_BYTES_MAX = 2 * 1024 * 1024;
+/** For the methods that need no token. */
+const OPEN_MESSAGE_BYTES_MAX = 4096;
+/** The resolution of deadlines. */
+const CHECK_MS = 100;
+
+/** The etcd API of one server: routes and authorizes the calls of gRPC and of the JSON gateway. */
+export class EtcdServer implements EtcdApi {
+  readonly grpc = new GrpcServer((path, exchange) => this.serveGrpc(path, exchange));
+  private readonly parts: EtcdParts;
+  private readonly pages: EtcdPages;
+  private readonly ofGrpc = new Map<string, Endpoint>();
+  private readonly ofGateway = new Map<string, Endpoint>();
+  private readonly calls = new Set<EtcdCall>();
+  private readonly timer = setInterval(() => {
+    const now = performance.now();
+    for (const call of this.calls) call.checkTime(now);
+  }, CHECK_MS).unref();
+
+  constructor(
+    replica: Replica,
+    services: Services,
+    events: CallEvents,
+    private readonly access: Access | undefined,
+    bodyBytesMax: number,
+  ) {
+    this.parts = etcdParts(replica, services);
+    this.pages = new EtcdPages(replica);
+    for (const method of etcdMethods(this.parts, access)) {
+      const messageBytesMax =
+        method.needs === 'open' ? OPEN_MESSAGE_BYTES_MAX : Math.min(MESSAGE_BYTES_MAX, bodyBytesMax);
+      const shared = { ...signatureOf(method.name), method, messageBytesMax, events, calls: this.calls };
+      this.ofGrpc.set(shared.grpcPath, { ...shared, surface: 'etcd', encode: encodeFrame });
+      const encode = 'run' in method ? encodeJson : encodeJsonResult;
+      for (const path of method.paths)
+        this.ofGateway.set(path, { ...shared, surface: 'etcd-gateway', encode });
+    }
+    access?.onChange(() => {
+      for (const call of this.calls) {
+        const error = revocationOf(access, call.exchange, call.endpoint.method.needs, call.principal);
+        if (error !== undefined) call.cancel(error);
+      }
+    });
+  }
+
+  answers(call: HttpCall): boolean {
+    const path = /^\/v3(?:beta)?\/(.*)/.exec(call.path)?.[1];
+    if (path === undefined) return this.pages.answers(call);
+    const found = this.ofGateway.get(path) ?? unimplemented(path);
+    if (found === undefined) call.text(404, 'Not Found', { Connection: 'close' });
+    else if (call.request.method !== 'POST')
+      call.text(405, 'Method Not Allowed', { Allow: 'POST', Connection: 'close' });
+    else if (found instanceof GrpcError) new GatewayExchange(call, false).fail(found);
+    else if (!call.isGone) {
+      const exchange = new GatewayExchange(call, 'open' in found.method);
+      const begun = this.begin(found, exchange);
+      // Base64 and the names of the fields make JSON longer than protobuf.
+      if (begun !== undefined) exchange.start(begun, found.request, 2 * found.messageBytesMax);
+    }
+    return true;
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    this.parts.watches.close();
+    for (const call of this.calls) if (call instanceof StreamCall) call.end(etcdError('stopped'));
+  }
+
+  private serveGrpc(path: string, exchange: Exchange): EtcdCall | undefined {
+    const endpoint = this.ofGrpc.get(path);
+    if (endpoint !== undefined) return this.begin(endpoint, exchange);
+    exchange.fail(
+      unimplemented(path) ?? new GrpcError(GRPC.unimplemented, `unknown method ${path.slice(0, 100)}`),
+    );
+    return undefined;
+  }
+
+  /** Undefined if the call has failed already, in which case its request is never buffered. */
+  private begin(endpoint: Endpoint, exchange: Exchange): EtcdCall | undefined {
+    const { method, events } = endpoint;
+    const verdict = this.access === undefined ? UNRESTRICTED : admit(this.access, exchange, method.needs);
+    if (verdict instanceof GrpcError) {
+      const refused = { surface: endpoint.surface, method: method.name, startedAt: 0 };
+      events.started(refused);
+      events.answered(refused, 'permissionDenied');
+      exchange.fail(verdict);
+      return undefined;
+    }
+    if ('run' in method) return new UnaryCall(endpoint, exchange, verdict);
+    const stream = new StreamCall(endpoint, exchange, verdict);
+    if (stream.open(method)) return stream;
+    stream.closed();
+    return undefined;
+  }
+}

@@ -1,0 +1,74 @@
+import protobuf, { type Type } from 'protobufjs';
+import { errorOf } from '../../../../util/errors.js';
+import { PREFIX_BYTES } from '../../../../wire/grpc/frames.js';
+import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
+import { inSlices } from '../../../../wire/slices/inSlices.js';
+import type { Sliced } from '../../../../wire/slices/sliced.js';
+import { TXN_PARTS_MAX } from '../../../stateMachine/txn.js';
+import { etcdError } from '../errors.js';
+import { type Encode, type Fields, isShort, lengthOf, oncePerEvent, Pieces } from './pieces.js';
+
+const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
+/** More than the largest transaction has. Without this limit, one request could create 750,000 objects. */
+export const FIELDS_MAX = 16 * TXN_PARTS_MAX;
+const LENGTH_DELIMITED = 2;
+
+/** @throws GrpcError */
+export function decodeRequest(type: Type, bytes: Buffer): object {
+  if (bytes.length > REQUEST_BYTES_MAX) throw etcdError('requestTooLarge');
+  try {
+    return type.decode(bytes.length > FIELDS_MAX ? new CountingReader(bytes) : bytes);
+  } catch (error) {
+    if (error instanceof GrpcError) throw error;
+    throw new GrpcError(GRPC.internal, `grpc: error unmarshalling request: ${errorOf(error).message}`);
+  }
+}
+
+class CountingReader extends protobuf.BufferReader {
+  private fields = 0;
+
+  override tag(): number {
+    if ((this.fields += 1) > FIELDS_MAX) throw etcdError('tooManyOperations');
+    return super.tag();
+  }
+}
+
+export function encoded(type: Type, message: object): Buffer {
+  return type.encode(message).finish(true) as Buffer;
+}
+
+export const encodeFrame: Encode = (type, response) => {
+  if (!isShort(response)) return inSlices(longFrame(type, response));
+  const frame = type.encode(response, protobuf.Writer.create().bool(false).fixed32(0)).finish(true) as Buffer;
+  frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
+  return [frame];
+};
+
+function* longFrame(type: Type, response: object): Sliced<Buffer[]> {
+  const pieces = yield* longMessage(type, response);
+  const prefix = Buffer.alloc(PREFIX_BYTES);
+  prefix.writeUInt32BE(lengthOf(pieces), 1);
+  return [prefix, ...pieces];
+}
+
+const encodedEvent = oncePerEvent((type, event) => type.encode({ events: [event] }).finish() as Buffer);
+
+/** A message is the concatenation of its fields, and a repeated field is the concatenation of its items. */
+function* longMessage(type: Type, message: object): Sliced<Buffer[]> {
+  const pieces = new Pieces();
+  for (const { name, id, repeated, resolvedType } of type.fieldsArray) {
+    const value = (message as Fields)[name];
+    if (value === undefined) continue;
+    for (const item of (repeated ? value : [value]) as object[])
+      if (name === 'events') {
+        if (pieces.add(encodedEvent(type, item))) yield;
+      } else if (resolvedType instanceof protobuf.Type && !isShort(item)) {
+        const inner = yield* longMessage(resolvedType, item);
+        const head = protobuf.Writer.create()
+          .uint32(8 * id + LENGTH_DELIMITED)
+          .uint32(lengthOf(inner));
+        for (const part of [head.finish(true) as Buffer, ...inner]) pieces.add(part);
+      } else if (pieces.add(encoded(type, { [name]: repeated ? [item] : item }))) yield;
+  }
+  return pieces.flush();
+}

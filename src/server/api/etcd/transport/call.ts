@@ -1,0 +1,112 @@
+import type { Principal } from '../../../../config/tokensFile.js';
+import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
+import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
+import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
+import { etcdErrorOf } from '../errors.js';
+import type { EtcdContext, EtcdMethod } from '../method.js';
+import { decodeRequest } from './binaryMessages.js';
+import type { Encode } from './pieces.js';
+import type { Signature } from './schema.js';
+
+/** A method as one transport serves it. */
+export interface Endpoint extends Signature {
+  readonly method: EtcdMethod;
+  /** The transport's label in the metrics. */
+  readonly surface: string;
+  readonly encode: Encode;
+  readonly messageBytesMax: number;
+  readonly events: CallEvents;
+  /** The calls of all endpoints whose exchanges are not closed yet. */
+  readonly calls: Set<EtcdCall>;
+}
+
+/** etcd's request timeout with its default election timeout. */
+const TIMEOUT_MS = 7_000;
+/** A call that has its result is aborted if the client reads nothing for this long. */
+const UNREAD_MS = 60_000;
+const OUTCOMES = new Map(Object.entries(GRPC).map(([name, code]) => [code, name]));
+
+/** What unary calls and streams have in common. A call is also the context and the caller that its method gets. */
+export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext {
+  readonly surface: string;
+  readonly method: string;
+  startedAt = 0;
+  readonly caller: Caller = this;
+  readonly timeoutMs = TIMEOUT_MS;
+  readonly requiresLeader: boolean;
+  readonly isSecure: boolean;
+  /** The outcome is decided, although the client may not have read it yet. */
+  protected isSettled = false;
+  protected unreadSince: number | undefined;
+  private readonly deadline: number;
+  private listeners: (() => void)[] | 'hung up' = [];
+
+  constructor(
+    readonly endpoint: Endpoint,
+    readonly exchange: Exchange,
+    readonly principal: Principal,
+  ) {
+    this.surface = endpoint.surface;
+    this.method = endpoint.method.name;
+    this.requiresLeader = exchange.metadata['hasleader'] === 'true';
+    this.isSecure = 'encrypted' in exchange.connection;
+    this.deadline = deadlineOf(exchange);
+    endpoint.calls.add(this);
+    endpoint.events.started(this);
+  }
+
+  abstract readable(): void;
+  abstract drained(): void;
+  /** Ends the call with an error while its method is still at work. */
+  abstract cancel(status: GrpcError): void;
+
+  onHangUp(listener: () => void): void {
+    if (this.listeners === 'hung up') listener();
+    else this.listeners.push(listener);
+  }
+
+  closed(): void {
+    this.endpoint.calls.delete(this);
+    if (this.isSettled) return;
+    this.isSettled = true;
+    this.endpoint.events.abandoned(this);
+    this.hangUp();
+  }
+
+  /** Called periodically, so that no call needs a timer of its own. */
+  checkTime(now: number): void {
+    if (this.isSettled) {
+      if (now - (this.unreadSince ??= now) > UNREAD_MS) this.exchange.abort();
+    } else if (now >= this.deadline)
+      this.cancel(new GrpcError(GRPC.deadlineExceeded, 'context deadline exceeded'));
+  }
+
+  /** @throws GrpcError, InputError */
+  protected nextRequest(): object | undefined {
+    const bytes = this.exchange.read(this.endpoint.messageBytesMax);
+    return bytes && decodeRequest(this.endpoint.request, bytes);
+  }
+
+  protected settle(status?: GrpcError): void {
+    this.isSettled = true;
+    this.endpoint.events.answered(this, OUTCOMES.get(status?.code ?? GRPC.ok) ?? '');
+  }
+
+  protected statusOf(error: unknown): GrpcError {
+    const status = etcdErrorOf(error);
+    if (status === undefined) this.endpoint.events.internalError(this, error);
+    return status ?? new GrpcError(GRPC.internal, 'internal error');
+  }
+
+  protected hangUp(): void {
+    const { listeners } = this;
+    if (listeners === 'hung up') return;
+    this.listeners = 'hung up';
+    for (const listener of listeners)
+      try {
+        listener();
+      } catch (error) {
+        this.endpoint.events.internalError(this, error);
+      }
+  }
+}

@@ -1,0 +1,96 @@
+import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
+import { UnfinishedReply } from '../../../../wire/http/limits.js';
+import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
+import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
+import { etcdError } from '../errors.js';
+import { EtcdCall } from './call.js';
+import { lengthOf } from './pieces.js';
+
+/** A call with one request and one response. Its caller never hangs up after the response. */
+export class UnaryCall extends EtcdCall {
+  private hasRequest = false;
+  private held: UnfinishedReply | undefined;
+  private heldBytes = 0;
+  private unsent: Buffer[] | undefined;
+
+  readable(): void {
+    const { method } = this.endpoint;
+    if (this.hasRequest || this.isSettled || !('run' in method)) return;
+    try {
+      const request = this.nextRequest();
+      if (request === undefined) {
+        if (this.exchange.isComplete) throw new GrpcError(GRPC.internal, 'the call has no request');
+        return;
+      }
+      this.hasRequest = true;
+      Promise.resolve(method.run(request as never, this)).then(
+        (response) => this.answer(response),
+        (error: unknown) => this.fail(error),
+      );
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  drained(): void {
+    this.unreadSince = undefined;
+    sliceQueue.add(() => this.writePiece());
+  }
+
+  cancel(status: GrpcError): void {
+    if (this.isSettled) return;
+    this.fail(status);
+    this.hangUp();
+  }
+
+  override closed(): void {
+    this.held?.release();
+    this.unsent = undefined;
+    super.closed();
+  }
+
+  /** Also fails once the client is gone, which stops the work on its response. */
+  reserve(bytes: number): boolean {
+    this.heldBytes += bytes;
+    return !this.isSettled && (this.held ??= new UnfinishedReply()).add({ length: bytes });
+  }
+
+  private answer(response: object): void {
+    if (this.isSettled) return;
+    try {
+      const pieces = this.endpoint.encode(this.endpoint.response, response);
+      if (Array.isArray(pieces)) this.send(pieces);
+      else pieces.then((all) => this.send(all)).catch((error: unknown) => this.fail(error));
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  private send(pieces: Buffer[]): void {
+    if (this.isSettled) return;
+    const unreserved = lengthOf(pieces) - this.heldBytes;
+    // "Too many requests" tells a client that nothing was done, which is certain only for a read.
+    if (unreserved > UNCOUNTED_BYTES && !this.reserve(unreserved))
+      throw etcdError(this.method === 'KV/Range' ? 'tooManyRequests' : 'timedOut');
+    this.settle();
+    this.unsent = pieces;
+    if (this.writePiece()) sliceQueue.begin(() => this.writePiece());
+  }
+
+  /** @returns whether another piece can be written now */
+  private writePiece(): boolean {
+    const piece = this.unsent?.shift();
+    if (piece === undefined) return false;
+    if (this.unsent?.length !== 0) return this.exchange.write(piece);
+    this.exchange.end(piece);
+    return false;
+  }
+
+  private fail(error: unknown): void {
+    if (this.isSettled) return;
+    const status = this.statusOf(error);
+    this.held?.release();
+    this.settle(status);
+    this.exchange.fail(status);
+  }
+}

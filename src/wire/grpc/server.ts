@@ -1,0 +1,208 @@
+// gRPC over node:http2 (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md).
+import {
+  createServer,
+  type IncomingHttpHeaders,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import type { Socket } from 'node:net';
+import { ignore } from '../net/connections.js';
+import type { Exchange, ExchangeListener } from './exchange.js';
+import { FrameReader } from './frames.js';
+import { GRPC, GrpcError } from './status.js';
+
+/** The concurrent calls of one connection. Clients queue further calls. */
+const CONNECTION_STREAMS_MAX = 4_096;
+/** The concurrent calls of all connections. Beyond it, the connection with the most calls is closed. */
+const STREAMS_MAX = 20_000;
+const WINDOW_BYTES = 4 * 1024 * 1024;
+
+const HEAD = { ':status': 200, 'content-type': 'application/grpc' };
+const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
+const OK = { 'grpc-status': '0' };
+
+/** Begins a call, or fails it and returns undefined. @param path such as `/package.Service/Method` */
+type Serve = (path: string, exchange: Exchange) => ExchangeListener | undefined;
+
+interface Connection {
+  readonly socket: Socket;
+  readonly session: ServerHttp2Session;
+  streams: number;
+}
+
+/** Serves gRPC on connections that were accepted elsewhere. nghttp2 limits the rates of resets, pings and settings. */
+export class GrpcServer {
+  private readonly connections = new Set<Connection>();
+  private streams = 0;
+  private readonly http2 = createServer({
+    settings: {
+      maxConcurrentStreams: CONNECTION_STREAMS_MAX,
+      initialWindowSize: WINDOW_BYTES,
+      maxHeaderListSize: 8192,
+    },
+    // In megabytes. With the default, a few large responses would make the session refuse all other calls.
+    maxSessionMemory: 512,
+  });
+
+  constructor(private readonly serve: Serve) {}
+
+  /** @param first the bytes that have been read from the socket */
+  accept(socket: Socket, first: Buffer): void {
+    socket.pause().unshift(first);
+    socket.once('end', () => socket.destroy());
+    // node:http2 expects the state in which a `tls.Server` leaves its sockets.
+    if ('encrypted' in socket) Object.assign(socket, { secureConnecting: false, alpnProtocol: 'h2' });
+    this.http2.once('session', (session) => this.open({ socket, session, streams: 0 }));
+    this.http2.emit('connection', socket);
+  }
+
+  closeIdle(): void {
+    for (const { session, streams } of this.connections) if (streams === 0) session.destroy();
+  }
+
+  /** Sends GOAWAY. Each connection closes after its last call. */
+  close(): void {
+    for (const { session } of this.connections) session.close();
+  }
+
+  cut(): void {
+    for (const { socket } of this.connections) socket.destroy();
+  }
+
+  private open(connection: Connection): void {
+    const { socket, session } = connection;
+    this.connections.add(connection);
+    socket.once('close', () => this.forget(connection)).once('finish', () => socket.destroy());
+    session.setLocalWindowSize(WINDOW_BYTES);
+    session.on('stream', (stream, headers) => this.begin(connection, stream, headers));
+  }
+
+  private begin(connection: Connection, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    stream.on('error', ignore);
+    if (stream.closed || stream.destroyed || connection.socket.destroyed) return;
+    const exchange = new GrpcExchange(stream, headers, connection.socket);
+    this.count(connection, 1);
+    stream.on('close', () => {
+      this.count(connection, -1);
+      exchange.closed();
+    });
+    if (headers[':method'] === 'POST' && headers['content-type']?.startsWith('application/grpc') === true)
+      exchange.listener = this.serve(headers[':path'] ?? '', exchange);
+    else
+      exchange.fail(new GrpcError(GRPC.invalidArgument, 'HTTP/2 is only for gRPC here; use HTTP/1.1'), 415);
+    if (this.streams > STREAMS_MAX) this.cutBusiest();
+  }
+
+  private count(connection: Connection, change: number): void {
+    connection.streams += change;
+    if (this.connections.has(connection)) this.streams += change;
+  }
+
+  private forget(connection: Connection): void {
+    if (this.connections.delete(connection)) this.streams -= connection.streams;
+  }
+
+  private cutBusiest(): void {
+    const busiest = [...this.connections].reduce((one, other) => (other.streams > one.streams ? other : one));
+    this.forget(busiest);
+    busiest.socket.destroy();
+  }
+}
+
+class GrpcExchange implements Exchange {
+  listener: ExchangeListener | undefined;
+  isComplete = false;
+  private readonly frames = new FrameReader(this);
+  private trailers: Readonly<Record<string, string>> | undefined;
+  private hasOverflowed = false;
+
+  constructor(
+    private readonly stream: ServerHttp2Stream,
+    readonly metadata: IncomingHttpHeaders,
+    readonly connection: Socket,
+  ) {
+    stream.on('data', (chunk: Buffer) => {
+      if (this.trailers !== undefined || this.hasOverflowed) return;
+      this.frames.add(chunk);
+      this.listener?.readable();
+      this.frames.retain();
+    });
+    stream.on('end', () => {
+      this.isComplete = true;
+      if (this.isOpen) this.listener?.readable();
+    });
+  }
+
+  read(bytesMax: number): Buffer | undefined {
+    if (this.hasOverflowed)
+      throw new GrpcError(GRPC.resourceExhausted, 'too many bytes of requests are waiting; try again later');
+    const message = this.frames.read(bytesMax);
+    if (message === undefined && this.isComplete && this.frames.length > 0)
+      throw new GrpcError(GRPC.internal, 'unexpected EOF');
+    return message;
+  }
+
+  write(piece: Buffer): boolean {
+    if (!this.isOpen) return false;
+    this.respond();
+    if (this.stream.write(piece)) return true;
+    this.stream.once('drain', () => this.listener?.drained());
+    return false;
+  }
+
+  end(lastPiece?: Buffer): void {
+    if (!this.isOpen) return;
+    this.trailers = OK;
+    this.respond();
+    if (lastPiece === undefined) this.stream.end();
+    else this.stream.end(lastPiece);
+  }
+
+  fail({ code, message }: GrpcError, httpStatus = 200): void {
+    if (!this.isOpen) return;
+    this.frames.clear();
+    const text = message.toWellFormed().replace(/[^ -$&-~]+/g, encodeURIComponent);
+    this.trailers = { 'grpc-status': String(code), 'grpc-message': text };
+    if (this.stream.headersSent) this.stream.end();
+    else {
+      this.stream.respond({ ...HEAD, ':status': httpStatus, ...this.trailers }, { endStream: true });
+      this.refuseRest();
+    }
+  }
+
+  abort(): void {
+    this.stream.destroy(new Error('aborted'));
+  }
+
+  overflowed(): void {
+    this.hasOverflowed = true;
+    this.listener?.readable();
+  }
+
+  closed(): void {
+    this.frames.clear();
+    this.listener?.closed();
+  }
+
+  private get isOpen(): boolean {
+    return this.trailers === undefined && !this.stream.closed && !this.stream.destroyed;
+  }
+
+  private respond(): void {
+    const { stream } = this;
+    if (stream.headersSent) return;
+    stream.respond(HEAD, WITH_TRAILERS);
+    stream.on('wantTrailers', () => {
+      stream.sendTrailers(this.trailers ?? OK);
+      this.refuseRest();
+    });
+  }
+
+  /** Resets a stream on which the client is still sending, once Node has sent the status (RFC 9113, section 8.1). */
+  private refuseRest(): void {
+    if (!this.isComplete)
+      setImmediate(() => {
+        if (!this.isComplete) this.stream.close();
+      });
+  }
+}
