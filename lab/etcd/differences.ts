@@ -16,6 +16,8 @@ export const DIFFERENCES: readonly Difference[] = [
   { text: "Revisions have gaps. In a Txn, an operation before the first write reports the Txn's revision minus 1." },
   { text: 'The ids of clusters and members, and the terms, are our own.', masks: /\.(?:cluster_id|member_id|raft_term)$/ },
   { text: 'The time that a lease has left depends on the clock.', masks: /^Lease\/LeaseTimeToLive\.TTL$/ },
+  { text: "Campaign's header has the revision at which the call returns, not that at which it began.", masks: /^Election\/Campaign\.header\.revision$/ },
+  { text: 'The gateway has its own texts for malformed JSON.' },
   { text: 'The keys of a lease are sorted; etcd returns them in random order.', sorts: 'keys' },
   { text: 'Leases are listed by id, not by expiry.', sorts: 'leases' },
   {

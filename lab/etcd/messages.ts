@@ -72,7 +72,7 @@ export function mapScalars(message: Message, replace: (value: unknown, path: str
 
 export function recodeBytes(message: Message, from: BufferEncoding, to: BufferEncoding): Message {
   return mapScalars(message, (value, path) =>
-    /(?:\.keys?|\.range_end|\.value|^(?:\.leader)?\.name)$/.test(path) ? Buffer.from(String(value), from).toString(to) : value,
+    typeof value === 'string' && /(?:\.keys?|\.range_end|\.value|^(?:\.leader)?\.name)$/.test(path) ? Buffer.from(value, from).toString(to) : value,
   );
 }
 

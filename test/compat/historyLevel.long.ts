@@ -37,7 +37,7 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
   }
 
   before(async () => {
-    cluster = await Cluster.start(3, { durable: true, flags: slowElections, startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, { durable: true, flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
     await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.waitForVoters();
     expect(await post('/history', {}))
@@ -111,6 +111,21 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
       await restored.leader(LONG_TIMEOUT_MS);
       expect(await run(older, 'kv', 'get', restored.configFile, 'saved')).to.equal('0 2\n');
     }
+  });
+
+  it('saves and restores a backup after writes through the etcd API', async () => {
+    const key = btoa('etcd');
+    await post('/v3/kv/put', { key, value: btoa('first') });
+    await post('/v3/kv/txn', { success: [{ request_put: { key, value: btoa('second') } }] });
+    await post('/v3/kv/deleterange', { key: btoa('missing') });
+    const backups = temporaryFolder();
+    expect(await run(older, 'backup', 'save', cluster.configFile, backups)).to.match(/^0 /);
+    const restored = await Cluster.prepare(1, slowElections, { durable: true, main: older });
+    const target = [restored.configFile, '0', '--data-dir', restored.dataDir(0)];
+    expect(await run(older, 'backup', 'restore', await backupFileAt(backups), ...target)).to.match(/^0 /);
+    await restored.restart(0);
+    await restored.leader(LONG_TIMEOUT_MS);
+    expect(await run(older, 'kv', 'get', restored.configFile, 'etcd')).to.match(/^0 .*second/);
   });
 
   it('is refused a backup, with the reason, only while the store holds a lease, a binary value or a binary name', async () => {

@@ -1,6 +1,7 @@
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import { answerBytesOf } from '../../revisions/keyView.js';
+import { ObstacleError } from '../../service/rangeService.js';
 import type { RangeAction, ActionAnswer, TxnAnswer } from '../../service/txnAnswers.js';
 import {
   type RangeRequest,
@@ -17,7 +18,7 @@ import { type EtcdParts, type EtcdMethod, type EtcdContext, type Int64, keyValue
 
 const BYTES_PER_SLICE = 512 * 1024;
 
-export function kvMethods({ ranges, header }: EtcdParts): EtcdMethod[] {
+export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
   const write = async (action: RangeAction, context: EtcdContext): Promise<object> => {
     const { revision, answers } = await ranges.transact(
       { compare: [], success: [action], failure: [] },
@@ -39,7 +40,11 @@ export function kvMethods({ ranges, header }: EtcdParts): EtcdMethod[] {
       name: 'KV/Put',
       paths: ['kv/put'],
       needs: 'prefix write',
-      run: (request: PutRequest, context) => write(putIn(request), context),
+      run: (request: PutRequest, context) => write(putIn(request), context).catch(async (error: unknown) => {
+ // Outside of a transaction, etcd reports a missing lease before a missing key.
+ if (error instanceof ObstacleError && error.obstacle === 'noKey' && !request.lease.isZero()) await leases.get(request.lease.toString(), context);
+ throw error;
+}),
     },
     {
       name: 'KV/DeleteRange',

@@ -4,6 +4,7 @@ import { GrpcError, GRPC } from '../../../wire/grpc/status.js';
 import type { RangeQuery, KeyVersion } from '../../revisions/keyView.js';
 import { checkAnyKey } from '../../service/commands.js';
 import type { RequestContext } from '../../service/context.js';
+import { ObstacleError } from '../../service/rangeService.js';
 import { valueOfBytes } from '../../service/revisionInput.js';
 import type { RangeAction, TxnAnswer, ActionAnswer } from '../../service/txnAnswers.js';
 import type { KeyRange } from '../../stateMachine/keyRange.js';
@@ -22,7 +23,8 @@ import {
   type Outlet,
   type Inlet,
 } from './method.js';
-import { leaseIn, rangeIn } from './kvRequests.js';
+import { etcdError } from './errors.js';
+import { leaseIn } from './kvRequests.js';
 
 interface Contender {
   readonly name: BytesField;
@@ -55,7 +57,7 @@ export function lockMethods(parts: EtcdParts): EtcdMethod[] {
       paths: ['lock/unlock'],
       needs: 'prefix write',
       run: async ({ key }: { readonly key: BytesField }, context) => {
-        const success = [{ delete: rangeIn({ key, range_end: [] }) }];
+        const success = [{ delete: { key: keyIn(key) } }];
         return {
           header: header((await ranges.transact({ compare: [], success, failure: [] }, context)).revision),
         };
@@ -72,8 +74,8 @@ export function electionMethods(parts: EtcdParts): EtcdMethod[] {
     action: (key: string, lease?: string) => RangeAction,
   ): Promise<TxnAnswer> => {
     if (!leader) throw new GrpcError(GRPC.unknown, '"leader" field must be provided');
-    const key = checkAnyKey(nameIn(leader.key));
-    return ranges.transact(ifCreated(key, leader.rev, [action(key, leaseIn(leader.lease))]), context);
+    const key = keyIn(leader.key);
+    return ranges.transact(ifCreated(key, leader.rev, [action(key, leaseIn(leader.lease))]), context).catch(rethrow);
   };
   return [
     {
@@ -132,6 +134,20 @@ export function electionMethods(parts: EtcdParts): EtcdMethod[] {
   ];
 }
 
+function keyIn(key: BytesField): string {
+  if (key.length === 0) throw withoutCode('emptyKey');
+  return checkAnyKey(nameIn(key));
+}
+
+function rethrow(error: unknown): never {
+  throw error instanceof ObstacleError ? withoutCode(error.obstacle) : error;
+}
+
+/** In these two services, etcd reports the errors of KV with the code Unknown. */
+function withoutCode(name: Parameters<typeof etcdError>[0]): GrpcError {
+  return new GrpcError(GRPC.unknown, etcdError(name).message);
+}
+
 function oldestOf(name: BytesField): RangeQuery {
   return { key: `${nameIn(name)}/`, end: `${nameIn(name)}0`, revision: 0, sortBy: 'created', limit: 1 };
 }
@@ -165,7 +181,7 @@ async function acquire(
   const { succeeded, revision, answers } = await ranges.transact(
     ifCreated(key, 0, [put], [read, ...update]),
     context,
-  );
+  ).catch(rethrow);
   const created = (answers[0] as ActionAnswer).keys[0]?.created ?? revision;
   // If the removal fails, the key remains until its lease ends.
   if (succeeded)
