@@ -3,8 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
 import { minVersion, satisfies } from 'semver';
 import ts from 'typescript';
+import { Cluster, LONG_TIMEOUT_MS, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
 import { root } from '../../lab/cluster/program.js';
 import { Tree } from '../../lab/cluster/sourceTree.js';
 
@@ -101,6 +103,22 @@ describe('the package', function () {
       }
     } finally {
       rmSync(folder, { recursive: true });
+    }
+  });
+
+  it('serves the etcd API outside the checkout, with 64-bit ids', async () => {
+    const folder = temporaryFolder();
+    let client: Etcd3 | undefined;
+    try {
+      for (const path of paths) cpSync(join(root, path), join(folder, path));
+      const main = join(folder, 'dist', 'src', 'cli', 'main.js');
+      const cluster = await Cluster.start(1, { main, flags: ['--etcd'], startMs: LONG_TIMEOUT_MS });
+      client = new Etcd3({ hosts: `127.0.0.1:${cluster.port(0)}` });
+      const lease = { ID: '9007199254740993', TTL: '60' };
+      expect(await client.leaseClient.leaseGrant(lease)).to.include(lease);
+    } finally {
+      client?.close();
+      await stopEverything();
     }
   });
 

@@ -2,7 +2,9 @@ import type { Principal } from '../../../../config/tokensFile.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
-import { etcdErrorOf } from '../errors.js';
+import { OpenReplies } from '../../../../wire/http/limits.js';
+import { UNCOUNTED_BYTES } from '../../../../wire/http/longReply.js';
+import { etcdError, etcdErrorOf } from '../errors.js';
 import type { EtcdContext, EtcdMethod } from '../method.js';
 import { decodeRequest } from './binaryMessages.js';
 import type { Encode } from './pieces.js';
@@ -24,6 +26,8 @@ export interface Endpoint extends Signature {
 const TIMEOUT_MS = 7_000;
 /** A call that has its result is aborted if the client reads nothing for this long. */
 const UNREAD_MS = 60_000;
+/** A decoded request keeps all its bytes in memory, and one connection can have thousands of waiting calls. */
+const largeRequests = new OpenReplies(128 * 1024 * 1024);
 const OUTCOMES = new Map(Object.entries(GRPC).map(([name, code]) => [code, name]));
 
 /** What unary calls and streams have in common. A call is also the context and the caller that its method gets. */
@@ -39,6 +43,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   protected isSettled = false;
   protected unreadSince: number | undefined;
   private readonly deadline: number;
+  private releaseRequest: (() => void) | null = null;
   private listeners: (() => void)[] | 'hung up' = [];
 
   constructor(
@@ -67,6 +72,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
 
   closed(): void {
     this.endpoint.calls.delete(this);
+    this.releaseRequest?.();
     if (this.isSettled) return;
     this.isSettled = true;
     this.endpoint.events.abandoned(this);
@@ -84,10 +90,16 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   /** @throws GrpcError, InputError */
   protected nextRequest(): object | undefined {
     const bytes = this.exchange.read(this.endpoint.messageBytesMax);
+    if (bytes !== undefined && bytes.length > UNCOUNTED_BYTES) {
+      this.releaseRequest?.();
+      this.releaseRequest = largeRequests.open([{ length: bytes.length }]);
+      if (this.releaseRequest === null) throw etcdError('tooManyRequests');
+    }
     return bytes && decodeRequest(this.endpoint.request, bytes);
   }
 
   protected settle(status?: GrpcError): void {
+    this.releaseRequest?.();
     this.isSettled = true;
     this.endpoint.events.answered(this, OUTCOMES.get(status?.code ?? GRPC.ok) ?? '');
   }

@@ -1,0 +1,209 @@
+import { once } from 'node:events';
+import { constants } from 'node:http2';
+import { connect } from 'node:net';
+import { expect } from 'chai';
+import fc from 'fast-check';
+import { atEnd, Cluster, LONG_TIMEOUT_MS, stopEverything } from '../../lab/cluster/cluster.js';
+import { until, within } from '../../lab/cluster/waiting.js';
+import { GRPC } from '../../src/wire/grpc/status.js';
+import { ignore } from '../../src/wire/net/connections.js';
+import { framed, frameOf, outcomeOf, RawGrpc } from '../support/rawGrpc.js';
+
+const MIB = 1024 * 1024;
+
+describe('the etcd API under bad input, with a heap of 512 MiB', function () {
+  this.timeout(4 * LONG_TIMEOUT_MS);
+  const key = btoa('key');
+  const large = { key, value: Buffer.alloc(MIB, 'v') };
+  let cluster: Cluster;
+  let other: RawGrpc;
+  const times = <T>(length: number, make: (at: number) => T): T[] =>
+    Array.from({ length }, (_, at) => make(at));
+  const stalled = (): RawGrpc => new RawGrpc(cluster.port(0), { settings: { initialWindowSize: 256 } });
+  const succeed = async (method: string, request: object): Promise<void> => {
+    const { code, message } = await within(other.call(method, request), 5_000, `${method} of another client`);
+    expect(code, message).to.equal(GRPC.ok);
+  };
+  const metric = async (name: string): Promise<number> => {
+    const lines = (await (await fetch(`http://127.0.0.1:${cluster.port(0)}/metrics`)).text()).split('\n');
+    return Number(lines.findLast((line) => line.includes(`${name} `))?.split(' ')[1]);
+  };
+  const expectBounded = async (): Promise<void> => {
+    console.log('RSS', (await metric('process_resident_memory_bytes')) / MIB);
+    expect(await metric('process_resident_memory_bytes')).to.be.below(1024 * MIB);
+  };
+
+  beforeEach(async () => {
+    cluster = await Cluster.start(1, {
+      flags: ['--etcd'],
+      env: { NODE_OPTIONS: '--max-old-space-size=512' },
+    });
+    await cluster.leader(LONG_TIMEOUT_MS);
+    other = new RawGrpc(cluster.port(0));
+    await succeed('KV/Put', { key });
+  });
+  afterEach(async () => {
+    try {
+      expect(cluster.stderr).not.to.match(/internal error|Warning|fatal/i);
+      await succeed('KV/Put', large);
+      await succeed('KV/Range', { key });
+      await expectBounded();
+    } finally {
+      await stopEverything();
+    }
+  });
+
+  it('answers every mutated or truncated message with a status', async () => {
+    const range = { key, range_end: btoa('z'), limit: 5, revision: 300, sort_order: 1, sort_target: 2 };
+    const put = { key, value: key, prev_kv: true };
+    const samples = Object.entries({
+      'KV/Range': range,
+      'KV/Put': { ...put, lease: -1 },
+      'KV/Txn': {
+        compare: [{ key, target: 2, result: 1, mod_revision: -1 }],
+        success: [{ request_txn: { success: [{ request_put: put }] } }],
+        failure: [{ request_range: range }, { request_delete_range: range }],
+      },
+      'KV/Compact': { revision: -1 },
+      'Watch/Watch': { create_request: { ...range, start_revision: -1, filters: [1], watch_id: -5 } },
+      'Lease/LeaseGrant': { ID: -1, TTL: 2 ** 32 },
+      'Lease/LeaseKeepAlive': { ID: -1 },
+      'Lease/LeaseTimeToLive': { ID: -1, keys: true },
+      'Lock/Lock': { name: key, lease: -1 },
+      'Election/Proclaim': { leader: { key, rev: -1, lease: -1 }, value: key },
+      'Maintenance/Alarm': { action: 2, memberID: 1, alarm: 1 },
+    });
+    const edits = fc.sample(fc.tuple(fc.nat(), fc.nat(255), fc.nat(200)), {
+      seed: 1,
+      numRuns: 400,
+      unbiased: true,
+    });
+    for (const [method, request] of samples) {
+      const outcomes = edits.map(([at, byte, length]) => {
+        const bytes = frameOf(method, request).subarray(5);
+        bytes[at % bytes.length] = byte;
+        return other.call(method, framed(bytes.subarray(0, length)), { 'grpc-timeout': '500m' });
+      });
+      for (const { code } of await Promise.all(outcomes)) expect(code, method).to.be.within(0, 16);
+    }
+  });
+
+  it('closes the busiest connection in a flood of streams', async () => {
+    const clients = times(6, stalled);
+    for (const client of clients)
+      for (let batch = 0; batch < 8 && !client.session.destroyed; batch += 1)
+        await Promise.all([
+          succeed('KV/Put', { key }),
+          ...times(500, () => client.watch({ key: btoa('quiet') })),
+        ]);
+    expect(clients.filter(({ session }) => session.destroyed)).to.have.length(1);
+  });
+
+  it('closes a connection that floods it with resets', async () => {
+    const client = stalled();
+    for (let batch = 0; !client.session.closed && !client.session.destroyed; batch += 1) {
+      expect(batch).to.be.below(100);
+      const streams = times(200, () => client.open('KV/Range'));
+      await succeed('KV/Put', { key });
+      for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
+    }
+  });
+
+  it('limits the watchers that one stream creates', async () => {
+    const stream = new RawGrpc(cluster.port(0)).open('Watch/Watch');
+    let isRefused = false;
+    stream.on('data', (chunk: Buffer) => (isRefused ||= chunk.includes('watchers')));
+    stream.write(
+      Buffer.concat(
+        times(200_000, (at) => frameOf('Watch/Watch', { create_request: { key: btoa(`w${at}`) } })),
+      ),
+    );
+    await until('a refusal', () => succeed('KV/Put', { key }).then(() => isRefused), 2 * LONG_TIMEOUT_MS);
+  });
+
+  it('evicts the oldest of many requests that are never completed', async () => {
+    const client = stalled();
+    const most = frameOf('KV/Put', large).subarray(0, -1);
+    const oldest = client.open('KV/Put');
+    const outcome = outcomeOf(oldest);
+    oldest.write(most);
+    for (let count = 0; count < 600; count += 1)
+      await new Promise((resolve) => client.open('KV/Put').write(most, resolve));
+    expect(await outcome).to.include({ code: GRPC.resourceExhausted });
+  });
+
+  it('limits the memory of large requests that wait', async () => {
+    await succeed('Lock/Lock', { name: key });
+    const client = stalled();
+    // The value of a put is an unknown field of a lock request.
+    const padded = frameOf('KV/Put', large);
+    const outcome = await Promise.race(times(150, () => client.call('Lock/Lock', padded)));
+    expect(outcome).to.include({ message: 'etcdserver: too many requests' });
+    client.session.destroy();
+    await until('room for a request', async () => (await other.call('KV/Put', large)).code === GRPC.ok);
+  });
+
+  it('delivers a large event to 1,000 watchers that read', async () => {
+    const client = new RawGrpc(cluster.port(0));
+    const streams = await Promise.all(times(1000, () => client.watch({ key })));
+    let received = 0;
+    for (const stream of streams) stream.on('data', ({ length }: Buffer) => (received += length));
+    await succeed('KV/Put', large);
+    await until(
+      'all events',
+      () => received > 1000 * MIB || streams.some(({ closed }) => closed),
+      LONG_TIMEOUT_MS,
+    );
+    expect(streams.filter(({ closed }) => closed).length).to.equal(0);
+  });
+
+  it('limits unread responses, and releases their memory when they are read or abandoned', async () => {
+    await succeed('KV/Put', large);
+    const client = stalled();
+    const heads = await Promise.all(
+      times(1000, () => once(client.open('KV/Range').end(frameOf('KV/Range', { key })), 'response')),
+    );
+    expect(heads.filter(([head]) => !('grpc-status' in head)).length).to.be.within(1, 256);
+    await succeed('KV/Range', { key, keys_only: true });
+    await expectBounded();
+    client.session.destroy();
+    await until(
+      'room for a response',
+      async () => (await other.call('KV/Range', { key })).code === GRPC.ok,
+      LONG_TIMEOUT_MS,
+    );
+    for (let count = 0; count < 300; count += 1) await succeed('KV/Range', { key });
+  });
+
+  it('serves a watcher that reads beside 1,000 that stall at different events', async () => {
+    let received = 0;
+    (await other.watch({ key })).on('data', ({ length }: Buffer) => (received += length));
+    const client = stalled();
+    for (let round = 0; round < 200; round += 1) {
+      await Promise.all(times(5, () => client.watch({ key, prev_kv: true })));
+      await succeed('KV/Put', large);
+    }
+    await until('all events', () => received > 200 * MIB, LONG_TIMEOUT_MS);
+    expect(await metric('method="Watch/Watch",outcome="abandoned"}')).to.be.within(500, 999);
+  });
+
+  it('is bounded when 1,000 watchers ask for a long history and never read', async () => {
+    for (let count = 0; count < 20; count += 1) await succeed('KV/Put', large);
+    const client = stalled();
+    await Promise.all(times(1000, () => client.watch({ key, start_revision: 1, prev_kv: true })));
+    for (let count = 0; count < 300; count += 1) await succeed('KV/Put', { key });
+  });
+
+  it('is bounded when watchers of the gateway never read', async () => {
+    const body = JSON.stringify({ create_request: { key } });
+    for (let count = 0; count < 100; count += 1) {
+      const socket = connect(cluster.port(0), '127.0.0.1').on('error', ignore);
+      atEnd(() => socket.destroy());
+      socket.write(
+        `POST /v3/watch HTTP/1.1\r\nHost: localhost\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
+      );
+      await once(socket, 'readable');
+    }
+    for (let count = 0; count < 100; count += 1) await succeed('KV/Put', large);
+  });
+});

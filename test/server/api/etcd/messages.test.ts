@@ -1,0 +1,103 @@
+import { join } from 'node:path';
+import { expect } from 'chai';
+import protobuf, { type Service, type Type } from 'protobufjs';
+import { root } from '../../../../lab/cluster/program.js';
+import { encoded, encodeFrame } from '../../../../src/server/api/etcd/transport/binaryMessages.js';
+import { requestsIn } from '../../../../src/server/api/etcd/transport/jsonRequests.js';
+import { encodeJson } from '../../../../src/server/api/etcd/transport/jsonResponses.js';
+import { schema, signatureOf } from '../../../../src/server/api/etcd/transport/schema.js';
+import { framed } from '../../../support/rawGrpc.js';
+
+/** Everything but the names of the types. The package has changed the case of the values of enums. */
+function shapeOf(type: Type, outer: readonly Type[] = []): unknown {
+  if (outer.includes(type)) return outer.indexOf(type);
+  return type.fieldsArray.map(({ name, id, repeated, partOf, resolvedType: inner, type: scalar }) => [
+    ...[name, id, repeated, partOf?.name],
+    inner instanceof protobuf.Type
+      ? shapeOf(inner, [...outer, type])
+      : JSON.stringify(inner?.values ?? scalar)
+          .replaceAll('_', '')
+          .toLowerCase(),
+  ]);
+}
+
+function methodOf(service: Service, name: string): unknown {
+  const { requestType = '', responseType = '', requestStream, responseStream } = service.methods[name] ?? {};
+  return [
+    requestStream,
+    responseStream,
+    ...[requestType, responseType].map((type) => shapeOf(service.lookupType(type))),
+  ];
+}
+
+describe('the messages of the etcd API', () => {
+  it('are declared as in the package etcd3, which lacks only Lock and Election', () => {
+    const theirs = new protobuf.Root()
+      .loadSync(join(root, 'node_modules/etcd3/proto/rpc.proto'), { keepCase: true })
+      .resolveAll();
+    for (const service of ['KV', 'Watch', 'Lease', 'Auth', 'Cluster', 'Maintenance'])
+      for (const { name } of schema.lookupService(service).methodsArray)
+        expect(methodOf(schema.lookupService(service), name), name).to.deep.equal(
+          methodOf(theirs.lookupService(service), name),
+        );
+  });
+
+  const kvs = Array.from({ length: 3000 }, (_, at) => ({
+    key: Buffer.from(`key${at}`),
+    version: at,
+    value: Buffer.alloc(at === 7 ? 300_000 : at % 50, at),
+    lease: '9007199254740993',
+  }));
+  const watched = { watch_id: -1, events: kvs.map((kv, at) => ({ type: at % 2, kv })) };
+  const inner = { header: {}, responses: [{ response_delete_range: { prev_kvs: kvs } }] };
+  for (const [method, response] of [
+    ['KV/Range', { header: { revision: 5 }, kvs, more: false, count: 3 }],
+    ['KV/Txn', { succeeded: true, responses: [{ response_range: { kvs: [] } }, { response_txn: inner }] }],
+    ['Watch/Watch', watched],
+  ] as const)
+    it(`are the same in slices as in one step, for a long response of ${method}`, async () => {
+      const type = signatureOf(method).response;
+      const whole = encoded(type, response);
+      const [binary, json] = [encodeFrame(type, response), encodeJson(type, response)];
+      for (const result of [binary, json]) expect(result).to.be.instanceOf(Promise);
+      expect(Buffer.concat(await binary).equals(framed(whole))).to.equal(true);
+      expect(String(Buffer.concat(await json))).to.equal(JSON.stringify(type.decode(whole)));
+    });
+
+  it('share the bytes of a large event among its watchers', async () => {
+    const type = signatureOf('Watch/Watch').response;
+    for (const encode of [encodeFrame, encodeJson]) {
+      const [one, other] = [await encode(type, watched), await encode(type, { ...watched, watch_id: 2 })];
+      expect(one.filter((piece) => other.includes(piece))).to.have.length(1);
+    }
+  });
+
+  describe('in JSON', () => {
+    const type = signatureOf('KV/Range').request;
+    const read = (body: string): unknown[] =>
+      [...requestsIn(body, type)].map((bytes) => type.decode(bytes).toJSON());
+
+    it('may have camel case, null, unknown members, 64-bit numbers and line breaks in Base64', () => {
+      expect(
+        read(
+          '{"rangeEnd":"YQ\\n==","key":null,"x":"}\\"","limit":9007199254740993} {"sort_order":"DESCEND","sort_target":3}',
+        ),
+      ).to.deep.equal([
+        { range_end: 'YQ==', limit: '9007199254740993' },
+        { sort_order: 'DESCEND', sort_target: 'MOD' },
+      ]);
+    });
+
+    it('are refused if a member has an invalid value', () => {
+      for (const [name, value] of [
+        ['key', 'YQ'],
+        ['key', 1],
+        ['limit', 1.5],
+        ['limit', String(2n ** 63n)],
+        ['sort_order', 'toString'],
+        ['keys_only', 'true'],
+      ] as const)
+        expect(() => read(JSON.stringify({ [name]: value }))).to.throw(`${name} must be`);
+    });
+  });
+});
