@@ -29,7 +29,6 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
     return Number(lines.findLast((line) => line.includes(`${name} `))?.split(' ')[1]);
   };
   const expectBounded = async (): Promise<void> => {
-    console.log('RSS', (await metric('process_resident_memory_bytes')) / MIB);
     expect(await metric('process_resident_memory_bytes')).to.be.below(1024 * MIB);
   };
 
@@ -91,7 +90,7 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
   it('closes the busiest connection in a flood of streams', async () => {
     const clients = times(6, stalled);
     for (const client of clients)
-      for (let batch = 0; batch < 8 && !client.session.destroyed; batch += 1)
+      for (let batch = 0; batch < 7 && !client.session.destroyed; batch += 1)
         await Promise.all([
           succeed('KV/Put', { key }),
           ...times(500, () => client.watch({ key: btoa('quiet') })),

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { SecureClientSessionOptions } from 'node:http2';
+import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { expect } from 'chai';
@@ -41,7 +42,7 @@ describe('the transports of the etcd API', function () {
     after(stopEverything);
 
     it('are absent, and the log names the flag once', async () => {
-      expect((await grpc.call('KV/Range', { key })).code).to.be.NaN;
+      expect((await new RawGrpc(cluster.port(0)).call('KV/Range', { key })).code).to.be.NaN;
       await until('the hint', () => cluster.stderr.includes('--etcd'), LONG_TIMEOUT_MS);
       expect(await post('/v3/kv/range', { key })).to.include({ status: 404 });
       expect(await get('/health')).to.include({ status: 404 });
@@ -142,6 +143,31 @@ describe('the transports of the etcd API', function () {
       expect(await post('/v3/kv/put', { key }, { Origin: 'http://other.invalid' })).to.include({
         status: 403,
       });
+    });
+
+    it('accept a URL as the authority, which the Go client of etcd 3.4 sends', async () => {
+      const literal = (name: string, value: string): string =>
+        name + String.fromCharCode(value.length) + value;
+      const frame = (type: number, flags: number, stream: number, payload = ''): string =>
+        String.fromCharCode(0, 0, payload.length, type, flags, 0, 0, 0, stream) + payload;
+      const headers = [
+        '\x83\x86',
+        literal('\x45', '/etcdserverpb.Maintenance/Status'),
+        literal('\x41', 'http://localhost'),
+        literal('\x5f', 'application/grpc'),
+      ];
+      let received = '';
+      const socket = createConnection(cluster.port(0), '127.0.0.1').on(
+        'data',
+        (chunk) => (received += String(chunk)),
+      );
+      socket.write(`PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n${frame(4, 0, 0)}`);
+      await once(socket, 'data');
+      socket.write(
+        frame(4, 1, 0) + frame(1, 4, 1, headers.join('')) + frame(0, 1, 1, '\0'.repeat(5)),
+        'latin1',
+      );
+      await until('the status', () => received.includes('3.5.13')).finally(() => socket.destroy());
     });
 
     it('name our own command for a method that is not implemented', async () => {

@@ -36,7 +36,7 @@ export class FrameReader {
       this.use(chunk, chunk.length, true);
       return;
     }
-    if (this.to + chunk.length > this.buffer.length) this.reallocate(2 * this.length + chunk.length);
+    if (this.to + chunk.length > this.buffer.length) this.grow(this.length + chunk.length);
     this.to += chunk.copy(this.buffer, this.to);
   }
 
@@ -73,6 +73,12 @@ export class FrameReader {
   private overflow(): void {
     this.clear();
     this.owner.overflowed();
+  }
+
+  /** The declared length of a message only limits the growth, because the client may never send that much. */
+  private grow(needed: number): void {
+    const declared = this.length < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.buffer.readUInt32BE(this.from + 1);
+    this.reallocate(Math.min(2 * needed, needed <= declared ? declared : Infinity));
   }
 
   private reallocate(capacity: number): void {

@@ -8,6 +8,7 @@ import {
 import type { Socket } from 'node:net';
 import { ignore } from '../net/connections.js';
 import type { Exchange, ExchangeListener } from './exchange.js';
+import { repairFirstRequest } from './firstRequest.js';
 import { FrameReader } from './frames.js';
 import { GRPC, GrpcError } from './status.js';
 
@@ -33,6 +34,8 @@ interface Connection {
 /** Serves gRPC on connections that were accepted elsewhere. nghttp2 limits the rates of resets, pings and settings. */
 export class GrpcServer {
   private readonly connections = new Set<Connection>();
+  /** The connections that wait for their first request. */
+  private readonly unused = new Set<Socket>();
   private streams = 0;
   private readonly http2 = createServer({
     settings: {
@@ -40,16 +43,22 @@ export class GrpcServer {
       initialWindowSize: WINDOW_BYTES,
       maxHeaderListSize: 8192,
     },
-    // In megabytes. With the default, a few large responses would make the session refuse all other calls.
-    maxSessionMemory: 512,
+    // Node counts a shared event once for each watcher, and would refuse new calls. We limit unread bytes ourselves.
+    maxSessionMemory: 2 ** 31 - 1,
   });
 
   constructor(private readonly serve: Serve) {}
 
   /** @param first the bytes that have been read from the socket */
   accept(socket: Socket, first: Buffer): void {
+    this.unused.add(socket);
+    socket.once('end', () => socket.destroy()).once('close', () => this.unused.delete(socket));
+    repairFirstRequest(socket, first, (bytes) => this.startSession(socket, bytes));
+  }
+
+  private startSession(socket: Socket, first: Buffer): void {
+    this.unused.delete(socket);
     socket.pause().unshift(first);
-    socket.once('end', () => socket.destroy());
     // node:http2 expects the state in which a `tls.Server` leaves its sockets.
     if ('encrypted' in socket) Object.assign(socket, { secureConnecting: false, alpnProtocol: 'h2' });
     this.http2.once('session', (session) => this.open({ socket, session, streams: 0 }));
@@ -57,11 +66,13 @@ export class GrpcServer {
   }
 
   closeIdle(): void {
+    for (const socket of this.unused) socket.destroy();
     for (const { session, streams } of this.connections) if (streams === 0) session.destroy();
   }
 
   /** Sends GOAWAY. Each connection closes after its last call. */
   close(): void {
+    for (const socket of this.unused) socket.destroy();
     for (const { session } of this.connections) session.close();
   }
 
