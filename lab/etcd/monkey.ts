@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { LONG_TIMEOUT_MS } from '../cluster/cluster.js';
 import { Program } from '../cluster/program.js';
-import { until } from '../cluster/waiting.js';
+import { timed, until } from '../cluster/waiting.js';
 import { Prng } from '../sim/prng.js';
 import { Partition } from '../system/partition.js';
 import { buildGo } from './goPrograms.js';
@@ -14,6 +14,7 @@ const FAULTS = ['snapshot', 'kill', 'pause', 'isolate', 'cutLink', 'crash', 'kil
 type Fault = (typeof FAULTS)[number];
 
 const SNAPSHOT_BYTES = 1024 * 1024;
+const FINAL_INCREMENTS = 100;
 
 export async function checkMonkey({
   seed,
@@ -45,12 +46,19 @@ export async function checkMonkey({
   );
 
   await store.cluster.heal(LONG_TIMEOUT_MS);
+  const readCounter = async (at = 0): Promise<number> =>
+    Number(await store.etcdctl('get', COUNTER_KEY, `--rev=${at}`, '--print-value-only'));
+  const goal = (await readCounter()) + FINAL_INCREMENTS;
+  const { tookMs } = await timed(() =>
+    whileRunning(clients, 'the mutex is passed on again', async () => (await readCounter()) >= goal),
+  );
+  console.log(`after the last fault, ${FINAL_INCREMENTS} increments took ${Math.round(tookMs)} ms`);
   clients.signal('SIGINT');
   await logged(clients, 'the writers have stopped');
   const watchers = [...store.cluster.ids, store.cluster.ids.length];
   const revision = await catchUp(store, clients, watchers);
   await clients.kill();
-  const counter = Number(await store.etcdctl('get', COUNTER_KEY, `--rev=${revision}`, '--print-value-only'));
+  const counter = await readCounter(revision);
   console.log(judge(clients.stdout, { watchers, revision, counter }));
   for (const server of store.cluster.programs) assert.equal(server.deathCause, undefined, server.stderr);
 }
