@@ -2,6 +2,15 @@ import { Argument, Command } from 'commander';
 import { atEnd, runAndCleanUp } from '../bench/processes.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { checkClients } from './clients.js';
+import { checkCompare } from './compare.js';
+import { checkEtcdctl } from './etcdctl.js';
+import { checkInstalled } from './installed.js';
+import { checkKubernetes } from './kubernetes.js';
+import { checkMonkey } from './monkey.js';
+import { checkPatroni } from './patroni.js';
+import { checkPerf } from './perf.js';
+import { checkTraefik } from './traefik.js';
 import { install, type Package } from './installation.js';
 
 interface Options {
@@ -12,14 +21,15 @@ interface Options {
 
 /** Each check prints what it saw, and throws if it fails. */
 const checks = {
-  compare: { needs: ['etcd-server'], run: async (o) => (await import('./compare.js')).checkCompare(o) },
-  etcdctl: { needs: ['etcd-client', 'etcd-server'], run: async (o) => (await import('./etcdctl.js')).checkEtcdctl(o) },
-  perf: { needs: ['etcd-client'], run: async (o) => (await import('./perf.js')).checkPerf(o) },
-  clients: { needs: ['python3-etcd3'], run: async (o) => (await import('./clients.js')).checkClients(o) },
-  kubernetes: { needs: ['kubernetes-server', 'etcd-client', 'curl'], run: async (o) => (await import('./kubernetes.js')).checkKubernetes(o) },
-  patroni: { needs: ['patroni', 'postgresql', 'python3-etcd', 'etcd-client'], run: async (o) => (await import('./patroni.js')).checkPatroni(o) },
-  traefik: { needs: ['traefik', 'etcd-client'], run: async (o) => (await import('./traefik.js')).checkTraefik(o) },
-  monkey: { needs: ['golang-go', 'golang-etcd-server-dev'], run: async (o) => (await import('./monkey.js')).checkMonkey(o) },
+  compare: { needs: ['etcd-server'], run: checkCompare },
+  etcdctl: { needs: ['etcd-client', 'etcd-server'], run: checkEtcdctl },
+  perf: { needs: ['etcd-client'], run: checkPerf },
+  clients: { needs: ['python3-etcd3'], run: checkClients },
+  kubernetes: { needs: ['kubernetes-server', 'etcd-client', 'curl'], run: checkKubernetes },
+  patroni: { needs: ['patroni', 'postgresql', 'python3-etcd', 'etcd-client'], run: checkPatroni },
+  traefik: { needs: ['traefik', 'etcd-client'], run: checkTraefik },
+  installed: { needs: ['etcd-client'], run: checkInstalled },
+  monkey: { needs: ['etcd-client', 'golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
 
 type Name = keyof typeof checks;
