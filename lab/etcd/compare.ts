@@ -13,7 +13,13 @@ import { WatchPair } from './watchPair.js';
 
 const STEPS_PER_ROUND = 400;
 
-export async function checkCompare({ seed, calls = 50_000 }: { seed: number; calls?: number }): Promise<void> {
+export async function checkCompare({
+  seed,
+  calls = 50_000,
+}: {
+  seed: number;
+  calls?: number;
+}): Promise<void> {
   const etcd = (await (await EtcdCluster.start(1)).roles()).leader.port;
   await new GrpcClient(etcd).call('KV/DeleteRange', { key: BENCH_KEY });
   const cluster = await Cluster.start(3, { flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
@@ -58,7 +64,8 @@ class Comparison {
       } else if (random.chance(0.005)) await this.contend(route, random.chance(0.5));
       else if (random.chance(0.04)) {
         const request = requests.watch();
-        if (!isAvoided(request, this.compacted)) await watches.create(request, random.chance(0.3) ? route.gateway : undefined);
+        if (!isAvoided(request, this.compacted))
+          await watches.create(request, random.chance(0.3) ? route.gateway : undefined);
       } else {
         const [method, request] = requests.call();
         if (!isAvoided(request, this.compacted)) await this.call(route, method, request);
@@ -95,13 +102,17 @@ class Comparison {
     const waiting = pair.begin(clients, acquire, request);
     const contenders = { key: `${name}/`, range_end: `${name}0` };
     for (const client of clients)
-      await until('the second contender waits', async () => (await client.call('KV/Range', contenders))['count'] === '2');
+      await until(
+        'the second contender waits',
+        async () => (await client.call('KV/Range', contenders))['count'] === '2',
+      );
     await call('KV/Range', contenders);
     if (isElection) {
       await call('Election/Proclaim', { leader, value: requests.value() });
       await observe();
     }
-    if (waiting.some(({ responses }) => responses.all.length > 0)) throw new Error(`${acquire} has not waited`);
+    if (waiting.some(({ responses }) => responses.all.length > 0))
+      throw new Error(`${acquire} has not waited`);
 
     if (random.chance(0.3)) await call('Lease/LeaseRevoke', { ID: holder });
     else await call(isElection ? 'Election/Resign' : 'Lock/Unlock', { key, leader });

@@ -13,10 +13,18 @@ interface Difference {
 
 /** An entry that has only a text is outside of what the comparison generates or records. */
 export const DIFFERENCES: readonly Difference[] = [
-  { text: "Revisions have gaps. In a Txn, an operation before the first write reports the Txn's revision minus 1." },
-  { text: 'The ids of clusters and members, and the terms, are our own.', masks: /\.(?:cluster_id|member_id|raft_term)$/ },
+  {
+    text: "Revisions have gaps. In a Txn, an operation before the first write reports the Txn's revision minus 1.",
+  },
+  {
+    text: 'The ids of clusters and members, and the terms, are our own.',
+    masks: /\.(?:cluster_id|member_id|raft_term)$/,
+  },
   { text: 'The time that a lease has left depends on the clock.', masks: /^Lease\/LeaseTimeToLive\.TTL$/ },
-  { text: "Campaign's header has the revision at which the call returns, not that at which it began.", masks: /^Election\/Campaign\.header\.revision$/ },
+  {
+    text: "Campaign's header has the revision at which the call returns, not that at which it began.",
+    masks: /^Election\/Campaign\.header\.revision$/,
+  },
   { text: 'The gateway has its own texts for malformed JSON.' },
   { text: 'The keys of a lease are sorted; etcd returns them in random order.', sorts: 'keys' },
   { text: 'Leases are listed by id, not by expiry.', sorts: 'leases' },
@@ -28,14 +36,22 @@ export const DIFFERENCES: readonly Difference[] = [
     text: 'A sort target without an order sorts before the limit is applied; etcd sorts only the first keys.',
     avoids: (request) =>
       [request, ...requestsIn(branchesOf(request).flat(), 'request_range')].some(
-        ({ sort_order: order, sort_target: target, limit }) => order === 0 && target !== 0 && Number(limit) > 0,
+        ({ sort_order: order, sort_target: target, limit }) =>
+          order === 0 && target !== 0 && Number(limit) > 0,
       ),
   },
   {
     text: 'A watch from the compaction revision gets the deletions and the prev_kv of that revision; etcd loses them.',
     avoids: (request, compacted) => request['start_revision'] === compacted,
   },
-  { text: 'Events are grouped into responses differently, and a header is never ahead of the delivered events.' },
+  {
+    text: 'A negative revision reads the present in a Txn as it does in Range; in a Txn, etcd can call it compacted.',
+    avoids: (request) =>
+      requestsIn(branchesOf(request).flat(), 'request_range').some(({ revision }) => Number(revision) < 0),
+  },
+  {
+    text: 'Events are grouped into responses differently, and a header is never ahead of the delivered events.',
+  },
   { text: 'Progress is reported as in etcd 3.5, behind all events, and every 5 seconds.' },
   { text: 'A watch ends once the client has sent its last request and no watcher remains.' },
   { text: 'Keys that are equal in the sort target are in the order of their names.' },

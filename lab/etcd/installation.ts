@@ -65,7 +65,8 @@ function installFromDebian(names: readonly Package[]): void {
 function installFromCondaForge(name: Package): void {
   const prefix = join(CACHE, name);
   process.env['PATH'] = [process.env['PATH'], join(prefix, 'bin')].join(delimiter);
-  if (isMissing(name)) run('micromamba', ['create', '-y', '-q', '-p', prefix, '-c', 'conda-forge', name], DOWNLOAD_MS);
+  if (isMissing(name))
+    run('micromamba', ['create', '-y', '-q', '-p', prefix, '-c', 'conda-forge', name], DOWNLOAD_MS);
 }
 
 function run(program: string, args: readonly string[], timeout?: number): boolean {

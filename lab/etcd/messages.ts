@@ -32,8 +32,11 @@ const ELECTION = `package v3electionpb;
   message Victory { etcdserverpb.ResponseHeader header = 1; Key leader = 2; }
   message Answer { etcdserverpb.ResponseHeader header = 1; mvccpb.KeyValue kv = 2; }`;
 
-const declarations = new protobuf.Root().loadSync(join(root, 'node_modules/etcd3/proto/rpc.proto'), { keepCase: true });
-for (const text of [LOCK, ELECTION]) protobuf.parse(`syntax = "proto3"; ${text}`, declarations, { keepCase: true });
+const declarations = new protobuf.Root().loadSync(join(root, 'node_modules/etcd3/proto/rpc.proto'), {
+  keepCase: true,
+});
+for (const text of [LOCK, ELECTION])
+  protobuf.parse(`syntax = "proto3"; ${text}`, declarations, { keepCase: true });
 declarations.resolveAll();
 
 const PACKAGES: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' };
@@ -63,7 +66,8 @@ export function declarationOf(name: string): Declaration {
 export function mapScalars(message: Message, replace: (value: unknown, path: string) => unknown): Message {
   const copy = (value: unknown, path: string): unknown => {
     if (Array.isArray(value)) return value.map((item) => copy(item, path));
-    if (typeof value !== 'object' || value === null) return value === undefined ? value : replace(value, path);
+    if (typeof value !== 'object' || value === null)
+      return value === undefined ? value : replace(value, path);
     const entries = Object.entries(value).map(([name, item]) => [name, copy(item, `${path}.${name}`)]);
     return Object.fromEntries(entries.filter(([, item]) => item !== undefined));
   };
@@ -72,11 +76,14 @@ export function mapScalars(message: Message, replace: (value: unknown, path: str
 
 export function recodeBytes(message: Message, from: BufferEncoding, to: BufferEncoding): Message {
   return mapScalars(message, (value, path) =>
-    typeof value === 'string' && /(?:\.keys?|\.range_end|\.value|^(?:\.leader)?\.name)$/.test(path) ? Buffer.from(value, from).toString(to) : value,
+    typeof value === 'string' && /(?:\.keys?|\.range_end|\.value|^(?:\.leader)?\.name)$/.test(path)
+      ? Buffer.from(value, from).toString(to)
+      : value,
   );
 }
 
 export function revisionOf({ header, failed }: Message): number {
-  if (header?.revision === undefined) throw new Error(`the answer has no revision: ${failed ?? 'no error either'}`);
+  if (header?.revision === undefined)
+    throw new Error(`the answer has no revision: ${failed ?? 'no error either'}`);
   return Number(header.revision);
 }

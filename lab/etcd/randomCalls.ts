@@ -2,9 +2,37 @@ import type { Prng } from '../sim/prng.js';
 import type { Message } from './messages.js';
 
 /** At most 12, because etcd's sort is stable only for so few. Two of them have another order in UTF-16 than in UTF-8. */
-const KEYS = ['a', 'a\0', 'a/', 'a/b', 'a/\xff', 'b', '\0', '\xc3', '\xc3\xa9', '\xef\xbf\xbd', '\xf0\x9f\x8c\x8a', '\xff\xff'];
+const KEYS = [
+  'a',
+  'a\0',
+  'a/',
+  'a/b',
+  'a/\xff',
+  'b',
+  '\0',
+  '\xc3',
+  '\xc3\xa9',
+  '\xef\xbf\xbd',
+  '\xf0\x9f\x8c\x8a',
+  '\xff\xff',
+];
 const ENDS = [...KEYS, '\0', '\0', 'a0', 'z', '\xed\xb3\xbf', '\xff\xff\xff'];
-const VALUES = ['', '1', '10', '2', 'null', '"x"', '{"a": 1}', '/w==', '\0', '\xff', '\xc3\xa9', '\xef\xbb\xbfx', '\xed\xa0\x80', 'long\r\n'.repeat(100)];
+const VALUES = [
+  '',
+  '1',
+  '10',
+  '2',
+  'null',
+  '"x"',
+  '{"a": 1}',
+  '/w==',
+  '\0',
+  '\xff',
+  '\xc3\xa9',
+  '\xef\xbb\xbfx',
+  '\xed\xa0\x80',
+  'long\r\n'.repeat(100),
+];
 const LEASES = ['1', '255', '9007199254740993', '9223372036854775807'];
 const OPERANDS = ['version', 'create_revision', 'mod_revision', 'value', 'lease'] as const;
 /** No lease ends during a run. */
@@ -119,11 +147,17 @@ export class RandomCalls {
       value: this.value(),
       lease: random.pick(['0', ...LEASES]),
     };
-    return { ...this.range(0.25), result: random.between(0, 3), target: OPERANDS.indexOf(target), [field]: this.maybe(0.9, operands[field]) };
+    return {
+      ...this.range(0.25),
+      result: random.between(0, 3),
+      target: OPERANDS.indexOf(target),
+      [field]: this.maybe(0.9, operands[field]),
+    };
   }
 
   private txn(depth: number): Message {
-    const some = (most: number, make: () => Message): Message[] => Array.from({ length: this.random.between(0, most) }, make);
+    const some = (most: number, make: () => Message): Message[] =>
+      Array.from({ length: this.random.between(0, most) }, make);
     return {
       compare: some(2, () => this.comparison()),
       success: some(depth + 2, () => this.operation(depth)),
@@ -133,7 +167,9 @@ export class RandomCalls {
 
   /** Around the limit on the number of operations, which a nested transaction shares with its parent. */
   private longTxn(): Message {
-    const reads = Array.from({ length: this.random.between(124, 128) }, () => ({ request_range: { key: 'b' } }));
+    const reads = Array.from({ length: this.random.between(124, 128) }, () => ({
+      request_range: { key: 'b' },
+    }));
     return { success: [...reads, { request_txn: this.txn(0) }] };
   }
 

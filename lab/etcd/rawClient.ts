@@ -28,7 +28,11 @@ export class Responses {
     for (;;) {
       const message = this.all[this.taken];
       if (message === undefined)
-        await within(new Promise<void>((resolve) => (this.wake = resolve)), ANSWER_MS, `a response of ${this.method}`);
+        await within(
+          new Promise<void>((resolve) => (this.wake = resolve)),
+          ANSWER_MS,
+          `a response of ${this.method}`,
+        );
       else {
         this.taken += 1;
         if (message.failed !== undefined || matches(message)) return message;
@@ -61,7 +65,10 @@ export abstract class RawClient {
 export class GrpcClient extends RawClient {
   private readonly session: ClientHttp2Session;
 
-  constructor(port: number, private readonly metadata: Readonly<Record<string, string>> = {}) {
+  constructor(
+    port: number,
+    private readonly metadata: Readonly<Record<string, string>> = {},
+  ) {
     super();
     // The streams report the errors of their session.
     this.session = connect(`http://127.0.0.1:${port}`).on('error', () => undefined);
@@ -77,7 +84,13 @@ export class GrpcClient extends RawClient {
   open(method: string): GrpcStream {
     const { grpcPath, request, response } = declarationOf(method);
     const responses = new Responses(method);
-    const stream = this.session.request({ ':method': 'POST', ':path': grpcPath, 'content-type': 'application/grpc', te: 'trailers', ...this.metadata });
+    const stream = this.session.request({
+      ':method': 'POST',
+      ':path': grpcPath,
+      'content-type': 'application/grpc',
+      te: 'trailers',
+      ...this.metadata,
+    });
     const onStatus = ({ 'grpc-status': code = '0', 'grpc-message': text }: IncomingHttpHeaders): void => {
       if (code !== '0') responses.add({ failed: `${String(code)} ${decodeURIComponent(String(text))}` });
     };
@@ -86,12 +99,18 @@ export class GrpcClient extends RawClient {
       bytes = Buffer.concat([bytes, chunk]);
       while (bytes.length >= PREFIX_BYTES && bytes.length >= PREFIX_BYTES + bytes.readUInt32BE(1)) {
         const end = PREFIX_BYTES + bytes.readUInt32BE(1);
-        const message = response.toObject(response.decode(bytes.subarray(PREFIX_BYTES, end)), { longs: String, bytes: String });
+        const message = response.toObject(response.decode(bytes.subarray(PREFIX_BYTES, end)), {
+          longs: String,
+          bytes: String,
+        });
         responses.add(mapScalars(message, (value) => (value && value !== '0' ? value : undefined)));
         bytes = bytes.subarray(end);
       }
     });
-    stream.on('response', onStatus).on('trailers', onStatus).on('end', () => (responses.hasEnded = true));
+    stream
+      .on('response', onStatus)
+      .on('trailers', onStatus)
+      .on('end', () => (responses.hasEnded = true));
     stream.on('error', (error: Error) => responses.add({ failed: error.message }));
     return {
       responses,
@@ -114,7 +133,10 @@ export class GrpcClient extends RawClient {
 export class GatewayClient extends RawClient {
   private readonly agent = new Agent({ keepAlive: true, timeout: 2_000 });
 
-  constructor(private readonly port: number, private readonly headers: Readonly<Record<string, string>> = {}) {
+  constructor(
+    private readonly port: number,
+    private readonly headers: Readonly<Record<string, string>> = {},
+  ) {
     super();
     atEnd(() => this.agent.destroy());
   }
@@ -124,12 +146,15 @@ export class GatewayClient extends RawClient {
     const responses = new Responses(method);
     const fail = (error: Error): void => responses.add({ failed: error.message });
     const path = declarationOf(method).gatewayPath;
-    const request = httpRequest({ host: '127.0.0.1', port, path, method: 'POST', agent, headers }, (answer) => {
-      createInterface(answer)
-        .on('line', (line) => responses.add(gatewayMessage(line, answer.statusCode)))
-        .on('close', () => (responses.hasEnded = true))
-        .on('error', fail);
-    });
+    const request = httpRequest(
+      { host: '127.0.0.1', port, path, method: 'POST', agent, headers },
+      (answer) => {
+        createInterface(answer)
+          .on('line', (line) => responses.add(gatewayMessage(line, answer.statusCode)))
+          .on('close', () => (responses.hasEnded = true))
+          .on('error', fail);
+      },
+    );
     request.on('error', fail).end(JSON.stringify(recodeBytes(message, 'latin1', 'base64')));
     return { responses, cancel: () => void request.destroy() };
   }
@@ -138,7 +163,12 @@ export class GatewayClient extends RawClient {
 function gatewayMessage(line: string, status: number | undefined): Message {
   if (!line.startsWith('{')) return { failed: line, status };
   const body = JSON.parse(line) as Message & { readonly result?: Message; readonly error?: string | Message };
-  if (body.error === undefined) return body.result === undefined ? body : { ...body.result, isStreamed: true };
-  const { grpc_code: streamCode, code = streamCode, message } = typeof body.error === 'string' ? body : body.error;
+  if (body.error === undefined)
+    return body.result === undefined ? body : { ...body.result, isStreamed: true };
+  const {
+    grpc_code: streamCode,
+    code = streamCode,
+    message,
+  } = typeof body.error === 'string' ? body : body.error;
   return { failed: `${String(code)} ${String(message)}`, status, body };
 }

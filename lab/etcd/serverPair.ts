@@ -28,11 +28,17 @@ export class ServerPair {
   }
 
   /** Compares the next responses that match, and returns that of etcd. */
-  async next([etcd, ours]: Both<Call>, method: string, request: Message, matches?: (message: Message) => boolean): Promise<Message> {
+  async next(
+    [etcd, ours]: Both<Call>,
+    method: string,
+    request: Message,
+    matches?: (message: Message) => boolean,
+  ): Promise<Message> {
     const answers = await Promise.all([etcd.responses.next(matches), ours.responses.next(matches)]);
     this.calls += 1;
     this.count(answers[0].failed ?? method);
-    if (answers.every(({ header }) => header?.revision !== undefined)) this.learn(revisionOf(answers[0]), revisionOf(answers[1]));
+    if (answers.every(({ header }) => header?.revision !== undefined))
+      this.learn(revisionOf(answers[0]), revisionOf(answers[1]));
     this.requireEqual(answers, method, request);
     return answers[0];
   }
@@ -44,7 +50,9 @@ export class ServerPair {
   requireEqual([etcd, ours]: Both<Message>, method: string, request: Message): void {
     const [expected, actual] = [etcd, this.etcdAnswer(ours)].map((answer) => comparablePart(method, answer));
     if (!isDeepStrictEqual(actual, expected))
-      console.log(`call ${this.calls} differs (+ ours, - etcd's) at revision ${this.last}: ${method} ${JSON.stringify(request)}`);
+      console.log(
+        `call ${this.calls} differs (+ ours, - etcd's) at revision ${this.last}: ${method} ${JSON.stringify(request)}`,
+      );
     deepStrictEqual(actual, expected);
   }
 
@@ -67,7 +75,8 @@ export class ServerPair {
     return mapScalars(answer, (value, path) => {
       if (!REVISION.test(path) || typeof value !== 'string') return value;
       const index = this.revisions.findLastIndex((revision) => revision <= Number(value));
-      const isValid = this.revisions[index] === Number(value) || /^\.responses.*\.header\.revision$/.test(path);
+      const isValid =
+        this.revisions[index] === Number(value) || /^\.responses.*\.header\.revision$/.test(path);
       return isValid ? String(this.first + index) : `${value}, which has changed no key`;
     });
   }

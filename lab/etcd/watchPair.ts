@@ -8,9 +8,16 @@ const WATCH = 'Watch/Watch';
 /** The same watchers on etcd and on SurfStore. Those over gRPC share a stream, and the others have one each. */
 export class WatchPair {
   private readonly streams: Both<GrpcStream>;
-  private readonly watchers: { readonly calls: Both<Call>; readonly id: unknown; readonly request: Message }[] = [];
+  private readonly watchers: {
+    readonly calls: Both<Call>;
+    readonly id: unknown;
+    readonly request: Message;
+  }[] = [];
 
-  constructor(private readonly pair: ServerPair, private readonly grpc: Both<GrpcClient>) {
+  constructor(
+    private readonly pair: ServerPair,
+    private readonly grpc: Both<GrpcClient>,
+  ) {
     this.streams = [grpc[0].open(WATCH), grpc[1].open(WATCH)];
   }
 
@@ -26,12 +33,20 @@ export class WatchPair {
   /** Compares all that the watchers have received so far. */
   async compare(): Promise<void> {
     await this.catchUp();
-    for (const { calls: [etcd, ours], id, request } of this.watchers) {
+    for (const {
+      calls: [etcd, ours],
+      id,
+      request,
+    } of this.watchers) {
       const isComplete = (): boolean => receivedBy(etcd, id).length === receivedBy(ours, id).length;
       try {
         await until('both watchers have as many events', isComplete);
       } finally {
-        this.pair.requireEqual([{ received: receivedBy(etcd, id) }, { received: receivedBy(ours, id) }], WATCH, request);
+        this.pair.requireEqual(
+          [{ received: receivedBy(etcd, id) }, { received: receivedBy(ours, id) }],
+          WATCH,
+          request,
+        );
       }
     }
   }
@@ -49,7 +64,8 @@ export class WatchPair {
     await write();
     const id = await this.create({ key: 'b', start_revision: this.pair.last });
     const isOwn = (message: Message): boolean => message['watch_id'] === id;
-    const event = (): Promise<unknown> => Promise.all(this.streams.map(({ responses }) => responses.next(isOwn)));
+    const event = (): Promise<unknown> =>
+      Promise.all(this.streams.map(({ responses }) => responses.next(isOwn)));
     await event();
     await write();
     await event();
@@ -66,5 +82,7 @@ export class WatchPair {
 
 /** The events and the other responses of a watcher, regardless of how the events were grouped. */
 function receivedBy({ responses }: Call, id: unknown): Message[] {
-  return responses.all.filter((message) => message['watch_id'] === id).flatMap<Message>((message) => message.events ?? message);
+  return responses.all
+    .filter((message) => message['watch_id'] === id)
+    .flatMap<Message>((message) => message.events ?? message);
 }

@@ -37,7 +37,11 @@ describe('release 0.4 with a cluster at level 3 that keeps history', function ()
   }
 
   before(async () => {
-    cluster = await Cluster.start(3, { durable: true, flags: ['--etcd', ...slowElections], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, {
+      durable: true,
+      flags: ['--etcd', ...slowElections],
+      startMs: LONG_TIMEOUT_MS,
+    });
     await cluster.leader(LONG_TIMEOUT_MS);
     await cluster.waitForVoters();
     expect(await post('/history', {}))

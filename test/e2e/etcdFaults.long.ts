@@ -82,7 +82,9 @@ describe('the etcd API of three servers', function () {
     const ID = await grant(client, 600);
     await sleep(4_000);
     await cluster.crash(leader);
-    const { TTL } = await clientOf(await cluster.leader(LONG_TIMEOUT_MS)).call('Lease/LeaseTimeToLive', { ID });
+    const { TTL } = await clientOf(await cluster.leader(LONG_TIMEOUT_MS)).call('Lease/LeaseTimeToLive', {
+      ID,
+    });
     expect(Number(TTL)).to.be.within(1, 596);
   });
 
@@ -93,7 +95,10 @@ describe('the etcd API of three servers', function () {
   });
 
   it('lets a slow watcher catch up, and cancels it without a gap once compaction has passed it', async () => {
-    const [slow, slower] = [await watch(clientOf(leader), { key: 'large' }), await watch(clientOf(leader), { key: 'large' })];
+    const [slow, slower] = [
+      await watch(clientOf(leader), { key: 'large' }),
+      await watch(clientOf(leader), { key: 'large' }),
+    ];
     const [resumeSlow, resumeSlower] = [slow.pause(), slower.pause()];
     const revisions: number[] = [];
     // More than a server retains after a compaction.
@@ -103,7 +108,10 @@ describe('the etcd API of three servers', function () {
     expect(eventRevisionsOf(slow)).to.deep.equal(revisions);
     await client.call('KV/Compact', { revision });
     resumeSlower();
-    expect(await slower.responses.next(({ events }) => events === undefined)).to.include({ canceled: true, compact_revision: String(revision) });
+    expect(await slower.responses.next(({ events }) => events === undefined)).to.include({
+      canceled: true,
+      compact_revision: String(revision),
+    });
     const received = eventRevisionsOf(slower);
     expect(received).to.deep.equal(revisions.slice(0, received.length));
   });

@@ -1,5 +1,11 @@
 import { expect } from 'chai';
-import { Cluster, LONG_TIMEOUT_MS, slowElections, stopEverything, temporaryFile } from '../../lab/cluster/cluster.js';
+import {
+  Cluster,
+  LONG_TIMEOUT_MS,
+  slowElections,
+  stopEverything,
+  temporaryFile,
+} from '../../lab/cluster/cluster.js';
 import type { Message } from '../../lab/etcd/messages.js';
 import { GatewayClient, GrpcClient, type RawClient } from '../../lab/etcd/rawClient.js';
 import type { EtcdParts } from '../../src/server/api/etcd/method.js';
@@ -10,7 +16,11 @@ import { below, grant, put } from './etcdCalls.js';
 const PLANTED = ['app-a', 'app-a0', 'app-b/planted'];
 const INSIDE = ['app-a/x', 'app-a/../app-b/\xff'];
 const OUTSIDE = ['app-a0', 'app-b', 'app-b/planted', 'app-a\xaf'];
-const RANGES_INSIDE = [below('app-a'), { key: 'app-a/\xc3\xa8', range_end: 'app-a/\xc3\xaa' }, { key: 'app-a/x' }];
+const RANGES_INSIDE = [
+  below('app-a'),
+  { key: 'app-a/\xc3\xa8', range_end: 'app-a/\xc3\xaa' },
+  { key: 'app-a/x' },
+];
 const RANGES_OUTSIDE = [
   ...['\0', 'app-a0\0', 'app-a1', 'app-b'].map((end) => ({ key: 'app-a/', range_end: end })),
   { key: 'app-a', range_end: 'app-a0' },
@@ -23,12 +33,20 @@ type Requests<T> = Readonly<Record<string, (argument: T) => Message[]>>;
 
 /** The operation in the branch that is taken, in the other branch, and in a nested transaction. */
 function txnsWith(operation: Message): Message[] {
-  return [{ success: [operation] }, { failure: [operation] }, { failure: [{ request_txn: { failure: [operation] } }] }];
+  return [
+    { success: [operation] },
+    { failure: [operation] },
+    { failure: [{ request_txn: { failure: [operation] } }] },
+  ];
 }
 
 const readsOfRange: Requests<Message> = {
   'KV/Range': (range) => [range, { ...range, count_only: true, serializable: true }],
-  'KV/Txn': (range) => [{ compare: [range] }, { failure: [{ request_txn: { compare: [range] } }] }, ...txnsWith({ request_range: range })],
+  'KV/Txn': (range) => [
+    { compare: [range] },
+    { failure: [{ request_txn: { compare: [range] } }] },
+    ...txnsWith({ request_range: range }),
+  ],
   'Watch/Watch': (range) => [{ create_request: range }],
 };
 const writesOfRange: Requests<Message> = {
@@ -75,9 +93,15 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
   let foreignLease: string;
   let planted: unknown;
 
-  const allKeys = async (): Promise<unknown> => (await admin.call('KV/Range', { key: '\0', range_end: '\0' }))['kvs'];
+  const allKeys = async (): Promise<unknown> =>
+    (await admin.call('KV/Range', { key: '\0', range_end: '\0' }))['kvs'];
 
-  async function expectAll<T>(client: RawClient, outcome: 'allowed' | 'denied', table: Requests<T>, values: readonly T[]): Promise<void> {
+  async function expectAll<T>(
+    client: RawClient,
+    outcome: 'allowed' | 'denied',
+    table: Requests<T>,
+    values: readonly T[],
+  ): Promise<void> {
     for (const [method, requestsFor] of Object.entries(table))
       for (const request of values.flatMap(requestsFor)) {
         const answer = await client.call(method, request);
@@ -90,9 +114,15 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
   }
 
   before(async () => {
-    const limited = [`write:keys=app-a/ ${tokenOf('app-a')}`, `read:keys=app-a/,write:keys=other/ ${tokenOf('reader')}`];
+    const limited = [
+      `write:keys=app-a/ ${tokenOf('app-a')}`,
+      `read:keys=app-a/,write:keys=other/ ${tokenOf('reader')}`,
+    ];
     const tokens = temporaryFile('tokens', [...ALL_TOKENS, ...limited].join('\n'));
-    cluster = await Cluster.start(3, { flags: ['--etcd', '--tokens', tokens, ...slowElections], startMs: LONG_TIMEOUT_MS });
+    cluster = await Cluster.start(3, {
+      flags: ['--etcd', '--tokens', tokens, ...slowElections],
+      startMs: LONG_TIMEOUT_MS,
+    });
     leader = await cluster.leader(LONG_TIMEOUT_MS);
     admin = new GrpcClient(cluster.port(leader), { token: tokenOf('write') });
     foreignLease = await grant(admin, 3_600);
@@ -102,15 +132,22 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
   after(stopEverything);
   afterEach(async () => {
     await admin.call('KV/DeleteRange', below('app-a'));
-    expect(await allKeys()).to.have.length(PLANTED.length).and.deep.equal(planted);
+    expect(await allKeys())
+      .to.have.length(PLANTED.length)
+      .and.deep.equal(planted);
   });
 
   for (const role of ['leader', 'follower'])
     for (const transport of ['gRPC', 'the gateway'])
       describe(`on the ${role}, over ${transport}`, () => {
         function clientOf(holder: string): RawClient {
-          const [port, token] = [cluster.port(role === 'leader' ? leader : (leader + 1) % 3), tokenOf(holder)];
-          return transport === 'gRPC' ? new GrpcClient(port, { token }) : new GatewayClient(port, { authorization: token });
+          const [port, token] = [
+            cluster.port(role === 'leader' ? leader : (leader + 1) % 3),
+            tokenOf(holder),
+          ];
+          return transport === 'gRPC'
+            ? new GrpcClient(port, { token })
+            : new GatewayClient(port, { authorization: token });
         }
 
         it('reaches no range that leaves the prefix', async () => {
@@ -142,11 +179,23 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
         });
 
         it('is denied every other method of the server, such as Compact', async () => {
-          const covered = [readsOfRange, writesOfRange, writesOfName, readsOfName, usesOfLease, withoutKeys].flatMap((table) => Object.keys(table));
-          const rest = etcdMethods({} as EtcdParts).map(({ name }) => name).filter((name) => !covered.includes(name));
+          const covered = [
+            readsOfRange,
+            writesOfRange,
+            writesOfName,
+            readsOfName,
+            usesOfLease,
+            withoutKeys,
+          ].flatMap((table) => Object.keys(table));
+          const rest = etcdMethods({} as EtcdParts)
+            .map(({ name }) => name)
+            .filter((name) => !covered.includes(name));
           expect(rest).to.include('KV/Compact');
           const revision = await put(admin, 'app-a/k');
-          for (const method of rest) await expectAll(clientOf('app-a'), 'denied', { [method]: (request: Message) => [request] }, [{ revision }]);
+          for (const method of rest)
+            await expectAll(clientOf('app-a'), 'denied', { [method]: (request: Message) => [request] }, [
+              { revision },
+            ]);
         });
       });
 });

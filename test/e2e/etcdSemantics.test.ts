@@ -66,7 +66,10 @@ describe('the etcd API of one server', () => {
     const revision = revisionOf(await client.call('KV/DeleteRange', { key: 'gone' }));
     await compact(revision);
     const stream = await watch(client, { key: 'gone', start_revision: revision, prev_kv: true });
-    expect(await stream.responses.next()).to.nested.include({ 'events[0].type': 1, 'events[0].prev_kv.value': 'last' });
+    expect(await stream.responses.next()).to.nested.include({
+      'events[0].type': 1,
+      'events[0].prev_kv.value': 'last',
+    });
   });
 
   it('refuses compacted revisions, ends such a watch in the gateway, and spares a quiet watcher', async () => {
@@ -77,7 +80,9 @@ describe('the etcd API of one server', () => {
       status: 400,
       failed: '11 etcdserver: mvcc: required revision has been compacted',
     });
-    const { responses } = gateway.begin('Watch/Watch', { create_request: { key: 'old', start_revision: old } });
+    const { responses } = gateway.begin('Watch/Watch', {
+      create_request: { key: 'old', start_revision: old },
+    });
     expect(await responses.next()).to.include({ created: true, isStreamed: true });
     expect(await responses.next()).to.include({ canceled: true, compact_revision: String(revision) });
     await until('the response ends', () => responses.hasEnded);
@@ -118,15 +123,27 @@ describe('the etcd API of one server', () => {
 
   it('fails every comparison with the value of a missing key', async () => {
     for (const result of [0, 1, 2, 3])
-      expect(await client.call('KV/Txn', { compare: [{ key: 'missing', target: 3, result, value: 'x' }] })).to.have.keys('header');
+      expect(
+        await client.call('KV/Txn', { compare: [{ key: 'missing', target: 3, result, value: 'x' }] }),
+      ).to.have.keys('header');
   });
 
   const doublyWrong = { key: 'missing', ignore_value: true, lease: 404 };
   const putOfK = { request_put: { key: 'k' } };
   const refusals: [method: string, what: string, request: Message, error: string][] = [
     ['KV/Put', 'a missing key and lease', doublyWrong, '5 etcdserver: requested lease not found'],
-    ['KV/Txn', 'a missing key and lease', { success: [{ request_put: doublyWrong }] }, '3 etcdserver: key not found'],
-    ['KV/Txn', 'two puts of a key', { success: [putOfK, putOfK] }, '3 etcdserver: duplicate key given in txn request'],
+    [
+      'KV/Txn',
+      'a missing key and lease',
+      { success: [{ request_put: doublyWrong }] },
+      '3 etcdserver: key not found',
+    ],
+    [
+      'KV/Txn',
+      'two puts of a key',
+      { success: [putOfK, putOfK] },
+      '3 etcdserver: duplicate key given in txn request',
+    ],
     ['Lock/Lock', 'a missing lease', { name: 'k', lease: 404 }, '2 etcdserver: requested lease not found'],
     ['Lock/Unlock', 'no key', {}, '2 etcdserver: key is not provided'],
     ['Election/Resign', 'no key', { leader: { rev: 1 } }, '2 etcdserver: key is not provided'],
@@ -141,20 +158,30 @@ describe('the etcd API of one server', () => {
     expect((await native.getRecords({ keys: ['shared'] })).keys[0]).to.include({ value: 'text', revision });
     const stream = await watch(client, { key: 'shared' });
     await native.transact([{ key: 'shared', ifRevision: revision, value: { a: [1] } }]);
-    expect((await stream.responses.next()).events?.[0]?.kv).to.include({ value: '{"a":[1]}', version: '2', create_revision: String(revision) });
+    expect((await stream.responses.next()).events?.[0]?.kv).to.include({
+      value: '{"a":[1]}',
+      version: '2',
+      create_revision: String(revision),
+    });
   });
 
   it('does not move the revision for files or leases', async () => {
     const revision = await put(client, 'still');
     await cluster.update(0, 'file', 1);
-    expect(revisionOf(await client.call('Lease/LeaseKeepAlive', { ID: await grant(client) }))).to.equal(revision);
+    expect(revisionOf(await client.call('Lease/LeaseKeepAlive', { ID: await grant(client) }))).to.equal(
+      revision,
+    );
   });
 
   it('is unavailable while crashed, and ends its streams and waiting calls', async () => {
     const calls = [await watch(client, { key: 'k' }), (await contend('crash')).waiter];
     await cluster.crash(0);
-    calls.push(client.begin('KV/Range', { key: 'k', serializable: true }), gateway.begin('KV/Put', { key: 'k' }));
-    for (const { responses } of calls) expect(await responses.next()).to.include({ failed: '14 etcdserver: server stopped' });
+    calls.push(
+      client.begin('KV/Range', { key: 'k', serializable: true }),
+      gateway.begin('KV/Put', { key: 'k' }),
+    );
+    for (const { responses } of calls)
+      expect(await responses.next()).to.include({ failed: '14 etcdserver: server stopped' });
     await cluster.heal();
     await put(client, 'k');
   });
@@ -164,7 +191,9 @@ describe('the etcd API of one server', () => {
     await native.keepHistory({ keys_bytes: 0 });
     expect(await stream.responses.next()).to.include({ canceled: true });
     for (const method of ['KV/Put', 'KV/Range', 'Watch/Watch'])
-      expect((await client.call(method, { key: 'k', create_request: { key: 'k' } })).failed).to.match(/^9 .*history keep/);
+      expect((await client.call(method, { key: 'k', create_request: { key: 'k' } })).failed).to.match(
+        /^9 .*history keep/,
+      );
     await native.keepHistory({ keys_bytes: 2 ** 20 });
     await put(client, 'k');
   });

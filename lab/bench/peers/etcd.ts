@@ -27,7 +27,9 @@ export class EtcdCluster implements System {
 
   /** Why it cannot be measured here; undefined when it can. */
   static missing(): string | undefined {
-    return spawnSync(BINARY, ['--version']).status === 0 ? undefined : `there is no ${BINARY} on PATH (Debian: etcd-server)`;
+    return spawnSync(BINARY, ['--version']).status === 0
+      ? undefined
+      : `there is no ${BINARY} on PATH (Debian: etcd-server)`;
   }
 
   /** Resolves when it has a leader and {@link BENCH_KEY} has a value. */

@@ -40,11 +40,13 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
       name: 'KV/Put',
       paths: ['kv/put'],
       needs: 'prefix write',
-      run: (request: PutRequest, context) => write(putIn(request), context).catch(async (error: unknown) => {
- // Outside of a transaction, etcd reports a missing lease before a missing key.
- if (error instanceof ObstacleError && error.obstacle === 'noKey' && !request.lease.isZero()) await leases.get(request.lease.toString(), context);
- throw error;
-}),
+      run: (request: PutRequest, context) =>
+        write(putIn(request), context).catch(async (error: unknown) => {
+          // Outside of a transaction, etcd reports a missing lease before a missing key.
+          if (error instanceof ObstacleError && error.obstacle === 'noKey' && !request.lease.isZero())
+            await leases.get(request.lease.toString(), context);
+          throw error;
+        }),
     },
     {
       name: 'KV/DeleteRange',

@@ -75,7 +75,9 @@ export function electionMethods(parts: EtcdParts): EtcdMethod[] {
   ): Promise<TxnAnswer> => {
     if (!leader) throw new GrpcError(GRPC.unknown, '"leader" field must be provided');
     const key = keyIn(leader.key);
-    return ranges.transact(ifCreated(key, leader.rev, [action(key, leaseIn(leader.lease))]), context).catch(rethrow);
+    return ranges
+      .transact(ifCreated(key, leader.rev, [action(key, leaseIn(leader.lease))]), context)
+      .catch(rethrow);
   };
   return [
     {
@@ -178,10 +180,9 @@ async function acquire(
   const [read, put] = [{ read: { key, revision: 0 } }, { put: key, lease, ...valueOfBytes(bytes) }];
   const differs = { key, target: 'value', is: '!=', operand: bytes.toString('base64') } as const;
   const update = value === undefined ? [] : [{ compare: [differs], success: [put], failure: [] }];
-  const { succeeded, revision, answers } = await ranges.transact(
-    ifCreated(key, 0, [put], [read, ...update]),
-    context,
-  ).catch(rethrow);
+  const { succeeded, revision, answers } = await ranges
+    .transact(ifCreated(key, 0, [put], [read, ...update]), context)
+    .catch(rethrow);
   const created = (answers[0] as ActionAnswer).keys[0]?.created ?? revision;
   // If the removal fails, the key remains until its lease ends.
   if (succeeded)
