@@ -50,6 +50,11 @@ export const DIFFERENCES: readonly Difference[] = [
       requestsIn(branchesOf(request).flat(), 'request_range').some(({ revision }) => Number(revision) < 0),
   },
   {
+    text: 'The id of a watcher that compaction has canceled is free at once; etcd keeps it until the client cancels.',
+    avoids: ({ watch_id: id, start_revision: start }, compacted) =>
+      id !== undefined && Number(start) < compacted,
+  },
+  {
     text: 'Events are grouped into responses differently, and a header is never ahead of the delivered events.',
   },
   { text: 'Progress is reported as in etcd 3.5, behind all events, and every 5 seconds.' },

@@ -10,6 +10,7 @@ import { checkKubernetes } from './kubernetes.js';
 import { checkMonkey } from './monkey.js';
 import { checkPatroni } from './patroni.js';
 import { checkPerf } from './perf.js';
+import { checkSpeed } from './speed.js';
 import { checkTraefik } from './traefik.js';
 import { install, type Package } from './installation.js';
 
@@ -30,6 +31,7 @@ const checks = {
   traefik: { needs: ['traefik', 'etcd-client'], run: checkTraefik },
   installed: { needs: ['etcd-client'], run: checkInstalled },
   monkey: { needs: ['etcd-client', 'golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
+  speed: { needs: ['etcd-server', 'golang-go', 'golang-etcd-server-dev'], run: checkSpeed },
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
 
 type Name = keyof typeof checks;
@@ -61,7 +63,7 @@ const command = new Command('etcd')
   )
   .addArgument(new Argument('[name...]', 'the checks to run; all by default').choices(Object.keys(checks)))
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 31)
-  .option('--seconds <n>', 'duration of the faults of "monkey"', wholeNumber)
+  .option('--seconds <n>', 'duration of "monkey", and of each case of "speed"', wholeNumber)
   .option('--calls <n>', 'number of calls of "compare"', wholeNumber)
   .exitOverride(exitOnBadUsage)
   .parse();

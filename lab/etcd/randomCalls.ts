@@ -75,7 +75,7 @@ export class RandomCalls {
       start_revision: this.maybe(0.6, this.revision()),
       prev_kv: random.chance(0.5),
       filters: [0, 1].filter(() => random.chance(0.2)),
-      watch_id: this.maybe(0.3, random.between(1, 5)),
+      watch_id: this.maybe(0.3, random.between(101, 105)),
       fragment: random.chance(0.2),
     };
   }
