@@ -85,7 +85,7 @@ function branchesOf({ success = [], failure = [] }: Message): Message[][] {
 }
 
 function requestsIn(operations: readonly Message[], kind: string): Message[] {
-  return operations.flatMap(({ request_txn: nested, [kind]: request = [] }) =>
+  return operations.flatMap<Message>(({ request_txn: nested, [kind]: request = [] }) =>
     nested === undefined ? (request as Message) : requestsIn(branchesOf(nested as Message).flat(), kind),
   );
 }
