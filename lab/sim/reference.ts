@@ -311,7 +311,7 @@ export class Reference {
       case 'revokeLease':
         if (!this.leases.delete(command.id)) return 'missing';
         return this.deleteAll(
-          [...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort(),
+          [...this.keys.keys()].filter((key) => this.attributes.get(key)?.lease === command.id).sort(byBytes),
         );
     }
   }

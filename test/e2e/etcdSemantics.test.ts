@@ -121,6 +121,15 @@ describe('the etcd API of one server', () => {
     expect(await gateway.call('Lease/LeaseGrant', { TTL: 1, unknown: true })).to.include({ TTL: '2' });
   });
 
+  it('deletes the keys of a lease in the order of their bytes', async () => {
+    const keys = ['order/\xc3', 'order/\xef\xbf\xbd', 'order/\xf0\x9f\x8c\x8a'];
+    const ID = await grant(client);
+    for (const key of keys.toReversed()) await put(client, key, '', ID);
+    const stream = await watch(client, below('order'));
+    await client.call('Lease/LeaseRevoke', { ID });
+    expect((await stream.responses.next()).events?.map(({ kv }) => kv['key'])).to.deep.equal(keys);
+  });
+
   it('fails every comparison with the value of a missing key', async () => {
     for (const result of [0, 1, 2, 3])
       expect(

@@ -1,3 +1,4 @@
+import { bytesOfName, nameOfBytes } from '../../protocol/binaryNames.js';
 import type { ChangeResult, JsonValue, KeyPage } from '../../protocol/command.js';
 import type { ChangeTracker } from './changeIndex.js';
 import { type Versioned, History } from './history.js';
@@ -198,7 +199,7 @@ export class KeyValue implements StatePart<KeyRecord | HistoryRecord> {
   /** Removes the keys of a lease, and returns their number. */
   deleteLeased(lease: string): number {
     // The order is part of the history, so it must not depend on how this server has received the keys.
-    const keys = [...this.leasedTo(lease)].sort();
+    const keys = [...this.leasedTo(lease)].map(bytesOfName).sort().map(nameOfBytes);
     this.keys.leased.delete(lease);
     this.deleteAll(keys);
     return keys.length;
