@@ -181,8 +181,9 @@ describe('the etcd API under bad input, with a heap of 512 MiB', function () {
     for (let round = 0; round < 200; round += 1) {
       await Promise.all(times(5, () => client.watch({ key, prev_kv: true })));
       await succeed('KV/Put', large);
+      // A watcher that falls behind by the whole history is canceled.
+      await until('the event', () => received > (round + 1) * MIB);
     }
-    await until('all events', () => received > 200 * MIB, LONG_TIMEOUT_MS);
     expect(await metric('method="Watch/Watch",outcome="abandoned"}')).to.be.within(500, 999);
   });
 
