@@ -10,7 +10,7 @@ const ANSWER_MS = 30_000;
 const PREFIX_BYTES = 5;
 
 /** The responses of one call. An error is the last response. */
-export class Responses {
+class Responses {
   readonly all: Message[] = [];
   hasEnded = false;
   private taken = 0;
