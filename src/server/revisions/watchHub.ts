@@ -55,6 +55,8 @@ export class WatchHub {
   /** The idle watchers have every event up to this revision. */
   private seen = 0;
   private isScheduled = false;
+  /** The page that was built last, which the next watcher probably needs too. */
+  private last: { readonly bounds: NameRange; readonly next: number; readonly page: EventPage } | undefined;
 
   constructor(
     private readonly state: ServiceState,
@@ -121,13 +123,13 @@ export class WatchHub {
       this.serveDue();
       this.isScheduled = false;
       if (this.due.size > 0) this.schedule();
+      else this.last = undefined;
     });
   }
 
   private serveDue(): void {
     const { history } = this.state.keys;
     const endsAtMs = this.clock.now() + TURN_MS;
-    let last: { readonly bounds: NameRange; readonly next: number; readonly page: EventPage } | undefined;
     for (const watcher of this.due) {
       const {
         group: { bounds, idle },
@@ -141,9 +143,10 @@ export class WatchHub {
         sink.compacted(history.retention.compacted);
         continue;
       }
-      if (last?.bounds !== bounds || last.next !== next)
-        last = { bounds, next, page: this.pageOf(bounds, next) };
-      const { page } = last;
+      // A page for a revision that did not exist yet covers nothing, and must be built again.
+      if (this.last?.bounds !== bounds || this.last.next !== next || this.last.page.until < next)
+        this.last = { bounds, next, page: this.pageOf(bounds, next) };
+      const { page } = this.last;
       watcher.next = Math.max(next, page.until + 1);
       (page.until < this.seen ? this.due : idle).add(watcher);
       sink.deliver(page);

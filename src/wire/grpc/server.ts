@@ -96,6 +96,8 @@ export class GrpcServer {
     stream.on('close', () => {
       this.count(connection, -1);
       exchange.closed();
+      // The stream lives until a full garbage collection, and must not keep its call alive that long.
+      stream.removeAllListeners().on('error', ignore);
     });
     if (headers[':method'] === 'POST' && headers['content-type']?.startsWith('application/grpc') === true)
       exchange.listener = this.serve(headers[':path'] ?? '', exchange);

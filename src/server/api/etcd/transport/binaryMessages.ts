@@ -37,9 +37,15 @@ export function encoded(type: Type, message: object): Buffer {
   return type.encode(message).finish(true) as Buffer;
 }
 
+/** Reused, because a new writer would grow its buffer several times for each response. */
+let idleWriter: protobuf.Writer | undefined;
+
 export const encodeFrame: Encode = (type, response) => {
   if (!isShort(response)) return inSlices(longFrame(type, response));
-  const frame = type.encode(response, protobuf.Writer.create().bool(false).fixed32(0)).finish(true) as Buffer;
+  const writer = idleWriter ?? protobuf.Writer.create();
+  idleWriter = undefined;
+  const frame = type.encode(response, writer.bool(false).fixed32(0)).finish() as Buffer;
+  idleWriter = writer.reset();
   frame.writeUInt32BE(frame.length - PREFIX_BYTES, 1);
   return [frame];
 };
