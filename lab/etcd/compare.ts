@@ -12,6 +12,7 @@ import { ServerPair, type Both } from './serverPair.js';
 import { WatchPair } from './watchPair.js';
 
 const STEPS_PER_ROUND = 400;
+const CONTENTION_SHARE = 0.005;
 
 export async function checkCompare({
   seed,
@@ -61,7 +62,7 @@ class Comparison {
       if (random.chance(0.005)) {
         await watches.compare();
         await this.compact(route, requests.revision());
-      } else if (random.chance(0.005)) await this.contend(route, random.chance(0.5));
+      } else if (random.chance(CONTENTION_SHARE)) await this.contend(route, random.chance(0.5));
       else if (random.chance(0.04)) {
         const request = requests.watch();
         if (!isAvoided(request, this.compacted))

@@ -42,7 +42,7 @@ function messageIn(json: unknown, type: Type): Fields {
   const message: Record<string, unknown> = {};
   for (const field of type.fieldsArray) {
     const { name, repeated } = field;
-    const value = (json as Fields)[protobuf.util.camelCase(name)] ?? (json as Fields)[name];
+    const value = (json as Fields)[protobuf.util.jsonName(name)] ?? (json as Fields)[name];
     if (value === undefined || value === null) continue;
     if (!repeated) message[name] = valueIn(value, field);
     else if (Array.isArray(value)) message[name] = value.map((item) => valueIn(item, field));
