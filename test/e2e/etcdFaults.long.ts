@@ -94,6 +94,16 @@ describe('the etcd API of three servers', function () {
     expect(revisionOf(await stream.responses.next())).to.be.at.least(revision);
   });
 
+  it('sends no periodic progress at the revision of an event that the client has, which Go would fetch again', async () => {
+    const revision = await put(client, 'seen');
+    const fields = { key: 'seen', progress_notify: true };
+    const stream = await watch(client, { ...fields, start_revision: revision });
+    stream.send({ create_request: { ...fields, start_revision: revision + 1, watch_id: 1 } });
+    stream.send({ create_request: { ...fields, key: 'quiet', watch_id: 2 } });
+    const first = await stream.responses.next((message) => !('created' in message) && !('events' in message));
+    expect(first).to.include({ watch_id: '2' });
+  });
+
   it('lets a slow watcher catch up, and cancels it without a gap once compaction has passed it', async () => {
     const [slow, slower] = [
       await watch(clientOf(leader), { key: 'large' }),

@@ -46,6 +46,8 @@ interface WatchOptions {
   readonly withPrevious: boolean;
   readonly mayFragment: boolean;
   readonly wantsProgress: boolean;
+  /** The last revision that may have an event which the client has received, on this stream or an earlier one. */
+  readonly received: { revision: number };
 }
 
 /** The numbers of the two types of event, and of the filters that omit them. */
@@ -142,10 +144,11 @@ export class WatchStream implements Inlet<WatchRequest> {
 
   private deliver(
     page: EventPage,
-    { id, omitsPuts, omitsDeletes, withPrevious, mayFragment }: WatchOptions,
+    { id, omitsPuts, omitsDeletes, withPrevious, mayFragment, received }: WatchOptions,
   ): void {
     const wanted = page.events.filter(({ written }) => !(written === undefined ? omitsDeletes : omitsPuts));
     if (wanted.length === 0) return;
+    received.revision = wanted.at(-1)?.revision ?? 0;
     if (wanted.reduce((sum, event) => sum + eventBytesOf(event, withPrevious), 0) > ANSWER_BYTES_MAX) {
       // The client lists the keys again, as after a compaction.
       this.cancel(id, page.until + 1);
@@ -200,9 +203,11 @@ export class WatchStream implements Inlet<WatchRequest> {
   private notifyProgress(): void {
     const { watches, header } = this.parts;
     this.answerProgress();
-    for (const { id, watcher, wantsProgress } of this.watchers.values()) {
+    for (const { id, watcher, wantsProgress, received } of this.watchers.values()) {
       const revision = wantsProgress && !this.outlet.isFull ? watches.hub.progressOf(watcher) : undefined;
-      if (revision !== undefined) this.outlet.send({ header: header(revision), watch_id: id });
+      // The Go client of etcd 3.4 resumes at the revision of a progress notification, and would get its events again.
+      if (revision !== undefined && revision > received.revision)
+        this.outlet.send({ header: header(revision), watch_id: id });
     }
   }
 }
@@ -215,6 +220,7 @@ function optionsIn(request: CreateRequest, freeId: number): WatchOptions {
     withPrevious: request.prev_kv,
     mayFragment: request.fragment,
     wantsProgress: request.progress_notify,
+    received: { revision: request.start_revision.toNumber() - 1 },
   };
 }
 
