@@ -76,6 +76,8 @@ describe('the etcd API of three servers', function () {
     await cluster.heal(LONG_TIMEOUT_MS);
     await put(client, 'awake');
     expect(await countOf(client, { key: 'renewed' })).to.equal(1);
+    // Its expiry would raise the revision during a later test.
+    await client.call('Lease/LeaseRevoke', { ID });
   });
 
   it('does not restart the time of a lease at an election', async () => {

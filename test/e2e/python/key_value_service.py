@@ -56,6 +56,10 @@ def replication(servers):
     has(servers, 1, ["cat", "dog"])
     # The first write through a server opens the server's session, by an entry of its own.
     equal(put(servers, leader, ["first"])[0], 204, "the first put on the leader")
+    # The entries that date the history would move the indexes that are compared below.
+    no_history = {"files_bytes": 0, "keys_bytes": 0}
+    equal(ask(servers.addresses[leader], "POST", "/history/keep", no_history)[0], 200, "turning the history off")
+    has(servers, leader, ["first"])
     before = status_of(servers.addresses[leader])
     equal(put(servers, leader, ["cat"])[0], 204, "put on the leader")
     after_put = status_of(servers.addresses[leader])
