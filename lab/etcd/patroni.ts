@@ -130,6 +130,9 @@ export async function checkPatroni(): Promise<void> {
     standby = await Database.start('second', store, token);
     await primary.sql('create table rows as select 1 as n');
     await standby.waitFor('select count(*) from rows', '1');
+    // PostgreSQL answers before Patroni has finished the bootstrap, during which Patroni may not apply new settings.
+    const { patroni } = standby;
+    await whileRunning(patroni, 'the standby follows', () => patroni.stderr.includes('following a leader'));
     await faultsOfStore(store, primary, standby);
     await killedPrimary(store, primary, standby);
   } finally {
