@@ -19,7 +19,10 @@ import { OPERATING, Workplace } from './session.js';
 const LANGUAGES = ['sh', 'console', 'python', 'ts'];
 /** The store has no files yet when it begins: those of other pages name blocks that nobody has. */
 const FIRST = 'docs/sync.md';
-/** Ends with servers that cannot be trusted any more, so it comes last. */
+/**
+ * Forges the next log entry, so it comes last, and gets new servers: once another page has turned history on, the leader
+ * appends entries of its own.
+ */
 const LAST = 'docs/answers.md';
 const turnOf = (path: string): number => (path === FIRST ? 0 : path === LAST ? 2 : 1);
 const PAGE_MS = 120_000;
@@ -41,21 +44,24 @@ describe('documents: their commands', function () {
   let shared: Workplace;
   let client: SurfStoreClient;
 
-  before(async () => {
+  async function startShared() {
     shared = await Workplace.make();
     // The first start after a change of the sources builds them.
     client = new SurfStoreClient({ servers: shared.servers, deadlineMs: PAGE_MS });
     const servers = ['./run-server.sh', 'myconfig.txt', 'all', ...QUIET];
-    new Program(servers, { cwd: shared.folder });
-    await client.findLeader();
+    const program = new Program(servers, { cwd: shared.folder });
+    await until('the table of servers', () => program.stdout.includes('Dashboard'), PAGE_MS);
     shared.pretendToStartServers();
-  });
+  }
 
-  after(async () => {
+  async function stopShared() {
     client.close();
     await killPrograms();
     shared.remove();
-  });
+  }
+
+  before(startShared);
+  after(stopShared);
 
   /** Heals all servers, and gives the lead to one of them: after a leader that is crashed the next server is the first to stand. */
   async function leadBy(wanted: number): Promise<void> {
@@ -116,6 +122,7 @@ describe('documents: their commands', function () {
           own.remove();
         }
       } else {
+        if (page === LAST) await stopShared().then(startShared);
         await leadBy(1);
         await shared.run(blocks, PAGE_MS);
       }
