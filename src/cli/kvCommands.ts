@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { revisionMismatch } from '../client/errors.js';
 import { type KeyPage, type KeyStep, KeyValueClient, MetadataClient, type Moment } from '../client/index.js';
 import { shown } from '../config/savedText.js';
+import { plainTextOf } from '../protocol/records.js';
 import { treatOutputAs } from '../server/process/stdio.js';
 import { counted } from '../util/format.js';
 import {
@@ -181,7 +182,7 @@ function printRecord(config: string, key: string, { timeout, at, revision, raw }
     const { value, encoding } = record;
     if (revision === true) print(String(record.revision));
     if (raw === true) {
-      await printBytes([Buffer.from(typeof value === 'string' ? value : JSON.stringify(value), encoding)]);
+      await printBytes([Buffer.from(plainTextOf(value), encoding)]);
       if (process.stdout.isTTY) print('');
     } else {
       print(JSON.stringify(value));

@@ -42,6 +42,11 @@ export interface KeyRecord extends NamedChange {
   readonly encoding?: 'base64';
 }
 
+/** A string as it is, and any other value as its JSON text. */
+export function plainTextOf(value: JsonValue): string {
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
 /** A name that does not exist. Its revision is 0 in a read by name, and that of its removal in a change feed. */
 export interface RemovedRecord extends NamedChange {
   readonly removed: true;

@@ -1,6 +1,7 @@
 // The command that runs a `Txn`.
 import type { RequestResult } from '../../protocol/command.js';
 import { REMOVED_KEYS_MAX, HISTORY_LEVEL } from '../../protocol/history.js';
+import { plainTextOf } from '../../protocol/records.js';
 import { type Definition, type Deduplicated, type CommandTarget, nothingToValidate } from './definition.js';
 import { boundsOf, type KeyRange } from './keyRange.js';
 import type { KeyValue } from './keyValue.js';
@@ -104,10 +105,9 @@ export function obstacleToRead({ history }: KeyValue, revision: number): TxnObst
   return revision !== 0 && revision < history.retention.compacted ? 'compacted' : undefined;
 }
 
-/** The bytes of a value. JSON other than a string is read as its text. */
+/** The bytes of a value. */
 export function plainValueOf(stored: StoredValue): Buffer {
-  const value = valueOf(stored, false);
-  return Buffer.from(typeof value === 'string' ? value : JSON.stringify(value), stored.encoding);
+  return Buffer.from(plainTextOf(valueOf(stored, false)), stored.encoding);
 }
 
 function satisfies(difference: number, relation: KeyComparison['is']): boolean {
