@@ -43,6 +43,7 @@ export class ObstacleError extends Error {
 export class RangeService {
   /** The highest revision of a write that this server has answered. A follower may not have applied it yet. */
   private answered = 0;
+  private enabling: Promise<void> | undefined;
 
   constructor(
     private readonly replica: Pick<Replica, 'state' | 'node' | 'router'>,
@@ -59,9 +60,17 @@ export class RangeService {
     return isChosen === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
   }
 
-  /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
+  /**
+   * Raises the feature level and turns on the history of keys. The operator has consented by offering this service.
+   *
+   * @param context must outlive its caller, because concurrent calls share one attempt
+   */
   async enable(context: RequestContext): Promise<void> {
     requireAnyPrefix(context, 'read');
+    await (this.enabling ??= this.offerHistory(context).finally(() => (this.enabling = undefined)));
+  }
+
+  private async offerHistory(context: RequestContext): Promise<void> {
     const { keys, revisions } = this.services;
     const { state } = this.replica;
     await keys.confirm(context);

@@ -26,6 +26,12 @@ const HANDSHAKE_MS_MAX = 10_000;
  */
 const RECORD_BYTES_MAX = 16 * 1024;
 
+/**
+ * The concurrent TLS handshakes of a pool whose requests may wait. A handshake costs both sides far more than a request,
+ * so a burst is served sooner by the connections that exist.
+ */
+const HANDSHAKES_MAX = 2;
+
 export interface HttpClientOptions {
   /** Whether connections are kept for the next request. @default true */
   readonly keepAlive?: boolean;
@@ -281,6 +287,7 @@ class Pool {
   readonly hostHeader: string;
   private readonly idle: Connection[] = [];
   private readonly waiting: Exchange[] = [];
+  private readonly handshaking = new Set<Socket>();
   private size = 0;
 
   constructor(
@@ -295,10 +302,9 @@ class Pool {
   }
 
   use(exchange: Exchange): void {
-    const { maxSockets = Infinity } = this.options;
     const kept = this.takeIdle();
     if (kept !== undefined) exchange.run(kept);
-    else if (this.size < maxSockets) this.open(exchange);
+    else if (this.mayOpen) this.open(exchange);
     else this.waiting.push(exchange);
   }
 
@@ -321,8 +327,7 @@ class Pool {
     this.size -= 1;
     const position = this.idle.indexOf(connection);
     if (position >= 0) this.idle.splice(position, 1);
-    const next = this.waiting.shift();
-    if (next !== undefined) this.open(next);
+    this.openForWaiting();
   }
 
   /**
@@ -351,6 +356,19 @@ class Pool {
     return undefined;
   }
 
+  private get mayOpen(): boolean {
+    const { maxSockets = Infinity } = this.options;
+    return maxSockets === Infinity || (this.size < maxSockets && this.handshaking.size < HANDSHAKES_MAX);
+  }
+
+  private openForWaiting(): void {
+    while (this.mayOpen) {
+      const next = this.waiting.shift();
+      if (next === undefined) return;
+      this.open(next);
+    }
+  }
+
   private open(exchange: Exchange, isPlain = false): void {
     const { host, port } = this;
     const ca = isPlain ? undefined : this.options.credentials?.ca;
@@ -371,6 +389,12 @@ class Pool {
     }
     this.size += 1;
     exchange.run(new Connection(socket, this));
+    if (!('encrypted' in socket)) return;
+    this.handshaking.add(socket);
+    const ended = (): void => {
+      if (this.handshaking.delete(socket)) this.openForWaiting();
+    };
+    socket.once('secureConnect', ended).once('close', ended);
   }
 }
 

@@ -275,6 +275,24 @@ describe('connections with TLS', function () {
       expect([waiting.length, received]).to.deep.equal([1, ['second']]);
     });
 
+    it('serve a burst over few connections, if requests may wait for one', async () => {
+      const port = await serve(setupOf(folder));
+      let connections = 0;
+      const relay = createServer((socket) => {
+        connections += 1;
+        socket
+          .on('error', () => undefined)
+          .pipe(socketTo(port))
+          .pipe(socket);
+      }).listen(0, '127.0.0.1');
+      await once(relay, 'listening');
+      const address = { host: '127.0.0.1', port: (relay.address() as AddressInfo).port };
+      const client = new XmlRpcClient({ ...address, credentials: trusting, maxSockets: 1000 });
+      closing.push(relay, client);
+      await Promise.all(Array.from({ length: 200 }, () => client.call('echo', [])));
+      expect(connections).to.be.below(150);
+    });
+
     it('never resume a session', async () => {
       const [port, client] = [await serve(setupOf(folder)), clientOf(trusting)];
       expect([await ask(client, port), await ask(client, port)]).to.deep.equal(['TLS', 'TLS']);
