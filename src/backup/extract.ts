@@ -2,15 +2,9 @@ import { mkdir } from 'node:fs/promises';
 import { BackupError } from '../protocol/backupFormat.js';
 import { generateId } from '../server/storage/dataDirectory.js';
 import { PRIVATE_DIRECTORY } from '../server/storage/fileSystem.js';
-import {
-  directoryOf,
-  FILE_MODE_MIN,
-  FOLDER_MODE_MIN,
-  parseLines,
-  type AttributeLines,
-} from '../sync/attributeEntries.js';
+import { FILE_MODE_MIN, FOLDER_MODE_MIN, parseLines, type AttributeLines } from '../sync/attributeEntries.js';
 import { noAttributes, type Attributes } from '../sync/attributeMerge.js';
-import { parentOf, reasonOf, unlessRefused, type FileSystem } from '../sync/fileSystem.js';
+import { directoryOf, parentOf, reasonOf, unlessRefused, type FileSystem } from '../sync/fileSystem.js';
 import {
   attributesEntryOf,
   checkNames,

@@ -13,18 +13,22 @@ import { parseServerAddresses } from '../client/addresses.js';
 import { credentialsOf } from '../client/credentials.js';
 import { MemberTracker } from '../client/memberTracker.js';
 import { ClusterStore, addressesOf, findServers } from '../sync/clusterStore.js';
-import { systemCodeOf } from '../sync/fileSystem.js';
+import { systemCodeOf, unlessRefused } from '../sync/fileSystem.js';
 import { FolderError, folderRegistry, lockFolder, openFolder } from '../sync/folder.js';
 import { treatOutputAs } from '../server/process/stdio.js';
-import { ignoreRules } from '../sync/ignoreRules.js';
+import { tuneV8 } from '../server/process/v8.js';
+import { FolderWatcher } from '../sync/folderWatcher.js';
+import { ignoreRules, type IgnoreRules } from '../sync/ignoreRules.js';
+import { IncrementalState } from '../sync/incremental.js';
 import { MapCache } from '../sync/mapCache.js';
 import { NodeFileSystem } from '../sync/nodeFileSystem.js';
 import { problemOfPrefix } from '../sync/prefix.js';
 import { otherSpellingInFeed, otherSpellingInMap } from '../sync/prefixSpelling.js';
 import { TRANSFERS_AT_ONCE } from '../sync/round.js';
 import { SyncState } from '../sync/state.js';
-import { syncFolder, type SyncResult } from '../sync/syncFolder.js';
-import { SyncSchedule, WATCH_TIMES, watchFolder, watchStore } from '../sync/watch.js';
+import { syncFolder } from '../sync/syncFolder.js';
+import type { SyncOptions, SyncResult } from '../sync/syncOptions.js';
+import { SyncSchedule, WATCH_TIMES, watchStore } from '../sync/watch.js';
 import { CLUSTER_HELP, notACluster, readCluster } from './clusterArgument.js';
 import { EXIT, CommandError, parseDuration } from './command.js';
 import { jsonReport, textReport, type SyncReport } from './syncOutput.js';
@@ -64,6 +68,9 @@ interface SyncJob extends SyncArguments {
   /** The store of the last sync, if the next one may reuse it. */
   kept?: { readonly store: ClusterStore; readonly addresses: string } | undefined;
   members?: MemberTracker;
+  watch?: { readonly watcher: FolderWatcher; readonly incremental: IncrementalState };
+  /** The rules of the last incremental round. They cache a result for each name, so a full round discards them. */
+  rules?: IgnoreRules | undefined;
 }
 
 export function syncCommand(program: Command): void {
@@ -167,22 +174,43 @@ const watchClock = {
 
 /** Syncs after each change on either side, until the user stops it or a safety check fails. Returns the exit code. */
 async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promise<number> {
+  tuneV8();
+  const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
+  const incremental = new IncrementalState();
+  const watcher = new FolderWatcher(folder, {
+    isDeep: job.flags.tree === true,
+    onChanged: (name) => {
+      incremental.changedHere(name);
+      schedule.changedHere();
+    },
+    onPolling: (message) => stopper.report.note(message),
+  });
+  job.watch = { watcher, incremental };
+  try {
+    return await syncOnSchedule(folder, job, stopper, schedule);
+  } finally {
+    await watcher.close();
+    const { state } = incremental;
+    if (!stopper.signal.aborted && state !== undefined && (await unlessRefused(state.isCurrent())) === true)
+      await unlessRefused(state.compact());
+  }
+}
+
+async function syncOnSchedule(
+  folder: string,
+  job: SyncJob,
+  stopper: Stopper,
+  schedule: SyncSchedule,
+): Promise<number> {
   const { flags } = job;
   const firstCode = await syncAndReport(folder, job, stopper);
   if (firstCode === SYNC_EXIT.brake || firstCode === SYNC_EXIT.interrupted) return firstCode;
   treatOutputAs('stream');
-  const schedule = new SyncSchedule(WATCH_TIMES, watchClock);
   const servers = await serversFor(job, new NodeFileSystem(folder), stopper.signal, (reason) =>
     stopper.waiting(reason),
   );
   const ended = new AbortController();
   const storeWatch = watchStore(servers, () => schedule.changedThere(), ended.signal, job.cache);
-  const close = watchFolder(
-    folder,
-    flags.tree === true,
-    () => schedule.changedHere(),
-    ({ message }) => stopper.report.note(message),
-  );
   let cancelRetry = (): void => undefined;
   try {
     let exitCode = firstCode;
@@ -201,7 +229,7 @@ async function keepInSync(folder: string, job: SyncJob, stopper: Stopper): Promi
   } finally {
     cancelRetry();
     ended.abort();
-    await Promise.all([storeWatch, close()]);
+    await storeWatch;
   }
 }
 
@@ -216,7 +244,7 @@ function quietWhenEqual(report: SyncReport): SyncReport {
 }
 
 async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise<SyncResult> {
-  const { blockSize, flags, cache } = job;
+  const { blockSize, flags, cache, watch } = job;
   const files = new NodeFileSystem(folder);
   const onWaiting = (reason: string | undefined): void => stopper.waiting(reason);
   const servers = await serversFor(job, files, stopper.signal, onWaiting);
@@ -234,7 +262,10 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       : new ClusterStore({ servers, signal: stopper.signal, limiter, cache, onWaiting, newId });
   let isReusable = false;
   try {
-    const result = await syncFolder({
+    const rules = await ignoreRules(folder, job.rules);
+    await watch?.watcher.follow(rules);
+    if (watch?.watcher.isPolling === true) watch.incremental.changedHere();
+    const options: SyncOptions = {
       files,
       store,
       cache,
@@ -248,7 +279,7 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       host: hostname(),
       allowed: new Set(flags.allow),
       isDryRun: flags.dryRun === true,
-      ...(await ignoreRules(folder)),
+      ...rules,
       smallFilesAtOnce: flags.limit === undefined ? undefined : TRANSFERS_AT_ONCE,
       trashDays: flags.trashDays,
       servers: addressesOf(servers),
@@ -258,7 +289,10 @@ async function syncOnce(folder: string, job: SyncJob, stopper: Stopper): Promise
       newId,
       emit: (event) => (event.kind === 'note' ? stopper.noteOnce(event.text) : stopper.report.event(event)),
       isStopping: () => stopper.isStopping,
-    });
+    };
+    const result = await syncFolder(options, watch?.incremental);
+    job.rules = result.isIncremental && rules;
+    if (result.isIncremental !== true) watch?.watcher.watchFiles(watch.incremental.linked);
     // A new store asks the servers what they support. That costs more than one change, and reveals a higher level.
     isReusable = store.hasFeed;
     return result;
@@ -292,9 +326,7 @@ async function givenServers(
   // Each sync of a watch reads a regular file again, because the file may have been edited.
   if (existsSync(text)) return (statSync(text).isFile() ? readClusterFile : readCluster)(text).servers;
   if (parseServerAddresses(text) === undefined) throw notACluster(text);
-  const fresh = { id: '', profile: 'classic', cluster: undefined, servers: [] } as const;
-  const { state } = await SyncState.load(files, fresh);
-  return findServers(text, state.header.servers, signal, onWaiting);
+  return findServers(text, await SyncState.serversIn(files), signal, onWaiting);
 }
 
 function exitCodeOf(

@@ -1,6 +1,6 @@
 import type { SafetyCheck } from '../sync/safetyChecks.js';
 import type { AnyOperation, SyncEvent } from '../sync/plan.js';
-import type { SyncResult } from '../sync/syncFolder.js';
+import type { SyncResult } from '../sync/syncOptions.js';
 import { print, terminalText, warn } from './command.js';
 import { progressBar } from './progress.js';
 import { coloured } from './table.js';

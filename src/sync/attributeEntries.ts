@@ -1,9 +1,10 @@
 import { noAttributes, type Attributes, type KnownAttributes } from './attributeMerge.js';
-import { hashOf, unlessRefused, type FileStat, type FileSystem } from './fileSystem.js';
+import { directoryOf, hashOf, unlessRefused, type FileStat, type FileSystem } from './fileSystem.js';
 import { attributesEntryOf, isOutside, OWN_FOLDER, problemOfName } from './names.js';
 import { foldedName, isSame, LATEST_MS, type Content, type RemoteFile, type SyncEvent } from './plan.js';
 import type { Scan } from './scan.js';
-import type { NextRecords, SyncState } from './state.js';
+import type { SyncState } from './state.js';
+import type { NextRecords } from './baseFormat.js';
 import type { RemoteMap, Store, UpdateResult } from './store.js';
 
 /** The attributes of the files and folders in one folder, by path; the path of a folder ends with a slash. */
@@ -61,11 +62,6 @@ export function parseLines(text: string, directory: string): ParsedLines {
 export function syncedTimeMs(mtimeMs: number): number | undefined {
   const ms = Math.floor(mtimeMs);
   return isMoment(ms) ? ms : undefined;
-}
-
-/** The parent folder of a path, which may end with a slash. */
-export function directoryOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf('/', path.length - 2)));
 }
 
 /** Names come from other clients, and may be hostile. */

@@ -14,7 +14,9 @@ import { forEachOf } from '../util/concurrency.js';
 import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { BUSY, type Scan } from './scan.js';
-import type { NextRecords, SyncState } from './state.js';
+import { NeedsFullRound } from './scope.js';
+import type { SyncState } from './state.js';
+import type { NextRecords } from './baseFormat.js';
 import type { RemoteMap, Store } from './store.js';
 
 interface AttributeSyncOptions {
@@ -41,10 +43,15 @@ const FOLDERS_AT_ONCE = 16;
 
 /** The part of a sync that only the tree profile has: permissions, times and empty folders. */
 export class AttributeSync {
+  /** The folders that could not be created, changed or removed. */
+  readonly openFolders = new Set<string>();
   private readonly entries: AttributeEntries;
-  private readonly arrived = new Set<string>();
 
-  constructor(private readonly options: AttributeSyncOptions) {
+  /** @param arrived the paths that this sync has downloaded or created */
+  constructor(
+    private readonly options: AttributeSyncOptions,
+    private readonly arrived: Set<string>,
+  ) {
     this.entries = new AttributeEntries(options);
   }
 
@@ -66,14 +73,14 @@ export class AttributeSync {
     look: () => Promise<SyncedView>,
     sent: ReadonlySet<string>,
   ): Promise<SettledAttributes> {
-    const { options, entries, arrived } = this;
+    const { options, entries, arrived, openFolders } = this;
     const operations: AttributeOperation[] = [];
     let left: readonly LeftFile[] = [];
     let view = last;
     for (let rounds = 0; rounds < ROUNDS_MAX && !options.isStopping(); rounds += 1) {
       view ??= await look();
       const arrivals = this.arrivalsIn(view.scan, view.map);
-      const round = new AttributeRound({ ...options, ...view, entries, arrivals, arrived });
+      const round = new AttributeRound({ ...options, ...view, entries, arrivals, arrived, openFolders });
       view = undefined;
       await round.run();
       const reportable = round.operations.filter(
@@ -100,6 +107,7 @@ interface AttributeRoundOptions extends AttributeSyncOptions, SyncedView {
   readonly arrivals: Arrivals;
   /** The paths that this sync has downloaded or created. */
   readonly arrived: ReadonlySet<string>;
+  readonly openFolders: Set<string>;
 }
 
 /**
@@ -125,6 +133,7 @@ class AttributeRound {
 
   /** The deepest folders first: what is left in a folder decides whether the folder itself stays. */
   async run(): Promise<void> {
+    if (this.options.scope !== undefined) await this.requireSameFolders();
     const depths = new Map<number, string[]>();
     for (const directory of this.view.open.keys()) {
       const depth = directory === '' ? 0 : directory.split('/').length;
@@ -137,6 +146,21 @@ class AttributeRound {
           this.left.push({ name: attributesEntryOf(directory), reason });
         }),
       );
+  }
+
+  /** Whether a subfolder is created or removed depends on its content, which lies outside the scope. */
+  private async requireSameFolders(): Promise<void> {
+    const { entries, state, scan } = this.options;
+    await forEachOf(this.view.open, FOLDERS_AT_ONCE, async ([directory, paths]) => {
+      // A failure is reported when the entry is needed.
+      const entry = await entries.in(directory).catch(() => undefined);
+      if (typeof entry !== 'object') return;
+      for (const path of [...paths, ...entry.lines.keys()]) {
+        if (!path.endsWith('/') || scan.isIgnored(path)) continue;
+        const sides = [this.view.here.get(path), state.attributes.get(path)?.stored, entry.lines.get(path)];
+        if (sides.some((side) => side?.mode === undefined)) throw new NeedsFullRound();
+      }
+    });
   }
 
   private async settle(directory: string): Promise<void> {
@@ -159,6 +183,7 @@ class AttributeRound {
       const settled = await this.changes.settle(path, entry.lines.get(path) ?? noAttributes);
       lines.set(path, settled.line);
       records.set(path, settled);
+      if (settled.seen === 'open' && path.endsWith('/')) this.options.openFolders.add(path.slice(0, -1));
     }
     const next: [string, KnownAttributes | null][] = [];
     for (const [path, { line, seen }] of records)

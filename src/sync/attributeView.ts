@@ -1,15 +1,14 @@
-import { directoryOf, syncedTimeMs } from './attributeEntries.js';
+import { syncedTimeMs } from './attributeEntries.js';
 import type { Attributes } from './attributeMerge.js';
+import { directoryOf } from './fileSystem.js';
 import { isAttributesEntry, problemOfName, type LeftFile } from './names.js';
 import { isSame, type Trees } from './plan.js';
-import { foldersWithMissingFiles, type Scan } from './scan.js';
+import { foldersWithMissingFiles } from './scan.js';
+import type { View } from './selection.js';
 import type { SyncState } from './state.js';
-import type { RemoteMap } from './store.js';
 
 /** A view of folder and store, taken after the contents of files were synced. */
-export interface SyncedView {
-  readonly scan: Scan;
-  readonly map: RemoteMap;
+export interface SyncedView extends View {
   /** The three trees, without the skipped files. */
   readonly trees: Trees;
 }
@@ -36,10 +35,11 @@ export class AttributeView {
     private readonly arrived: ReadonlySet<string>,
   ) {
     this.look();
-    this.findOpen();
+    const records = view.scope?.restrict(state.attributes) ?? state.attributes;
+    this.findOpen(records.keys());
     if (this.open.size === 0) return;
     const { map } = view;
-    for (const paths of [this.here, state.attributes])
+    for (const paths of [this.here, records])
       for (const path of paths.keys()) this.open.get(directoryOf(path))?.add(path);
     for (const name of map.files.keys())
       if (!isAttributesEntry(name) && this.isInStore(name)) this.keep(name);
@@ -98,7 +98,7 @@ export class AttributeView {
     }
   }
 
-  private findOpen(): void {
+  private findOpen(recorded: Iterable<string>): void {
     const { map, scan } = this.view;
     const { state } = this;
     const open = (directory: string): void => {
@@ -115,7 +115,7 @@ export class AttributeView {
       const isKnown = seen?.mode === mode && seen?.ms === time?.ms;
       if (!isKnown || this.isToClaim(path)) open(directoryOf(path));
     }
-    for (const path of state.attributes.keys()) {
+    for (const path of recorded) {
       // A path that is ignored or skipped here may still exist in other folders.
       const isElsewhere = path.endsWith('/') ? scan.isIgnored(path) : this.isInStore(path);
       if (!this.here.has(path) && !isElsewhere) open(directoryOf(path));

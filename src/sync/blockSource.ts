@@ -32,12 +32,16 @@ interface BlockLocation {
  */
 export class BlockSource {
   private places: Map<string, BlockLocation> | undefined;
+  /** The files outside the scope whose blocks have been added. */
+  private readonly added = new Set<string>();
   /** The final names of temporary files that have been moved into place. */
   private readonly names = new Map<string, string>();
   /** Blocks that have been requested but not yet written. */
   private readonly inFlight = new Map<string, Promise<Uint8Array | undefined>>();
 
-  constructor(private readonly round: Pick<Round, 'files' | 'store' | 'scan' | 'emit'>) {}
+  constructor(
+    private readonly round: Pick<Round, 'files' | 'store' | 'scan' | 'emit' | 'state' | 'fileWith'>,
+  ) {}
 
   /**
    * The leading blocks of a partial download that match `content`. Other downloads can use them from then on.
@@ -133,7 +137,7 @@ export class BlockSource {
   }
 
   private async ownBlock(hash: string): Promise<Uint8Array | undefined> {
-    const place = this.known().get(hash);
+    const place = this.known().get(hash) ?? this.outsideScope(hash);
     if (place === undefined) return undefined;
     if (place.path === undefined) return new Uint8Array(place.length);
     const file = await this.round.files.open(this.names.get(place.path) ?? place.path);
@@ -151,11 +155,25 @@ export class BlockSource {
     if (this.places !== undefined) return this.places;
     this.places = new Map();
     for (const [path, { content, blockSize, stat }] of this.round.scan.files)
-      for (const [index, hash] of content.entries()) {
-        const offset = index * blockSize;
-        const length = Math.max(0, Math.min(blockSize, stat.size - offset));
-        if (!this.places.has(hash)) this.places.set(hash, { path, offset, length });
-      }
+      this.add(path, content, blockSize, stat.size);
     return this.places;
+  }
+
+  private outsideScope(hash: string): BlockLocation | undefined {
+    const path = this.round.fileWith?.(hash);
+    if (path === undefined || this.added.has(path)) return undefined;
+    this.added.add(path);
+    const entry = this.round.state.base.get(path);
+    if (entry?.stamp !== undefined) this.add(path, entry.content ?? [], entry.blockSize, entry.stamp.size);
+    return this.known().get(hash);
+  }
+
+  private add(path: string, content: Content, blockSize: number, size: number): void {
+    const places = this.known();
+    for (const [index, hash] of content.entries()) {
+      const offset = index * blockSize;
+      const length = Math.max(0, Math.min(blockSize, size - offset));
+      if (!places.has(hash)) places.set(hash, { path, offset, length });
+    }
   }
 }

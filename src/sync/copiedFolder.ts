@@ -1,7 +1,8 @@
 import { isAttributesEntry } from './names.js';
 import { isSame } from './plan.js';
 import type { Scan } from './scan.js';
-import type { BaseEntry, SyncState } from './state.js';
+import type { SyncState } from './state.js';
+import type { BaseEntry } from './baseFormat.js';
 
 /**
  * Whether this folder, with its sync state, was copied or restored from a backup. The copy may have been interrupted,

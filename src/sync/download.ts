@@ -16,7 +16,7 @@ import { FOLDER_HERE, caseVariantReason } from './names.js';
 import { foldedName, isSame, type Content, type SyncOperation } from './plan.js';
 import type { OperationEnd, Round } from './round.js';
 import { BUSY } from './scan.js';
-import type { BaseEntry } from './state.js';
+import type { BaseEntry } from './baseFormat.js';
 
 type Download = Extract<SyncOperation, { kind: 'download' }>;
 type Conflict = Extract<SyncOperation, { kind: 'conflict' }>;

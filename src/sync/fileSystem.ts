@@ -127,21 +127,34 @@ export function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
+/** The parent folder of a path, which may end with a slash. */
+export function directoryOf(path: string): string {
+  return path.slice(0, Math.max(0, path.lastIndexOf('/', path.length - 2)));
+}
+
 /** The bytes of a small file, undefined when there is none. */
-export async function readBytes(files: FileSystem, path: string): Promise<Uint8Array | undefined> {
+export async function readBytes(
+  files: FileSystem,
+  path: string,
+  bytesMax = Infinity,
+): Promise<Uint8Array | undefined> {
   const stat = await files.stat(path);
   if (stat?.kind !== 'file') return undefined;
   const file = await files.open(path);
   try {
-    return await file.read(0, stat.size);
+    return await file.read(0, Math.min(stat.size, bytesMax));
   } finally {
     await file.close();
   }
 }
 
 /** The text of one of the client's own files, which an editor may have saved again; undefined when there is none. */
-export async function readText(files: FileSystem, path: string): Promise<string | undefined> {
-  const bytes = await readBytes(files, path);
+export async function readText(
+  files: FileSystem,
+  path: string,
+  bytesMax?: number,
+): Promise<string | undefined> {
+  const bytes = await readBytes(files, path, bytesMax);
   if (bytes === undefined) return undefined;
   // UTF-8 that was torn in the middle of a character must not be mistaken for Windows-1252.
   return bytes.subarray(0, 4).includes(0) ? decodeText(bytes) : new TextDecoder().decode(bytes);
@@ -174,10 +187,19 @@ export async function writeFile(
 export async function replaceText(
   files: FileSystem,
   path: string,
-  text: string,
+  text: string | Iterable<string>,
   temporary = `${path}.new`,
 ): Promise<void> {
-  await writeFile(files, temporary, (file) => file.write(new TextEncoder().encode(text)));
+  await writeFile(files, temporary, async (file) => {
+    let piece = '';
+    for (const part of typeof text === 'string' ? [text] : text) {
+      piece += part;
+      if (piece.length < PIECE_BYTES) continue;
+      await file.write(Buffer.from(piece));
+      piece = '';
+    }
+    await file.write(Buffer.from(piece));
+  });
   try {
     await files.rename(temporary, path);
   } catch (error) {

@@ -26,6 +26,8 @@ export interface Doubt {
 /** The names that the user does not want synced; a folder's name ends with a slash. */
 export interface IgnoreRules {
   readonly isIgnored: (name: string) => boolean;
+  /** Differs whenever the files that the rules were read from differ. */
+  readonly source?: string | undefined;
   /** For a name that is ignored only because a rule almost matches it. */
   readonly doubtAbout?: ((name: string) => Doubt | undefined) | undefined;
   /** For a name that is not ignored: a rule that may have been meant for it. */
@@ -45,9 +47,10 @@ interface RuleFile {
  * The rules of `.surfignore`, written as in `.gitignore`. An upload cannot be taken back, so a file that a rule misses
  * only by a typo is not synced either, and is reported.
  *
+ * @param last earlier rules, which are returned if their files have not changed
  * @throws FolderError
  */
-export async function ignoreRules(folder: string): Promise<IgnoreRules> {
+export async function ignoreRules(folder: string, last?: IgnoreRules): Promise<IgnoreRules> {
   const own = await readRuleFile(folder, IGNORE_FILE);
   const names = own === undefined ? [] : ((await unlessRefused(readdir(folder))) ?? []);
   const others: RuleFile[] = [];
@@ -57,7 +60,10 @@ export async function ignoreRules(folder: string): Promise<IgnoreRules> {
     const file = await readRuleFile(folder, name);
     if (file !== undefined) others.push(file);
   }
+  const source = JSON.stringify([own, others]);
+  if (last?.source === source) return last;
   return {
+    source,
     ...(own === undefined && others.length === 0
       ? { isIgnored: () => false }
       : await rulesOf(folder, own, others)),

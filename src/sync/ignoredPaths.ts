@@ -1,4 +1,4 @@
-import { directoryOf } from './attributeEntries.js';
+import { directoryOf } from './fileSystem.js';
 import { attributesEntryOf, isAttributesEntry } from './names.js';
 import type { Scan } from './scan.js';
 import type { SyncState } from './state.js';

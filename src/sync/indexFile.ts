@@ -29,9 +29,11 @@ export class IndexFile {
   /** The names that base or store have had in this sync. */
   private readonly names = new Set<string>();
 
+  /** @param last the text that an earlier sync of the same watch has written, which need not be parsed */
   constructor(
     private readonly files: FileSystem,
     private readonly temporaries: Temporaries,
+    private readonly last: { text?: string | undefined } = {},
   ) {}
 
   know(...lists: readonly Iterable<string>[]): void {
@@ -55,20 +57,24 @@ export class IndexFile {
       if ((await files.stat(INDEX_FILE)) !== undefined) {
         const text = await this.text();
         if (text !== undefined && text === wanted) return [];
-        this.know(base.keys());
-        // Later years of the course write `name,version,h0 h1 ...`.
-        const lines =
-          text === undefined
-            ? undefined
-            : (parseIndex(text) ?? parseIndex(text.replaceAll(/,(\d+),/g, ' $1 ')));
-        if (lines === undefined || !this.isOfClient(lines)) return [{ name: INDEX_FILE, reason: FOREIGN }];
+        if (text === undefined || !this.mayReplace(text, base))
+          return [{ name: INDEX_FILE, reason: FOREIGN }];
       }
       if (wanted !== undefined)
         await replaceText(files, INDEX_FILE, wanted, await this.temporaries.pathFor(INDEX_FILE));
+      this.last.text = wanted;
       return [];
     } catch (error) {
       return [{ name: INDEX_FILE, reason: reasonOf('it cannot be brought up to date', error) }];
     }
+  }
+
+  private mayReplace(text: string, base: ReadonlyMap<string, BaseFile>): boolean {
+    if (text === this.last.text) return true;
+    this.know(base.keys());
+    // Later years of the course write `name,version,h0 h1 ...`.
+    const lines = parseIndex(text) ?? parseIndex(text.replaceAll(/,(\d+),/g, ' $1 '));
+    return lines !== undefined && this.isOfClient(lines);
   }
 
   private isOfClient(lines: readonly IndexLine[]): boolean {

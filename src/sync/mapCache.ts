@@ -52,6 +52,8 @@ export class MapCache {
   private saved: { bytes: number; lines: number; crc: number; readonly changed: Set<string> } | undefined;
   private isChanged = false;
   private isRefusedByDisk = false;
+  /** See {@link RemoteMap.takeChanges}. */
+  private untaken: Set<string> | undefined;
 
   constructor(
     private readonly files: FileSystem,
@@ -97,6 +99,7 @@ export class MapCache {
       for (const record of page.records) {
         this.apply('removed' in record ? [record.name] : [record.name, record.version, record.hashlist]);
         this.saved?.changed.add(record.name);
+        this.untaken?.add(record.name);
       }
       this.cursor = page.cursor;
       // An older cursor is as good, unless it would take several calls to pass the changes under other prefixes again.
@@ -105,12 +108,19 @@ export class MapCache {
       if (!page.more || whole !== undefined) break;
     }
     this.lastRead = this.cursor;
-    return whole ?? this.map;
+    return whole ?? { ...this.map, takeChanges: () => this.takeChanges() };
+  }
+
+  private takeChanges(): Set<string> | undefined {
+    const { untaken } = this;
+    this.untaken = new Set();
+    return untaken;
   }
 
   private clear(): void {
     this.map.files.clear();
     this.map.foreign.clear();
+    this.untaken = undefined;
     [this.cursor, this.saved] = [undefined, undefined];
   }
 

@@ -120,8 +120,11 @@ export function checkNames(
 
 /** The trees, filtered by name. */
 export function treesOf({ local, remote, base }: Trees, isKept: (name: string) => boolean): Trees {
-  const kept = <T>(tree: ReadonlyMap<string, T>): Map<string, T> =>
-    new Map([...tree].filter(([name]) => isKept(name)));
+  const kept = <T>(tree: ReadonlyMap<string, T>): Map<string, T> => {
+    const part = new Map<string, T>();
+    for (const [name, file] of tree) if (isKept(name)) part.set(name, file);
+    return part;
+  };
   return { local: kept(local), remote: kept(remote), base: kept(base) };
 }
 

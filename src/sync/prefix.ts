@@ -1,5 +1,6 @@
 // `sync --prefix`: a folder that stands for one subfolder of the store.
 import { isOutside, OWN_FOLDER, problemOfName } from './names.js';
+import { RemoteCopy } from './remoteCopy.js';
 import type { Store } from './store.js';
 
 /** Why this text cannot be a prefix; undefined if it can. A folder without a prefix must be able to sync its files. */
@@ -10,18 +11,9 @@ export function problemOfPrefix(prefix: string): string | undefined {
 }
 
 /** The part of a store whose names begin with the prefix, under names without it. */
-export function storeUnder(prefix: string, store: Store): Store {
-  const stripped = <File>(files: ReadonlyMap<string, File>): Map<string, File> => {
-    const inside = new Map<string, File>();
-    for (const [name, file] of files)
-      if (name.startsWith(prefix)) inside.set(name.slice(prefix.length), file);
-    return inside;
-  };
+export function storeUnder(prefix: string, store: Store, copy = new RemoteCopy()): Store {
   return {
-    readMap: async () => {
-      const { files, foreign, forgotten } = await store.readMap();
-      return { files: stripped(files), foreign: stripped(foreign), forgotten };
-    },
+    readMap: async () => copy.follow(await store.readMap(), prefix),
     update: (update) => store.update({ ...update, name: prefix + update.name }),
     storedBlocks: (hashes) => store.storedBlocks(hashes),
     putBlock: (hash, block) => store.putBlock(hash, block),

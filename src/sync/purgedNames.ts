@@ -1,6 +1,7 @@
 import { isBehind } from './safetyChecks.js';
 import type { RemoteFile } from './plan.js';
 import type { SyncState } from './state.js';
+import type { BaseEntry } from './baseFormat.js';
 import type { RemoteMap } from './store.js';
 
 /** The version of a base entry whose tombstone the store has purged. Any version that the name has now is higher. */
@@ -11,15 +12,20 @@ const FORGOTTEN = 0;
  * purged only if the same cluster has purged tombstones since this folder's last sync, and the purge reached the file's
  * version. The base keeps the file's content, so an unchanged local copy is deleted, not uploaded again.
  *
+ * @param base the part of the base that the map covers
  * @returns the map, with a tombstone for each purged file that the folder may still have
  */
-export function applyPurges(state: SyncState, map: RemoteMap): RemoteMap {
+export function applyPurges(
+  state: SyncState,
+  map: RemoteMap,
+  base: ReadonlyMap<string, BaseEntry> = state.base,
+): RemoteMap {
   const { forgotten: now } = map;
   if (now === undefined) return map;
   const { names = 0, cluster = now.cluster } = state.header.forgotten ?? {};
   const isNews = cluster === now.cluster && now.names > names;
   const tombstones: [string, RemoteFile][] = [];
-  for (const [name, entry] of now.names === 0 ? [] : state.base) {
+  for (const [name, entry] of now.names === 0 ? [] : base) {
     const remote = map.files.get(name);
     const foreign = map.foreign.get(name);
     if (entry.version > now.version || (foreign?.version ?? 0) > entry.version) continue;

@@ -13,6 +13,8 @@ export interface Round {
   readonly store: Store;
   readonly state: SyncState;
   readonly scan: Scan;
+  /** In an incremental round: a file that probably has this block, although the scan lacks the file. */
+  readonly fileWith?: ((hash: string) => string | undefined) | undefined;
   /** Tree profile only: the classic profile has no attributes. */
   readonly arrivals: Arrivals | undefined;
   /** The new name of each file that the plan deletes and that was only renamed. */

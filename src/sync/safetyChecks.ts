@@ -35,7 +35,7 @@ interface Circumstances {
 }
 
 /** Up to this many deletions always pass the mass-deletion check. */
-const DELETIONS_FREE = 10;
+export const DELETIONS_FREE = 10;
 
 /**
  * The safety checks that run before a plan is made. They detect that the folder, the store or the base has been
@@ -105,21 +105,27 @@ export function renamesIn(operations: readonly SyncOperation[], trees: Trees): M
   return renames;
 }
 
-/** The safety check against a plan that deletes more than half of the files on either side. Renames do not count. */
+/**
+ * The safety check against a plan that deletes more than half of the files on either side. Renames do not count.
+ *
+ * @param unchecked files that incremental rounds have deleted in the store. If events were lost, they may be part of
+ *   the same deletion.
+ */
 export function checksOnPlan(
   operations: readonly SyncOperation[],
   trees: Trees,
   renames: ReadonlyMap<string, string> = new Map(),
+  unchecked = 0,
 ): SafetyCheck[] {
   const sides = [
-    { kind: 'deleteLocal', side: 'folder', files: trees.local.size },
-    { kind: 'deleteRemote', side: 'store', files: liveFiles(trees.remote).length },
+    { kind: 'deleteLocal', side: 'folder', files: trees.local.size, earlier: 0 },
+    { kind: 'deleteRemote', side: 'store', files: liveFiles(trees.remote).length, earlier: unchecked },
   ] as const;
-  return sides.flatMap(({ kind, side, files }): SafetyCheck[] => {
+  return sides.flatMap(({ kind, side, files, earlier }): SafetyCheck[] => {
     const deletions = operations.filter(
       (operation) => operation.kind === kind && !renames.has(operation.name),
     ).length;
-    if (deletions <= DELETIONS_FREE || deletions * 2 <= files) return [];
+    if (deletions <= DELETIONS_FREE || deletions * 2 + earlier <= files) return [];
     return [
       { kind: 'mass-deletion', reason: `${deletions} of ${files} files would be deleted in the ${side}` },
     ];

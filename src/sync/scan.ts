@@ -11,8 +11,9 @@ import { forEachOf } from '../util/concurrency.js';
 import type { Doubt, IgnoreRules } from './ignoreRules.js';
 import { isAttributesEntry, isOutside, isTemporary, type Profile, type LeftFile } from './names.js';
 import { isSame, type BaseFile, type LocalFile } from './plan.js';
+import { NeedsFullRound, type Scope } from './scope.js';
 import type { Spellings } from './spellings.js';
-import type { BaseEntry, Stamp } from './state.js';
+import type { BaseEntry, Stamp } from './baseFormat.js';
 
 /** A file as it was found. */
 interface ScannedFile extends LocalFile {
@@ -36,6 +37,8 @@ export interface Scan {
   readonly mounts: readonly string[];
   /** Subfolders whose file system is not mounted now: their files are absent, not deleted. */
   readonly unmounted: readonly string[];
+  /** Subfolders whose content is unknown. */
+  readonly closed: readonly string[];
   /** Files that a killed client has left among the user's. */
   readonly temporaries: readonly string[];
   /** Whether a name is skipped on both sides, because of the user's rules or because its folder cannot be read. */
@@ -50,6 +53,7 @@ interface ScanOptions extends IgnoreRules {
   /** The mount points that the last sync saw. */
   readonly mounts: readonly string[];
   readonly nowMs: () => number;
+  readonly scope?: Scope;
 }
 
 type FileOptions = Pick<ScanOptions, 'base' | 'blockSize' | 'nowMs'>;
@@ -77,25 +81,18 @@ const NOT_UTF8 = 'the name is not UTF-8';
 const UNMOUNTED =
   'another disk was mounted here at the last sync: mount it, or fetch its files again with --allow other-folder';
 
+export const NOT_A_FILE = 'it is neither a file nor a folder';
+
 /** Why a file has to wait. */
 export const BUSY = 'it is being changed at this moment';
 
 /** The content of every file of the folder; those whose stat is the one in the base are not read again. */
 export async function scanFolder(files: FileSystem, options: ScanOptions): Promise<Scan> {
-  const found = new Map<string, ScannedFile>();
-  const findings: Findings = {
-    ...{ names: [], folders: new Map(), skipped: [], doubts: [], occupied: new Set() },
-    ...{ closed: [], others: [], mounts: [], temporaries: [] },
-  };
-  const { names, folders, skipped, doubts, occupied, closed, others, mounts, temporaries } = findings;
+  const findings = noFindings();
+  const { folders, skipped, doubts, occupied, closed, others, mounts, temporaries } = findings;
   const device = options.profile === 'tree' ? (await files.stat(''))?.device : undefined;
   await findFiles(files, '', device, options, findings);
-  for (const name of others) skipped.push({ name, reason: 'it is neither a file nor a folder' });
-  await forEachOf(names, FILES_AT_ONCE, async (name) => {
-    const outcome = await scanFile(files, name, options).catch(outcomeOf);
-    if (typeof outcome === 'string') skipped.push({ name, reason: outcome });
-    else if (outcome !== undefined) found.set(name, outcome);
-  });
+  const found = await readFiles(files, findings, options);
   const isClosed = (name: string): boolean => closed.some((folder) => name.startsWith(`${folder}/`));
   const isIgnored = (name: string): boolean => options.isIgnored(name) || isClosed(name);
   const missedIn = foldersWithMissingFiles(options.base, found);
@@ -114,9 +111,59 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
     occupied,
     mounts: allMounts,
     unmounted,
+    closed,
     temporaries,
     isIgnored,
   };
+}
+
+/**
+ * Like {@link scanFolder}, for the scope in these directories, without the content of their subfolders.
+ *
+ * @throws NeedsFullRound if a directory cannot be read, or a directory or mount on its path has changed
+ */
+export async function scanScope(
+  files: FileSystem,
+  directories: readonly string[],
+  options: ScanOptions & { readonly scope: Scope },
+): Promise<Scan> {
+  const { mounts, isIgnored } = options;
+  const findings = noFindings();
+  const deviceOf = async (path: string): Promise<string | undefined> => {
+    const stat = await files.stat(path);
+    const isMount = path !== '' && stat?.device !== (await deviceOf(parentOf(path)));
+    if (stat?.kind !== 'directory' || isMount !== mounts.includes(path)) throw new NeedsFullRound();
+    return stat.device;
+  };
+  try {
+    for (const directory of directories)
+      await findFiles(files, directory, await deviceOf(directory), options, findings);
+  } catch (error) {
+    throw systemCodeOf(error) === '' ? error : new NeedsFullRound();
+  }
+  return { ...findings, files: await readFiles(files, findings, options), mounts, unmounted: [], isIgnored };
+}
+
+function noFindings(): Findings {
+  return {
+    ...{ names: [], folders: new Map(), skipped: [], doubts: [], occupied: new Set() },
+    ...{ closed: [], others: [], mounts: [], temporaries: [] },
+  };
+}
+
+async function readFiles(
+  files: FileSystem,
+  { names, others, skipped }: Findings,
+  options: FileOptions,
+): Promise<Map<string, ScannedFile>> {
+  const found = new Map<string, ScannedFile>();
+  for (const name of others) skipped.push({ name, reason: NOT_A_FILE });
+  await forEachOf(names, FILES_AT_ONCE, async (name) => {
+    const outcome = await scanFile(files, name, options).catch(outcomeOf);
+    if (typeof outcome === 'string') skipped.push({ name, reason: outcome });
+    else if (outcome !== undefined) found.set(name, outcome);
+  });
+  return found;
 }
 
 /** The folders, at any depth, of the files that are in the base but missing locally. */
@@ -184,7 +231,6 @@ interface Findings {
   readonly skipped: LeftFile[];
   readonly doubts: (LeftFile & Doubt)[];
   readonly occupied: Set<string>;
-  /** Subfolders whose content is unknown. */
   readonly closed: string[];
   /** Neither files nor folders. */
   readonly others: string[];
@@ -203,6 +249,7 @@ async function findFiles(
   const entries = await files.list(directory);
   for (const { name: part, kind } of entries) {
     const listed = directory === '' ? part : `${directory}/${part}`;
+    if (options.scope?.has(listed) === false) continue;
     const known = options.spellings.otherFormOf(listed);
     const name = known !== undefined && (await isOneFile(files, listed, known, entries)) ? known : listed;
     if (profile === 'tree' && isAttributesEntry(name))
@@ -238,7 +285,7 @@ async function findInFolder(
     }
     findings.folders.set(name, stat.mode);
     if (stat.device !== parentDevice) findings.mounts.push(name);
-    await findFiles(files, name, stat.device, options, findings);
+    if (options.scope === undefined) await findFiles(files, name, stat.device, options, findings);
   } catch (error) {
     if (systemCodeOf(error) === '') throw error;
     findings.skipped.push({ name, reason: cannotBeRead(systemCodeOf(error)) });

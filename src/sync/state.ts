@@ -1,94 +1,37 @@
 import type { KnownAttributes } from './attributeMerge.js';
 import {
+  formatOf,
+  parsedLine,
+  placingLine,
+  type BaseEntry,
+  type Header,
+  type Intent,
+  type Line,
+  type NextRecords,
+  type Origin,
+} from './baseFormat.js';
+import {
   type FileStat,
   type FileSystem,
   type Journal,
   isSameStat,
+  isSameStatAndCtime,
   readText,
   replaceText,
   unlessRefused,
 } from './fileSystem.js';
-import { OWN_FOLDER, type Profile } from './names.js';
-import type { BaseFile, Content } from './plan.js';
-
-/** The stat of a file when its content was known: as long as it is the same, the content need not be read. */
-export interface Stamp {
-  readonly size: number;
-  readonly mtimeMs: number;
-  readonly inode: string;
-  /** Missing in a base written by an earlier version: the file is then read once. */
-  readonly ctimeMs?: number | undefined;
-}
-
-/** A file of the base, and how its content was cut into blocks. */
-export interface BaseEntry extends BaseFile {
-  readonly blockSize: number;
-  /** Undefined when the file could have changed since without a change of its stat. */
-  readonly stamp: Stamp | undefined;
-}
-
-/** The new record of each path; null for a path that no longer needs one. */
-export type NextRecords = readonly (readonly [path: string, next: KnownAttributes | null])[];
-
-/** An update that may have been sent. The next sync first sends it again, with the same request id. */
-interface Intent {
-  readonly version: number;
-  readonly content: Content | null;
-  readonly blockSize: number;
-  readonly request: string;
-  readonly epoch: number | undefined;
-  /** For an update of attributes: the records that hold once it has been applied. */
-  readonly records?: NextRecords;
-}
-
-/** The record of the folder itself, besides its files. */
-interface Header {
-  /** The folder's own id. */
-  readonly id: string;
-  readonly profile: Profile;
-  /** The subfolder of the store that the base describes; undefined for the whole store. */
-  readonly prefix?: string | undefined;
-  readonly cluster: string | undefined;
-  /** Addresses of all servers, so that any one of them is enough next time. */
-  readonly servers: readonly string[];
-  /** Missing in a base written by an earlier version. */
-  readonly origin?: Origin | undefined;
-  /** Subfolders that are mount points. */
-  readonly mounts?: readonly string[] | undefined;
-  /** The cluster's id and its tombstone purge counter when the base was last compared with the store. */
-  readonly forgotten?: { readonly names: number; readonly cluster: string } | undefined;
-}
-
-/** The facts about `.surfstore/id` that a copy of the folder does not preserve. */
-interface Origin {
-  readonly inode: string;
-  readonly ctimeMs: number | undefined;
-  readonly birthtimeMs: number | undefined;
-}
+import { OWN_FOLDER } from './names.js';
+import type { BaseFile } from './plan.js';
+import { PathMap } from './scope.js';
 
 const BASE_FILE = `${OWN_FOLDER}/base`;
 const MARKER_FILE = `${OWN_FOLDER}/id`;
 const GIT_IGNORE_FILE = `${OWN_FOLDER}/.gitignore`;
 
-/** Releases without `--prefix` refuse format 2. They would compare such a base with the wrong files. */
-function formatOf({ prefix }: Header): number {
-  return prefix === undefined ? 1 : 2;
-}
+const HEADER_BYTES_MAX = 64 * 1024;
 
-interface Line {
-  readonly format?: number;
-  readonly header?: Header;
-  readonly name?: string;
-  readonly entry?: BaseEntry;
-  /** A pending update. Null means that it was abandoned, and `told` that an update of attributes was applied. */
-  readonly intent?: Intent | null | 'told';
-  /** The file's next entry, valid once the download is in place; null for a folder. */
-  readonly placing?: BaseEntry | null;
-  /** Accompanies `entry` or `placing` for a file, and stands alone for a folder. */
-  readonly attributes?: KnownAttributes;
-  /** Written on a line of its own, which earlier releases skip. */
-  readonly ignored?: true;
-}
+/** No line removes the attributes of a file, but a reader drops this empty record once it finds that the file is gone. */
+const NO_ATTRIBUTES: KnownAttributes = { stored: {}, seen: {} };
 
 /** The next state of a file or folder that is about to be changed here. */
 interface PendingChange {
@@ -107,21 +50,28 @@ interface LoadedState {
 
 /**
  * The base and all other state that must outlive the client, in `.surfstore/base`: JSON lines, where the last line for
- * a file wins. Lines are appended while the client works, and the file is rewritten at the end. A torn last line comes
+ * a file wins. Lines are appended while the client works, and the file is compacted at the end. A torn last line comes
  * from a killed client and is ignored.
  */
 export class SyncState {
-  readonly base = new Map<string, BaseEntry>();
+  readonly base = new PathMap<BaseEntry>();
   readonly intents = new Map<string, Intent>();
   /** By path; a folder's path ends with a slash. */
-  readonly attributes = new Map<string, KnownAttributes>();
+  readonly attributes = new PathMap<KnownAttributes>();
   /** The paths of the store that an ignore rule covered at the last sync. */
   readonly ignored = new Set<string>();
   /** Downloads that are about to be moved into place, or were when the last client ended. */
   private readonly placings = new Map<string, PendingChange>();
   private journal: Promise<Journal> | undefined;
   private usual: Promise<number> | undefined;
+  /** Whether the file must be rewritten, because it is torn or no line can express a change. */
   private isChanged = false;
+  /** The paths whose changes have not been appended yet. */
+  private readonly unsaved = { entries: new Set<string>(), attributes: new Set<string>() };
+  /** The length of the file when it was last compact, and of the lines since. */
+  private bytes = { compact: 0, appended: 0 };
+  /** The stats of the file and of the marker when the state was last saved. */
+  private savedStats: readonly (FileStat | undefined)[] | undefined;
   private readonly isTree: boolean;
 
   private constructor(
@@ -131,8 +81,13 @@ export class SyncState {
     this.isTree = current.profile === 'tree';
   }
 
-  /** @param fresh the header of a folder that was never synced */
-  static async load(files: FileSystem, fresh: Header): Promise<LoadedState> {
+  /**
+   * @param fresh the header of a folder that was never synced
+   * @param known the state of an earlier sync, which is used if it is still current
+   */
+  static async load(files: FileSystem, fresh: Header, known?: SyncState): Promise<LoadedState> {
+    if (known !== undefined && (await known.isCurrent()))
+      return { state: known, marker: known.header.id, problem: undefined };
     const marker = (await readText(files, MARKER_FILE))?.trim().match(/.+/)?.[0];
     const text = await readText(files, BASE_FILE);
     const state = new SyncState(files, marker === undefined ? fresh : { ...fresh, id: marker });
@@ -149,6 +104,25 @@ export class SyncState {
       state.isChanged = true;
     }
     return { state, marker: marker ?? (problem === undefined ? state.header.id : undefined), problem };
+  }
+
+  /** The addresses that the last sync has recorded. */
+  static async serversIn(files: FileSystem): Promise<readonly string[]> {
+    const [first = ''] = (await readText(files, BASE_FILE, HEADER_BYTES_MAX))?.split('\n', 1) ?? [];
+    return parsedLine(first)?.header?.servers ?? [];
+  }
+
+  /** Whether loading the state again would change nothing. */
+  async isCurrent(): Promise<boolean> {
+    const { savedStats } = this;
+    if (savedStats === undefined || this.isChanged || this.placings.size > 0) return false;
+    return (await this.stats()).every(
+      (stat, at) => stat !== undefined && isSameStatAndCtime(stat, savedStats[at]),
+    );
+  }
+
+  get hasDoubled(): boolean {
+    return this.bytes.appended > this.bytes.compact;
   }
 
   get header(): Header {
@@ -224,13 +198,14 @@ export class SyncState {
     await this.append({ name, attributes });
   }
 
-  /** Undefined: the file or folder no longer exists. The change is durable only after the next rewrite. */
+  /** Undefined: the file or folder no longer exists. The change is durable only after the next save. */
   setAttributes(name: string, attributes: KnownAttributes | undefined): void {
+    if (this.hasAttributes(name, attributes)) return;
     this.placings.delete(name);
-    if (JSON.stringify(attributes) === JSON.stringify(this.attributes.get(name))) return;
     if (attributes === undefined) this.attributes.delete(name);
     else this.attributes.set(name, attributes);
-    this.isChanged = true;
+    this.unsaved.attributes.add(name);
+    this.isChanged ||= attributes === undefined && name.endsWith('/');
   }
 
   /** Sets the new records of these paths; they are durable once the state has been written again. */
@@ -239,7 +214,11 @@ export class SyncState {
   }
 
   /** Must be called before the update is sent. */
-  async begin(name: string, intent: Intent): Promise<void> {
+  async begin(name: string, update: Intent): Promise<void> {
+    const records = update.records?.filter(
+      ([path, next]) => this.unsaved.attributes.has(path) || !this.hasAttributes(path, next ?? undefined),
+    );
+    const intent = records === undefined ? update : { ...update, records };
     this.intents.set(name, intent);
     await this.append({ name, intent });
   }
@@ -256,10 +235,10 @@ export class SyncState {
     await this.append({ name, intent: null });
   }
 
-  /** Renews the stamp of a file; it is durable only after the next rewrite. */
+  /** Renews the stamp of a file; it is durable only after the next save. */
   restamp(name: string, entry: BaseEntry): void {
     this.base.set(name, entry);
-    this.isChanged = true;
+    this.unsaved.entries.add(name);
   }
 
   /** The change is durable only after the next rewrite. */
@@ -293,14 +272,38 @@ export class SyncState {
     this.isChanged = true;
   }
 
-  /** Rewrites the file if anything has changed, durably and atomically. */
+  /** Makes all changes durable, by appending to the file if possible. */
   async save(): Promise<void> {
-    const { journal } = this;
-    this.journal = undefined;
-    await closeJournal(journal);
-    if (this.isChanged) await this.rewrite();
+    await this.closeJournal();
+    if (this.hasUnsaved && !this.isChanged) await unlessRefused(this.append());
+    await this.closeJournal();
+    // Another program may have replaced the file, or saved it in another encoding.
+    const { compact, appended } = this.bytes;
+    if (this.isChanged || (await this.stat())?.size !== compact + appended) await this.rewrite();
+    this.savedStats ??= await this.stats();
   }
 
+  /** Like {@link save}, but leaves no outdated lines in the file. */
+  compact(): Promise<void> {
+    this.isChanged ||= this.bytes.appended > 0 || this.hasUnsaved;
+    return this.save();
+  }
+
+  private get hasUnsaved(): boolean {
+    return this.unsaved.entries.size + this.unsaved.attributes.size > 0;
+  }
+
+  private hasAttributes(name: string, attributes: KnownAttributes | undefined): boolean {
+    return (
+      !this.placings.has(name) && JSON.stringify(attributes) === JSON.stringify(this.attributes.get(name))
+    );
+  }
+
+  private async stats(): Promise<(FileStat | undefined)[]> {
+    return [await this.stat(), await this.files.stat(MARKER_FILE)];
+  }
+
+  /** Replaces the file, durably and atomically. */
   private async rewrite(): Promise<void> {
     const lines: Line[] = [{ format: formatOf(this.current), header: this.current }];
     for (const [name, entry] of this.base) lines.push({ name, entry });
@@ -310,34 +313,80 @@ export class SyncState {
     // An error may have occurred after the file was moved into place.
     for (const [name, { entry, attributes }] of this.placings)
       lines.push(placingLine(name, entry, attributes));
-    await this.files.makeDirectory(OWN_FOLDER);
-    await replaceText(this.files, BASE_FILE, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-    if ((await readText(this.files, MARKER_FILE))?.trim() !== this.current.id)
-      await replaceText(this.files, MARKER_FILE, `${this.current.id}\n`);
-    this.isChanged = false;
-  }
-
-  private async append(line: Line): Promise<void> {
-    const opening = (this.journal ??= this.openJournal());
+    this.takeUnsaved();
+    // Changes that are made during the write are saved next time.
+    [this.isChanged, this.savedStats, this.bytes] = [false, undefined, { compact: 0, appended: 0 }];
     try {
-      const journal = await opening;
-      this.isChanged = true;
-      await journal.append(`${JSON.stringify(line)}\n`);
+      await this.files.makeDirectory(OWN_FOLDER);
+      await replaceText(this.files, BASE_FILE, this.textsOf(lines, 'compact'));
+      if ((await readText(this.files, MARKER_FILE))?.trim() !== this.current.id)
+        await replaceText(this.files, MARKER_FILE, `${this.current.id}\n`);
     } catch (error) {
-      // The line may be torn, as on a full disk: rewrite the file before the next append.
       this.isChanged = true;
-      if (this.journal === opening) {
-        this.journal = undefined;
-        await closeJournal(opening);
-      }
       throw error;
     }
   }
 
-  /** Lines are appended only to an intact file with a header. */
+  private *textsOf(lines: readonly Line[], part: 'compact' | 'appended'): Iterable<string> {
+    for (const line of lines) {
+      const text = `${JSON.stringify(line)}\n`;
+      this.bytes[part] += Buffer.byteLength(text);
+      yield text;
+    }
+  }
+
+  /** Attributes come first, because the base's entry for a folder's attributes implies that they are all recorded. */
+  private takeUnsaved(): Line[] {
+    const { entries, attributes } = this.unsaved;
+    const lines: Line[] = [...attributes].map((name) => ({
+      name,
+      attributes: this.attributes.get(name) ?? NO_ATTRIBUTES,
+    }));
+    for (const name of entries) {
+      const entry = this.base.get(name);
+      if (entry !== undefined) lines.push({ name, entry });
+    }
+    entries.clear();
+    attributes.clear();
+    return lines;
+  }
+
+  private async append(...lines: Line[]): Promise<void> {
+    const opening = (this.journal ??= this.openJournal());
+    try {
+      const journal = await opening;
+      if (lines.length > 0) await journal.append([...this.textsOf(lines, 'appended')].join(''));
+    } catch (error) {
+      // The line may be torn, as on a full disk: rewrite the file before the next append.
+      this.isChanged = true;
+      if (this.journal === opening) await this.closeJournal();
+      throw error;
+    }
+  }
+
+  /** Lines are appended only to an intact file that has all earlier changes. */
   private async openJournal(): Promise<Journal> {
-    if (this.isChanged) await this.rewrite();
-    return this.files.journal(BASE_FILE);
+    const { entries, attributes } = this.unsaved;
+    // Replaying the line of a name would cancel its pending change.
+    const isPending = (name: string): boolean => this.intents.has(name) || this.placings.has(name);
+    if (this.isChanged || [...entries, ...attributes].some(isPending)) await this.rewrite();
+    const text = [...this.textsOf(this.takeUnsaved(), 'appended')].join('');
+    this.savedStats = undefined;
+    const journal = await this.files.journal(BASE_FILE);
+    try {
+      if (text !== '') await journal.append(text);
+      return journal;
+    } catch (error) {
+      await unlessRefused(journal.close());
+      throw error;
+    }
+  }
+
+  /** A failure of the journal loses nothing: the file is rewritten next. */
+  private async closeJournal(): Promise<void> {
+    const closing = this.journal?.then((journal) => journal.close()).then(() => true);
+    this.journal = undefined;
+    if (closing !== undefined && (await unlessRefused(closing)) !== true) this.isChanged = true;
   }
 
   /** @returns why the text is not a valid base; undefined when it is */
@@ -355,6 +404,9 @@ export class SyncState {
         this.current = parsed.header;
       } else this.take(parsed);
     }
+    this.takeUnsaved();
+    const isCompact = lines.length <= 1 + this.base.size + this.attributes.size + this.ignored.size;
+    this.bytes[isCompact ? 'compact' : 'appended'] = Buffer.byteLength(text);
     return lines.length === 0 ? `${BASE_FILE} is empty` : undefined;
   }
 
@@ -409,40 +461,4 @@ export class SyncState {
     this.attributes.set(name, attributes);
     this.placings.delete(name);
   }
-}
-
-/** A failure of the journal loses nothing: the file is rewritten next. */
-async function closeJournal(opening: Promise<Journal> | undefined): Promise<void> {
-  if (opening !== undefined) await unlessRefused(opening.then((journal) => journal.close()));
-}
-
-function placingLine(name: string, placing: BaseEntry | null, attributes?: KnownAttributes): Line {
-  return { name, placing, ...(attributes === undefined ? {} : { attributes }) };
-}
-
-function parsedLine(text: string): Line | undefined {
-  try {
-    const line: unknown = JSON.parse(text);
-    return typeof line === 'object' && line !== null && isSound(line) ? line : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-/** Whether a line, which may have been edited by hand, has the fields that every reader relies on. */
-function isSound({ header, entry, placing, intent, attributes }: Line): boolean {
-  const isFile = (file: Partial<BaseEntry> | null): boolean =>
-    Number.isInteger(file?.version) &&
-    Number(file?.blockSize) >= 1 &&
-    (file?.content === null || Array.isArray(file?.content));
-  const has = (value: unknown, member: string): boolean =>
-    value === undefined || (typeof value === 'object' && value !== null && member in value);
-  const files = [entry, placing ?? undefined, intent === 'told' ? undefined : (intent ?? undefined)];
-  return (
-    files.every((file) => file === undefined || isFile(file)) &&
-    has(header, 'id') &&
-    has(header, 'servers') &&
-    has(attributes, 'stored') &&
-    has(attributes, 'seen')
-  );
 }

@@ -14,6 +14,8 @@ export interface RemoteMap {
   readonly foreign: ReadonlyMap<string, ForeignFile>;
   /** The tombstone purge counter at the same moment; undefined for a store that never purges. */
   readonly forgotten?: ForgottenNames | undefined;
+  /** The names that may have changed since the last call of this function; undefined if that is unknown. */
+  readonly takeChanges?: () => Iterable<string> | undefined;
 }
 
 /** Which of the given blocks are stored, and in which epoch of garbage collection, if the store has epochs. */

@@ -1,98 +1,28 @@
 import { shown } from '../config/savedText.js';
 import { AttributeSync } from './attributeSync.js';
-import {
-  checksBeforePlan,
-  checksOnPlan,
-  renamesIn,
-  usableBase,
-  type SafetyCheck,
-  type SafetyCheckKind,
-} from './safetyChecks.js';
+import type { SyncedView } from './attributeView.js';
+import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck } from './safetyChecks.js';
 import { baseOfCopy, isCopy } from './copiedFolder.js';
-import { parentOf, reasonOf, systemCodeOf, unlessRefused, type FileSystem } from './fileSystem.js';
-import type { FolderRegistry } from './folder.js';
+import { reasonOf, systemCodeOf, unlessRefused } from './fileSystem.js';
 import { applyPurges, recordPurges } from './purgedNames.js';
 import { followIgnoreRules } from './ignoredPaths.js';
-import type { IgnoreRules } from './ignoreRules.js';
 import { IncomingRules } from './incomingRules.js';
+import type { IncrementalState } from './incremental.js';
 import { IndexFile } from './indexFile.js';
-import { CACHE_FILE, type MapCache } from './mapCache.js';
-import {
-  checkNames,
-  treesOf,
-  isOutside,
-  problemOfName,
-  OWN_FOLDER,
-  type Profile,
-  type LeftFile,
-} from './names.js';
+import { CACHE_FILE } from './mapCache.js';
+import { problemOfName, OWN_FOLDER, type LeftFile } from './names.js';
 import { carryOut, type RoundOutcome } from './operations.js';
-import {
-  isSame,
-  plan,
-  type AnyOperation,
-  type Content,
-  type SyncEvent,
-  type SyncOperation,
-  type Trees,
-} from './plan.js';
+import { isSame, plan, type AnyOperation, type Content, type SyncOperation } from './plan.js';
 import { ruleFor } from './nearMisses.js';
 import { storeUnder } from './prefix.js';
 import { BUSY, rescanFiles, scanFolder, type Scan } from './scan.js';
+import { NeedsFullRound, type Scope } from './scope.js';
+import { selectFiles, type Selection, type View } from './selection.js';
 import { Spellings } from './spellings.js';
 import { SyncState } from './state.js';
-import type { RemoteMap, Store } from './store.js';
+import type { SyncOptions, SyncResult } from './syncOptions.js';
 import { Temporaries } from './temporaries.js';
 import { Trash } from './trash.js';
-
-export interface SyncOptions extends IgnoreRules {
-  readonly files: FileSystem;
-  readonly store: Store;
-  /** The folder stands for the names that begin with this, which ends with a slash. @default the whole store */
-  readonly prefix?: string | undefined;
-  /** Looks for files of the store under this prefix in another letter case or Unicode form, and returns that spelling. */
-  readonly otherSpellingOf?: (prefix: string) => Promise<string | undefined>;
-  /** The cache through which `store` reads the map. It is saved when the base is. */
-  readonly cache?: MapCache | undefined;
-  readonly profile: Profile;
-  readonly blockSize: number;
-  /** The name of this machine, for conflict copies. */
-  readonly host: string;
-  /** The safety checks that the user has overridden. */
-  readonly allowed: ReadonlySet<SafetyCheckKind>;
-  /** Only the plan is made; nothing changes anywhere. */
-  readonly isDryRun: boolean;
-  /**
-   * The number of small files in flight at a time. When the user stops the sync, those in flight are finished first,
-   * which takes a long time over a slow link.
-   *
-   * @default SMALL_FILES_AT_ONCE
-   */
-  readonly smallFilesAtOnce?: number | undefined;
-  /** How long replaced and deleted files are kept. */
-  readonly trashDays: number;
-  /** Addresses of all servers, to be remembered in the folder. */
-  readonly servers: readonly string[];
-  readonly registry: FolderRegistry | undefined;
-  readonly nowMs: () => number;
-  readonly sleep: (ms: number) => Promise<void>;
-  /** Returns a globally unique id. */
-  readonly newId: () => string;
-  readonly emit: (event: SyncEvent) => void;
-  readonly isStopping: () => boolean;
-}
-
-/** The result of a sync. */
-export interface SyncResult {
-  /** The operations that were carried out; in a dry run, those that were planned. */
-  readonly operations: readonly AnyOperation[];
-  /** The files that were skipped, with their reasons. */
-  readonly left: readonly LeftFile[];
-  /** The safety checks that stopped the sync before it changed anything. */
-  readonly failedChecks: readonly SafetyCheck[];
-  /** The sync was asked to stop before everything was done. */
-  readonly isStopped: boolean;
-}
 
 /** Other clients may write at the same time; after this many plans in a row the rest is left to the next sync. */
 const ROUNDS_MAX = 10;
@@ -100,41 +30,32 @@ const ROUNDS_MAX = 10;
 /**
  * Makes folder and store equal, except for files that cannot be synced.
  *
+ * @param kept shared by the syncs of a watch, which then examine only the changed names where they can
  * @throws when the store fails, the folder cannot be listed, or the base cannot be read or created
  */
-export async function syncFolder(options: SyncOptions): Promise<SyncResult> {
-  const { prefix, store } = options;
-  const sync = new Sync(prefix === undefined ? options : { ...options, store: storeUnder(prefix, store) });
+export async function syncFolder(options: SyncOptions, kept?: IncrementalState): Promise<SyncResult> {
+  const { prefix = '' } = options;
+  const store =
+    prefix === '' && kept === undefined ? options.store : storeUnder(prefix, options.store, kept?.remote);
+  const sync = new Sync({ ...options, store }, kept);
   try {
-    return await sync.run();
+    const result = (kept && (await sync.runIncremental(kept))) ?? (await sync.runFull());
+    kept?.end(result, options);
+    return result;
+  } catch (error) {
+    if (kept !== undefined) kept.state = undefined;
+    throw error;
   } finally {
     await sync.end();
   }
-}
-
-/** The state of folder and store at roughly the same moment. */
-interface View {
-  readonly scan: Scan;
-  readonly map: RemoteMap;
-}
-
-interface SelectedView extends View {
-  readonly trees: Trees;
-}
-
-/** The trees without the skipped files. `wanted` also has the names that wait for a colliding name to be deleted. */
-interface Selection {
-  readonly trees: Trees;
-  readonly left: LeftFile[];
-  readonly wanted: Trees;
 }
 
 /** A sync that has passed the safety checks. */
 interface Session {
   readonly state: SyncState;
   readonly trash: Trash;
-  /** The latest view, or undefined if it is out of date. */
-  readonly view: (View & { readonly selection?: Selection }) | undefined;
+  /** The first view, until it is used; undefined if it is out of date. */
+  view: (View & { readonly selection?: Selection }) | undefined;
 }
 
 class Sync {
@@ -150,38 +71,71 @@ class Sync {
   private readonly notes = new Set<string>();
   /** In a tree only. */
   private attributes: AttributeSync | undefined;
+  /** The paths that this sync has downloaded or created. */
+  private readonly arrived = new Set<string>();
+  /** Undefined in a full round. */
+  private scope: Scope | undefined;
+  private lastScan: Scan | undefined;
 
-  constructor(private readonly options: SyncOptions) {
+  constructor(
+    private readonly options: SyncOptions,
+    private readonly kept: IncrementalState | undefined,
+  ) {
     this.temporaries = new Temporaries(options.files, options.newId);
-    this.index = new IndexFile(options.files, this.temporaries);
+    this.index = new IndexFile(options.files, this.temporaries, kept?.index);
     this.rules = new IncomingRules(options);
   }
 
-  async run(): Promise<SyncResult> {
+  /** Undefined if a full round must take over. */
+  async runIncremental(kept: IncrementalState): Promise<SyncResult | undefined> {
+    const { options } = this;
+    try {
+      const { state, scope, map } = await kept.begin(options);
+      const view = await kept.look(scope, map, state, options);
+      this.scope = scope;
+      state.setHeader({ servers: options.servers });
+      return { ...(await this.run(await this.open(state, view))), isIncremental: true };
+    } catch (error) {
+      if (!(error instanceof NeedsFullRound)) throw error;
+      await this.end();
+      [this.scope, this.state] = [undefined, undefined];
+      return undefined;
+    }
+  }
+
+  async runFull(): Promise<SyncResult> {
+    const { kept } = this;
+    const session = await this.begin(kept?.beginFullRound());
+    const result = Array.isArray(session) ? this.result([], session) : await this.run(session);
+    if (kept === undefined || this.lastScan === undefined || result.failedChecks.length > 0) return result;
+    kept.state = this.state;
+    kept.endFullRound(this.lastScan, this.attributes?.openFolders ?? [], this.options);
+    return result;
+  }
+
+  private async run(session: Session): Promise<SyncResult> {
     const { isDryRun, isStopping, host } = this.options;
-    const session = await this.begin();
-    if (Array.isArray(session)) return this.result([], session);
     const { state } = session;
-    let { view } = session;
     let left: readonly LeftFile[] = [];
     let waiting: readonly LeftFile[] = [];
     /** The last view, unless something has changed since. */
-    let last: SelectedView | undefined;
+    let last: SyncedView | undefined;
     for (let rounds = 0; rounds < ROUNDS_MAX; rounds += 1) {
-      view ??= await this.look(state);
-      const { scan, map, selection } = view;
-      view = undefined;
+      session.view ??= await this.look(state);
+      const { scan, map, scope, selection } = session.view;
+      session.view = undefined;
       this.renewStamps(scan.files);
       recordPurges(state, map);
       state.setHeader({ mounts: scan.mounts.length === 0 ? undefined : scan.mounts });
-      const selected = selection ?? this.selectFiles(scan, map, state);
+      const selected = selection ?? this.select({ scan, map, scope }, state);
       ({ left } = selected);
       const operations = plan(selected.trees, { host });
       const renames = renamesIn(operations, selected.wanted);
-      const held = checksOnPlan(operations, selected.trees, renames);
+      if (scope !== undefined) this.kept?.admit(operations, selected.trees, renames);
+      const held = checksOnPlan(operations, selected.trees, renames, this.kept?.deletions.inStore);
       if (this.isHeld(held)) return this.result(left, held);
       this.announce(operations, scan);
-      last = operations.length === 0 || isDryRun ? { scan, map, trees: selected.trees } : undefined;
+      last = operations.length === 0 || isDryRun ? { scan, map, scope, trees: selected.trees } : undefined;
       if (isDryRun) {
         this.done.push(...operations);
         break;
@@ -203,27 +157,38 @@ class Sync {
   /** Keeps all that was recorded, however the sync ended. On a full disk, the appended lines have to suffice. */
   async end(): Promise<void> {
     if (this.options.isDryRun || this.state === undefined) return;
-    await unlessRefused(this.state.save());
+    await unlessRefused(this.save(this.state));
     await this.options.cache?.save();
   }
 
+  private save(state: SyncState): Promise<void> {
+    return this.kept === undefined || state.hasDoubled ? state.compact() : state.save();
+  }
+
+  private async open(state: SyncState, view: Session['view']): Promise<Session> {
+    const { files, profile, nowMs } = this.options;
+    this.state = state;
+    if (profile === 'tree') this.attributes = new AttributeSync({ ...this.options, state }, this.arrived);
+    return { state, view, trash: new Trash(files, this.temporaries, nowMs, (await state.stat())?.mtimeMs) };
+  }
+
   /** Loads the base and completes the pending updates of an earlier sync. @returns the failed safety checks, if any */
-  private async begin(): Promise<Session | SafetyCheck[]> {
-    const { files, store, profile, prefix, registry, allowed, isDryRun, servers, newId, nowMs } =
-      this.options;
+  private async begin(known: SyncState | undefined): Promise<Session | SafetyCheck[]> {
+    const { files, store, profile, prefix, registry, allowed, isDryRun, servers, newId } = this.options;
     const fresh = { id: newId(), profile, prefix, cluster: undefined, servers: [] };
-    const { state, marker, problem } = await SyncState.load(files, fresh);
+    const { state, marker, problem } = await SyncState.load(files, fresh, known);
     const last = await registry?.lookUp();
     const cluster = await store.clusterId(false);
     // A client of the course knows no prefix, so its index describes other files.
     const view =
       marker === undefined && prefix === undefined ? await this.firstLook(state) : await this.look(state);
+    this.kept?.remote.changes.clear();
     this.index.know(view.map.files.keys());
     const { header } = state;
     if (marker === undefined || header.prefix !== prefix || view.map.files.size === 0)
       await this.checkPrefix();
     const isCopied = marker !== undefined && (await isCopy(state, view.scan, last !== undefined));
-    const selection = this.selectFiles(view.scan, view.map, state);
+    const selection = this.select(view, state);
     const { trees } = selection;
     const failedChecks = checksBeforePlan(trees, {
       baseProblem: problem,
@@ -243,12 +208,9 @@ class Sync {
       const isAway = (name: string): boolean => unmounted.some((folder) => name.startsWith(`${folder}/`));
       state.forgetBase(new Map([...state.base].filter(([name]) => !isAway(name))));
     }
-    this.state = state;
-    if (profile === 'tree') this.attributes = new AttributeSync({ ...this.options, state });
-    const trash = new Trash(files, this.temporaries, nowMs, (await state.stat())?.mtimeMs);
     const isBaseKept = failedChecks.length === 0 && !isCopied;
     const first = isBaseKept ? { ...view, selection } : view;
-    const session = { state, trash, view: unmounted.length === 0 ? first : undefined };
+    const session = await this.open(state, unmounted.length === 0 ? first : undefined);
     if (isDryRun) return session;
     const isMissing = (name: string, content: Content | null): boolean =>
       content !== null && !isSame(content, trees.local.get(name)?.content ?? null);
@@ -321,12 +283,12 @@ class Sync {
   }
 
   /** Permissions, times and empty folders. @param last undefined when something has changed since */
-  private async settleAttributes(last: SelectedView | undefined, state: SyncState): Promise<LeftFile[]> {
+  private async settleAttributes(last: SyncedView | undefined, state: SyncState): Promise<LeftFile[]> {
     const { attributes } = this;
     if (attributes === undefined) return [];
-    const look = async (): Promise<SelectedView> => {
+    const look = async (): Promise<SyncedView> => {
       const view = await this.look(state);
-      return { ...view, trees: this.selectFiles(view.scan, view.map, state).trees };
+      return { ...view, trees: this.select(view, state).trees };
     };
     const { operations, left } = await attributes.settle(
       last,
@@ -340,6 +302,9 @@ class Sync {
 
   private async look(state: SyncState): Promise<View> {
     const { files, store } = this.options;
+    if (this.kept && this.scope)
+      return this.kept.look(this.scope, await store.readMap(), state, this.options);
+    this.lastScan = undefined;
     const { base, attributes, header } = state;
     const spellings = new Spellings();
     spellings.addFiles(base);
@@ -363,6 +328,7 @@ class Sync {
     const hasNewRules = await this.rules.follow(map, scan, base);
     if (isRespelled || hasNewRules) scan = await scanNow();
     followIgnoreRules(state, scan, this.rules.current.isIgnored);
+    this.lastScan = scan;
     return { scan, map };
   }
 
@@ -370,45 +336,14 @@ class Sync {
     return failedChecks.some(({ kind }) => !this.options.allowed.has(kind));
   }
 
-  private selectFiles(scan: Scan, map: RemoteMap, { base }: SyncState): Selection {
-    const { profile } = this.options;
-    const { isIgnored } = this.rules.current;
-    const left = [...scan.skipped, ...this.reportDoubts(map, scan), ...this.rules.heldBack(scan, map)];
-    const isLive = (name: string): boolean => (map.files.get(name)?.content ?? null) !== null;
-    for (const name of scan.occupied)
-      if (isLive(name)) left.push({ name, reason: 'the folder has something else of this name' });
-    for (const [name, { reason }] of map.foreign) if (!isIgnored(name)) left.push({ name, reason });
-    const excluded = new Set([...scan.occupied, ...this.failed.keys(), ...left.map(({ name }) => name)]);
-    const sound = treesOf(
-      { local: scan.files, remote: map.files, base },
-      (name) => !excluded.has(name) && !scan.isIgnored(name),
-    );
-    const { trees, refused } = checkNames(sound, profile);
-    const isWanted = (name: string): boolean =>
-      !isOutside(name, profile) && problemOfName(name, profile) === undefined;
-    const wanted = refused.length === 0 ? trees : treesOf(sound, isWanted);
-    return { trees, left: [...left, ...refused], wanted };
-  }
-
-  /** The paths on either side that a rule only almost matches. Those that differ only in case get a note instead. */
-  private reportDoubts(map: RemoteMap, scan: Scan): LeftFile[] {
-    const { profile } = this.options;
-    const { doubtAbout } = this.rules.current;
-    if (doubtAbout === undefined) return [];
-    const reported = new Set([...scan.skipped, ...scan.doubts].map(({ name }) => name));
-    const isReported = (path: string): boolean =>
-      path !== '' && (reported.has(path) || isReported(parentOf(path)));
-    const inStore = [...map.files].flatMap(([name, { content }]) => {
-      const doubt = content === null || isOutside(name, profile) ? undefined : doubtAbout(name);
-      return doubt === undefined || isReported(name) ? [] : [{ name, ...doubt }];
+  private select(view: View, state: SyncState): Selection {
+    const { options, rules, failed } = this;
+    return selectFiles(view, state, {
+      profile: options.profile,
+      rules,
+      failed: failed.keys(),
+      note: (text) => this.note(text),
     });
-    const left: LeftFile[] = [];
-    for (const { name, reason, isOnlyCase } of [...scan.doubts, ...inStore]) {
-      const text = `${shown(name)} is ignored: ${reason}`;
-      if (!isOnlyCase) left.push({ name, reason });
-      else this.note(text);
-    }
-    return left;
   }
 
   private async checkPrefix(): Promise<void> {
@@ -447,15 +382,16 @@ class Sync {
   private async carryOut(
     operations: readonly SyncOperation[],
     renames: ReadonlyMap<string, string>,
-    { scan, map, trees }: SelectedView,
+    { scan, map, trees }: SyncedView,
     { state, trash }: Session,
   ): Promise<RoundOutcome> {
     const { options, temporaries, surprises } = this;
     const arrivals = this.attributes?.arrivalsIn(scan, map);
     const isFirstSurprise = (name: string): boolean => surprises.size < surprises.add(name).size;
+    const fileWith = this.scope && this.kept?.fileWith.bind(this.kept);
     const outcome = await carryOut(
       operations,
-      { ...options, state, scan, arrivals, temporaries, trash, renames, isFirstSurprise },
+      { ...options, state, scan, arrivals, temporaries, trash, renames, isFirstSurprise, fileWith },
       {
         smallFilesAtOnce: options.smallFilesAtOnce,
         isHeld: (renamed) => this.isHeld(checksOnPlan(operations, trees, renamed)),
@@ -469,13 +405,14 @@ class Sync {
   /** Prunes the trash, saves the base, and updates the course's index file. */
   private async finish({ state, trash }: Session): Promise<LeftFile[]> {
     const { profile, prefix, trashDays, isDryRun } = this.options;
-    const left = isDryRun ? [] : await trash.prune(trashDays);
+    const left = isDryRun || this.scope !== undefined ? [] : await trash.prune(trashDays);
     try {
-      if (!isDryRun) await state.save();
+      if (!isDryRun) await this.save(state);
     } catch (error) {
       left.push({ name: OWN_FOLDER, reason: reasonOf('the record of this sync cannot be finished', error) });
     }
     const hasIndex = profile === 'classic' && prefix === undefined;
+    if (this.scope !== undefined && !(hasIndex && this.done.length > 0)) return left;
     return [...left, ...(await this.index.update(state.base, hasIndex && !isDryRun))];
   }
 

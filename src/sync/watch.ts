@@ -1,15 +1,10 @@
-import { statfs } from 'node:fs/promises';
-import { basename, relative, resolve, sep } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { watch } from 'chokidar';
 import { credentialsOf } from '../client/credentials.js';
 import { MetadataClient, type ServerInfo } from '../client/index.js';
 import { MemberTracker } from '../client/memberTracker.js';
 import { HttpClient, HttpError } from '../wire/http/client.js';
 import { membersOf, questionTo, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
-import { messageOf } from '../util/errors.js';
 import type { MapCache } from './mapCache.js';
-import { INDEX_FILE, isTemporary, OWN_FOLDER } from './names.js';
 
 /** When a watched folder is synced again; times in milliseconds. */
 export interface WatchTimes {
@@ -17,11 +12,9 @@ export interface WatchTimes {
   readonly quietMs: number;
   /** A folder that is never quiet is synced anyway this long after a change. */
   readonly quietMaxMs: number;
-  /** The interval between syncs when there are no events: systems can lose them. */
-  readonly rescanMs: number;
 }
 
-export const WATCH_TIMES: WatchTimes = { quietMs: 2_000, quietMaxMs: 30_000, rescanMs: 3_600_000 };
+export const WATCH_TIMES: WatchTimes = { quietMs: 2_000, quietMaxMs: 30_000 };
 
 /** The functions of the host that a schedule needs. */
 interface WatchClock {
@@ -30,15 +23,11 @@ interface WatchClock {
   after(delayMs: number, run: () => void): () => void;
 }
 
-/**
- * Decides when a folder is synced again. Events only signal that it is time to look; a sync finds out by itself what
- * has changed. Events during a sync count towards the next one.
- */
+/** Decides when a folder is synced again. Events during a sync count towards the next one. */
 export class SyncSchedule {
   /** When the folder was first changed since the last sync began. */
   private changedMs: number | undefined;
   private dueMs = Infinity;
-  private rescanMs = Infinity;
   private answer: ((isTime: boolean) => void) | undefined;
   private cancel = (): void => undefined;
   private isStopped = false;
@@ -63,7 +52,6 @@ export class SyncSchedule {
   /** Resolves to true when it is time for a sync, and to false once the schedule has been stopped. */
   next(): Promise<boolean> {
     if (this.isStopped) return Promise.resolve(false);
-    this.rescanMs = this.clock.nowMs() + this.times.rescanMs;
     return new Promise((resolve) => {
       this.answer = resolve;
       this.arm();
@@ -76,9 +64,9 @@ export class SyncSchedule {
   }
 
   private arm(): void {
-    if (this.answer === undefined) return;
+    if (this.answer === undefined || this.dueMs === Infinity) return;
     this.cancel();
-    const delayMs = Math.max(0, Math.min(this.dueMs, this.rescanMs) - this.clock.nowMs());
+    const delayMs = Math.max(0, this.dueMs - this.clock.nowMs());
     this.cancel = this.clock.after(delayMs, () => this.end(true));
   }
 
@@ -93,92 +81,7 @@ export class SyncSchedule {
 }
 
 /** The polling interval for servers and file systems that do not report changes. */
-const POLL_MS = 30_000;
-
-/** File systems on which other machines make changes without any event here, by their type in Linux's statfs(2). */
-const SHARED_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
-  [0x6969, 'NFS'],
-  [0x517b, 'SMB'],
-  [0xfe534d42, 'SMB'],
-  [0xff534d42, 'SMB'],
-  [0x65735546, 'FUSE'],
-  [0x01021997, '9P'],
-  [0x786f4256, 'a shared folder of VirtualBox'],
-  [0x00c36400, 'CephFS'],
-  [0x5346414f, 'AFS'],
-  [0x6b414653, 'AFS'],
-  [0x0bd00bd0, 'Lustre'],
-  [0x47504653, 'GPFS'],
-  [0x01161970, 'GFS2'],
-  [0x7461636f, 'OCFS2'],
-]);
-
-/** The functions of the host that a watch needs. */
-interface WatchHost {
-  fileSystemOf(path: string): Promise<{ readonly type: number }>;
-  readonly pollMs: number;
-}
-
-/**
- * Calls back after each change in a folder, except for the client's own files in it. Where events cannot be relied on,
- * it also calls back at short intervals.
- *
- * @param isDeep include all subfolders
- * @param onPolling called once, with a message for the user, when polling begins
- * @returns a function that ends the watch
- */
-export function watchFolder(
-  folder: string,
-  isDeep: boolean,
-  onChanged: () => void,
-  onPolling: (note: { readonly message: string }) => void,
-  host: WatchHost = { fileSystemOf: statfs, pollMs: POLL_MS },
-): () => Promise<void> {
-  const own = new Set([OWN_FOLDER, INDEX_FILE]);
-  const isOwn = (path: string): boolean =>
-    own.has(relative(folder, path).split(sep, 1)[0] ?? '') || isTemporary(basename(path));
-  const watcher = watch(folder, {
-    ignoreInitial: true,
-    followSymlinks: false,
-    // The sync itself reports what it cannot read.
-    ignorePermissionErrors: true,
-    ignored: isOwn,
-    ...(isDeep ? {} : { depth: 0 }),
-  });
-  let polling: NodeJS.Timeout | undefined;
-  const poll = (why: string): void => {
-    if (polling !== undefined || watcher.closed) return;
-    polling = setInterval(onChanged, host.pollMs);
-    onPolling({ message: `the folder is scanned every ${host.pollMs / 1_000} s: ${why}` });
-  };
-  const inspect = async (paths: readonly string[]): Promise<void> => {
-    for (const path of paths) {
-      if (polling !== undefined || watcher.closed) return;
-      const found = await host.fileSystemOf(path).catch(() => undefined);
-      // On 32-bit systems the larger numbers are negative.
-      const name = found && SHARED_FILE_SYSTEMS.get(found.type >>> 0);
-      if (name !== undefined) poll(`${path} is on ${name}, where changes by other machines cause no events`);
-    }
-  };
-  watcher.on('all', onChanged);
-  // The library drops the event of an edit that restores the modification time.
-  watcher.on('raw', (_event, path: string | null, details) => {
-    const { watchedPath = folder } = details as { readonly watchedPath?: string };
-    if (!isOwn(resolve(watchedPath, path ?? ''))) onChanged();
-  });
-  watcher.on('error', (error) => poll(`it cannot be watched: ${messageOf(error)}`));
-  void inspect([folder]);
-  if (isDeep) {
-    // Any subfolder may be a mount. The watcher also lists the parent of the folder.
-    const isInside = (path: string): boolean => relative(folder, path).split(sep, 1)[0] !== '..';
-    watcher.on('ready', () => void inspect(Object.keys(watcher.getWatched()).filter(isInside)));
-    watcher.on('addDir', (path) => void inspect([path]));
-  }
-  return () => {
-    clearInterval(polling);
-    return watcher.close();
-  };
-}
+export const POLL_MS = 30_000;
 
 /** A server holds a long poll for 30 s. If a poll stays unanswered for this long, the client tries the next server. */
 const QUESTION_MS = 40_000;

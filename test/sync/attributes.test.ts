@@ -14,7 +14,7 @@ import {
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
-import type { SyncOptions, SyncResult } from '../../src/sync/syncFolder.js';
+import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import type { MemoryStore } from './memoryStore.js';
 import { kindsOf, SyncedFolder, twoFolders } from './syncedFolder.js';
 

@@ -1,4 +1,5 @@
-import { syncFolder, type SyncResult } from '../../src/sync/syncFolder.js';
+import { syncFolder } from '../../src/sync/syncFolder.js';
+import type { SyncResult } from '../../src/sync/syncOptions.js';
 import { Crash, MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { MemoryStore } from './memoryStore.js';
 import { usual } from './syncedFolder.js';

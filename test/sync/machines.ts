@@ -1,5 +1,6 @@
 import type { Profile } from '../../src/sync/names.js';
-import { syncFolder, type SyncOptions, type SyncResult } from '../../src/sync/syncFolder.js';
+import { syncFolder } from '../../src/sync/syncFolder.js';
+import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import { Drive, type DriveTraits } from '../../lab/sim/sync/drive.js';
 import { MemoryFileSystem } from '../../lab/sim/sync/memoryFileSystem.js';
 import { MemoryStore } from './memoryStore.js';

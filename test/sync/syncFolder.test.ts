@@ -11,7 +11,7 @@ import {
   appendFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { SyncResult } from '../../src/sync/syncFolder.js';
+import type { SyncResult } from '../../src/sync/syncOptions.js';
 import { MemoryStore } from './memoryStore.js';
 import { kindsOf, twoFolders, type SyncedFolder } from './syncedFolder.js';
 

@@ -2,7 +2,8 @@ import { lstat, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/pro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
-import { syncFolder, type SyncOptions, type SyncResult } from '../../src/sync/syncFolder.js';
+import { syncFolder } from '../../src/sync/syncFolder.js';
+import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
 import { MemoryStore } from './memoryStore.js';
 
 /** The options of a sync whose user wants nothing special. */

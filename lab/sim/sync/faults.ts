@@ -20,6 +20,8 @@ export const syncFaultKinds = [
   'ignoreRules',
   'interruptedDownloads',
   'lostCaches',
+  'lateEvents',
+  'lostEvents',
 ] as const;
 
 export type SyncFault = (typeof syncFaultKinds)[number];

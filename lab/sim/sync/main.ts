@@ -10,6 +10,7 @@ interface Flags {
   readonly seeds: number;
   readonly seed: number;
   readonly with?: readonly (SyncFault | 'none')[];
+  readonly watch?: boolean;
   readonly trace?: boolean;
   readonly keepGoing?: boolean;
 }
@@ -33,6 +34,7 @@ const flags = new Command('sync-sim')
       'inject only these folder, disk and machine faults (default: a random set)',
     ).choices([...syncFaultKinds, 'none']),
   )
+  .option('--watch', 'run incremental rounds in every seed, not only in those with late or lost events')
   .option('--trace', 'print every event')
   .option('--keep-going', 'continue after a run that failed')
   .configureOutput({ outputError: (text, write) => write(text) })
@@ -77,10 +79,11 @@ async function runSeeds(): Promise<number> {
 }
 
 async function runSeed(seed: number): Promise<SyncRunResult> {
-  const plan = generateSyncPlan(
+  const generated = generateSyncPlan(
     seed,
     flags.with?.filter((hardship) => hardship !== 'none'),
   );
+  const plan = flags.watch === true ? { ...generated, isWatched: true } : generated;
   const onLine = flags.trace === true ? (line: string) => void process.stdout.write(`${line}\n`) : undefined;
   const result = await runSyncPlan(plan, onLine);
   if (result.violation !== null || seed % TWICE_EVERY !== 0) return result;
@@ -93,7 +96,7 @@ async function runSeed(seed: number): Promise<SyncRunResult> {
 function report(seed: number, { violation }: SyncRunResult): void {
   if (violation === null) return;
   const { lastEvents, rule, message } = violation;
-  const again = `npm run sync-sim -- --seed ${seed} --seeds 1 --trace${flags.with === undefined ? '' : ` --with ${flags.with.join(' ')}`}`;
+  const again = `npm run sync-sim -- --seed ${seed} --seeds 1 --trace${flags.watch === true ? ' --watch' : ''}${flags.with === undefined ? '' : ` --with ${flags.with.join(' ')}`}`;
   process.stdout.write(`${lastEvents.join('\n')}\nVIOLATION of "${rule}": ${message}\n`);
   process.stdout.write(`seed ${seed} failed; reproduce with: ${again}\n`);
 }

@@ -60,6 +60,8 @@ export class MemoryFileSystem implements FileSystem {
   /** Files whose last write found the disk full. */
   private readonly torn = new Set<MemoryFile>();
   onStep: (step: string) => void | Promise<void> = () => undefined;
+  /** Called with each path that changes, like inotify. */
+  onChanged: (path: string) => void = () => undefined;
   /** Called before a rename. */
   protected readonly noteRenamed: (from: string, to: string) => void = () => undefined;
   /** Called with bytes that were added to a file. */
@@ -107,6 +109,7 @@ export class MemoryFileSystem implements FileSystem {
   /** Gives a file or folder another spelling of its name, durably. */
   respell(from: string, to: string): void {
     const path = this.newPath(to);
+    for (const each of [from, path]) this.onChanged(each);
     const isIn = (other: string): boolean => other === from || other.startsWith(`${from}/`);
     for (const directory of [parentOf(from), ...[...this.directories.keys()].filter(isIn)])
       this.makeDurable(directory);
@@ -284,6 +287,7 @@ export class MemoryFileSystem implements FileSystem {
     if (!isEmpty) return false;
     this.makeDurable(path);
     this.directories.delete(path);
+    this.onChanged(path);
     return true;
   }
 
@@ -306,6 +310,7 @@ export class MemoryFileSystem implements FileSystem {
       file.mtimeMs = mtimeMs ?? file.mtimeMs;
       file.ctimeMs = this.nowMs();
     }
+    this.onChanged(path);
     return this.statOf(path);
   }
 
@@ -363,6 +368,7 @@ export class MemoryFileSystem implements FileSystem {
       for (const file of [this.names.get(path), next]) if (file !== undefined) file.ctimeMs = nowMs;
     apply(this.names, change);
     this.unsynced.push(change);
+    for (const [path] of change) this.onChanged(path);
   }
 
   protected makeDurable(directory: string): void {
@@ -417,8 +423,10 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   protected addDirectories(path: string): void {
-    for (let at = path; at !== '' && !this.directories.has(at); at = parentOf(at))
+    for (let at = path; at !== '' && !this.directories.has(at); at = parentOf(at)) {
       this.directories.set(at, DIRECTORY_MODE);
+      this.onChanged(at);
+    }
   }
 }
 

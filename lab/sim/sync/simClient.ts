@@ -4,7 +4,8 @@ import { systemCodeOf } from '../../../src/sync/fileSystem.js';
 import { INDEX_FILE, isAttributesEntry, type LeftFile, type Profile } from '../../../src/sync/names.js';
 import { CACHE_FILE, MapCache } from '../../../src/sync/mapCache.js';
 import type { SyncOperation } from '../../../src/sync/plan.js';
-import { syncFolder, type SyncResult } from '../../../src/sync/syncFolder.js';
+import { syncFolder } from '../../../src/sync/syncFolder.js';
+import type { SyncOptions, SyncResult } from '../../../src/sync/syncOptions.js';
 import { Drive } from './drive.js';
 import type { AttributeLedger } from './attributeLedger.js';
 import { ClientProcess, type LastStep } from './clientProcess.js';
@@ -13,6 +14,7 @@ import { SimFolder } from './simFolder.js';
 import { SimRules } from './simRules.js';
 import { SimStore, type StoreWorld } from './simStore.js';
 import { familyOf, KEPT_FILE, SimUser, type UserNames } from './simUser.js';
+import { SimWatch } from './simWatch.js';
 import type { FolderPlan } from './syncPlan.js';
 
 /** The moment at which every run begins. */
@@ -43,6 +45,8 @@ export interface ClientCounts {
   /** Syncs that have read the map through the change feed. */
   cachedSyncs: number;
   lostCaches: number;
+  incrementalRounds: number;
+  incrementalOperations: number;
 }
 
 interface ClientWorld extends StoreWorld {
@@ -50,6 +54,7 @@ interface ClientWorld extends StoreWorld {
   readonly names: UserNames;
   readonly profile: Profile;
   readonly prefix: string;
+  readonly isWatched: boolean;
   readonly attributes: AttributeLedger;
   readonly counts: ClientCounts;
 }
@@ -59,6 +64,8 @@ export class SimClient {
   readonly folder: SimFolder;
   readonly user: SimUser;
   readonly machineFaults: MachineFaults;
+  /** Undefined if each sync is a command of its own. */
+  watch: SimWatch | undefined;
   private readonly hasOwnIndex: boolean;
   private readonly rules: SimRules;
   /** Files that a broken copy has lost, or that were deleted while ignored, until the folder has them again. */
@@ -110,6 +117,8 @@ export class SimClient {
       this.note('mishap', what),
     );
     this.rules = new SimRules(world.names, random.fork(3));
+    this.watch = world.isWatched ? new SimWatch(random.fork(4), world.names.faultKinds) : undefined;
+    this.folder.onChanged = (path) => this.watch?.changed(path);
     this.hasOwnIndex = id === 1 && world.names.faultKinds.includes('ownIndex');
   }
 
@@ -215,6 +224,7 @@ export class SimClient {
   breakCopy(): void {
     const { random, folder, world } = this;
     folder.becomeCopy();
+    this.watch?.restart();
     for (const name of folder.userNames) {
       const text = folder.textOf(name);
       if (name === KEPT_FILE || !world.ledger.wasCommitted(name, text) || random.chance(0.5)) continue;
@@ -257,11 +267,15 @@ export class SimClient {
     folder.onStep = (step) => clientProcess.step(step);
     const ofStore = random.fork(1_000_000 + this.starts);
     // A watch keeps its cache in memory from one sync to the next.
-    const cache = (ofStore.chance(0.5) ? this.cache : undefined) ?? new MapCache(folder, world.prefix);
+    const cache =
+      (ofStore.chance(0.5) || this.watch !== undefined ? this.cache : undefined) ??
+      new MapCache(folder, world.prefix);
     this.cache = undefined;
     const store = new SimStore(clientProcess, world, ofStore, cache);
     if (isInterrupted && killedInDownload === undefined) giveUpAfter(store, random.between(1, 6));
-    syncFolder({
+    if (isDryRun) this.watch?.restart();
+    this.watch?.deliver(this.isChaos ? 0.5 : 1);
+    const options: SyncOptions = {
       files: folder,
       store,
       cache,
@@ -272,6 +286,7 @@ export class SimClient {
       allowed: new Set(['mass-deletion']),
       isDryRun,
       isIgnored: this.rules.isIgnored,
+      source: this.rules.rule,
       trashDays: 30,
       servers: [],
       registry: undefined,
@@ -283,7 +298,8 @@ export class SimClient {
         if (event.kind === 'done' && 'version' in event.operation) this.checkDone(event.operation);
       },
       isStopping: () => false,
-    }).then(
+    };
+    syncFolder(options, isDryRun ? undefined : this.watch?.kept).then(
       (result) => this.ended(clientProcess, isDryRun, result, cache),
       (error: unknown) => this.failed(clientProcess, error, hasPlan),
     );
@@ -326,13 +342,19 @@ export class SimClient {
       this.rules.synced();
       counts.operations += result.operations.length;
       counts.left += result.left.length;
-      if (this.syncable(result.left).length === 0) {
+      if (result.isIncremental) {
+        counts.incrementalRounds += 1;
+        counts.incrementalOperations += result.operations.length;
+      } else if (this.syncable(result.left).length === 0) {
         this.folder.told(this.beganMs);
         this.folder.repaired(this.rules.isIgnored);
       }
       this.checkTidy();
     }
-    this.note('end', `${result.operations.length} operations, ${result.left.length} left`);
+    this.note(
+      'end',
+      `${result.operations.length} operations, ${result.left.length} left${result.isIncremental ? ', incremental' : ''}`,
+    );
     for (const { kind, reason } of result.failedChecks)
       ledger.fail('no safety check stops a sync without cause', `client ${this.id}: ${kind}: ${reason}`);
     this.onEnd(result);
@@ -373,6 +395,7 @@ export class SimClient {
   private kill(clientProcess: ClientProcess): void {
     const { random, plan, world, folder } = this;
     clientProcess.kill();
+    this.watch?.restart();
     this.clientProcess = undefined;
     world.counts.kills += 1;
     world.counts.steps += clientProcess.steps;

@@ -231,6 +231,7 @@ export class SimFolder extends MemoryFileSystem {
       changes.set(each, !modes.has(mode));
       this.untoldModes.set(each, { modes: modes.add(mode), changedMs: this.steadyMs() });
       this.unseenModes.add(each);
+      this.onChanged(each);
     }
     if (file === undefined) this.directories.set(path, mode);
     else Object.assign(file, { mode, ctimeMs: this.nowMs() });
@@ -328,6 +329,7 @@ export class SimFolder extends MemoryFileSystem {
 
   private author(name: string, text: string): void {
     this.unseen.add(name);
+    this.onChanged(name);
     this.watch.authored(name, text, this.at(name).mtimeMs);
     // To the client this is an edit of the file that the copy has lost.
     const lost = this.lostInCopy.get(name);

@@ -4,7 +4,7 @@ import type { UserNames } from './simUser.js';
 /** The ignore rule of one folder, which its user adds and removes between syncs. */
 export class SimRules {
   /** The name of a file, or of a folder with a final slash. */
-  private rule: string | undefined;
+  rule: string | undefined;
   /** A sync has run to its end under the rule. */
   private isSynced = false;
   private readonly earlier = new Set<string>();

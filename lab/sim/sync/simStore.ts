@@ -74,7 +74,7 @@ export class SimStore implements Store {
       },
       whole: () => Promise.resolve(undefined),
     });
-    if (!isDeepStrictEqual(map, truth))
+    if (!isDeepStrictEqual([map.files, map.foreign], [truth?.files, truth?.foreign]))
       world.ledger.fail(
         'the cached map equals the store',
         JSON.stringify([[...map.files], [...(truth?.files ?? [])]]),

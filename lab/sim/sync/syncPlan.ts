@@ -36,6 +36,8 @@ export interface SyncPlan {
   readonly profile: Profile;
   /** The subfolder of the store that all folders sync; empty for the whole store. */
   readonly prefix: string;
+  /** Whether the clients run incremental rounds, as with `--watch`. */
+  readonly isWatched: boolean;
   readonly faultKinds: readonly SyncFault[];
   readonly wire: WireBehaviour;
   readonly blocks: BlocksBehaviour;
@@ -100,6 +102,7 @@ export function generateSyncPlan(
     cluster: { ...cluster, ...levels, sessionsMax: SESSIONS_PLENTY, clients: [] },
     profile,
     prefix: feed.pick(['', '', 'photos/']),
+    isWatched: faultKinds.includes('lateEvents') || faultKinds.includes('lostEvents'),
     faultKinds,
     wire: {
       lost: isBadWire ? 0.02 : 0,

@@ -92,6 +92,8 @@ class SyncRun {
     deadlines: 0,
     cachedSyncs: 0,
     lostCaches: 0,
+    incrementalRounds: 0,
+    incrementalOperations: 0,
   };
   private isChaos = true;
   /** How often users had to rename files whose names collided. */
@@ -125,6 +127,7 @@ class SyncRun {
       attributes: this.attributes,
       profile: plan.profile,
       prefix: plan.prefix,
+      isWatched: plan.isWatched,
       names: namesFor(plan),
       counts: this.clientCounts,
     };
@@ -191,11 +194,28 @@ class SyncRun {
         ...this.collectors.map(({ isAtWork }) => isAtWork),
       ].every((isBusy) => !isBusy),
     );
+    if (this.plan.isWatched) await this.endWatches();
     await this.settle(0);
     if (!this.plan.faultKinds.includes('brokenCopies')) return;
     // Now the store has every file, so the copy can lose any of them.
     this.clients.at(-1)?.breakCopy();
     await this.settle(DAY_MS);
+  }
+
+  /** Unless events were lost, incremental rounds do all the work. */
+  private async endWatches(): Promise<void> {
+    const isComplete = !this.plan.faultKinds.includes('lostEvents');
+    if (isComplete) await this.settle(0);
+    for (const client of this.clients) {
+      client.watch = undefined;
+      const { operations, left } = await this.completed(client.sync());
+      const open = [...operations, ...client.syncable(left)];
+      if (isComplete && open.length > 0)
+        throw new SafetyViolation(
+          'a full round after incremental rounds finds nothing to do',
+          JSON.stringify(open),
+        );
+    }
   }
 
   /** @param laterMs how much later it is by then, if clocks have jumped */

@@ -3,12 +3,12 @@ import { ClientError, type MetadataClient, type NamedRecord } from '../../client
 import {
   type AttributeLines,
   blocksOfEntry,
-  directoryOf,
   formatLines,
   type ParsedLines,
   parseLines,
   TEXT_BYTES_MAX,
 } from '../../sync/attributeEntries.js';
+import { directoryOf } from '../../sync/fileSystem.js';
 import { type Attributes, isEqual, noAttributes } from '../../sync/attributeMerge.js';
 import { attributesEntryOf, isAttributesEntry } from '../../sync/names.js';
 import { forEachOf } from '../../util/concurrency.js';
