@@ -16,7 +16,7 @@ import { STEPS_MAX } from '../../src/protocol/records.js';
 import { hashOf } from '../../src/sync/fileSystem.js';
 import { wholeNumber } from '../sim/flagValues.js';
 import { BenchCluster, main } from './cluster.js';
-import { atEnd, cpuMicros, memoryMib, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
+import { atEnd, cpuMicros, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
 
 const BLOCKS = 1_000;
 const BLOCK_BYTES = 4_096;
@@ -146,9 +146,7 @@ async function watchOneChange(store: BenchStore): Promise<void> {
   await store.client.transact([{ file: 'changed', hashlist: [store.hashOf(0)] }]);
   const after = await idleWith('changed');
   write(
-    `  sync --watch: ${before.bytes} bytes to begin; one change: ${after.bytes - before.bytes - BLOCK_BYTES} bytes and ` +
-      `its block, ${((after.micros - before.micros) / 1e6).toFixed(2)} s of CPU, ` +
-      `${memoryMib(watcher.pid, 'VmRSS').toFixed(0)} MiB resident in the client`,
+    `  sync --watch: ${before.bytes} bytes to begin; one change: ${after.bytes - before.bytes - BLOCK_BYTES} bytes and its block`,
   );
   await watcher.kill();
 }

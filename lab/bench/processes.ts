@@ -65,8 +65,8 @@ export function cpuMicros(pid: number): number {
   return (user + system) * MICROS_PER_TICK;
 }
 
-/** Memory of a process in MiB: all that is resident, or without mapped files. */
-export function memoryMib(pid: number, field: 'VmRSS' | 'RssAnon'): number {
+/** Memory of a process in MiB: all that is resident, its peak, or without mapped files. */
+export function memoryMib(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon'): number {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
   return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1] ?? Number.NaN) / 1024;
 }

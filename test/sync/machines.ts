@@ -1,3 +1,4 @@
+import type { IncrementalState } from '../../src/sync/incremental.js';
 import type { Profile } from '../../src/sync/names.js';
 import { syncFolder } from '../../src/sync/syncFolder.js';
 import type { SyncOptions, SyncResult } from '../../src/sync/syncOptions.js';
@@ -10,6 +11,8 @@ import { usual } from './syncedFolder.js';
 export class Machine {
   nowMs = Date.UTC(2026, 10, 28, 14, 3);
   readonly files: MemoryFileSystem;
+  /** Set while the folder is watched. */
+  kept: IncrementalState | undefined;
   private ids = 0;
 
   constructor(
@@ -30,18 +33,8 @@ export class Machine {
     const newId = (): string => `${host}${(this.ids += 1)}`;
     const nowMs = (): number => (this.nowMs += 1);
     const sleep = (ms: number): Promise<void> => Promise.resolve(void (this.nowMs += ms));
-    return syncFolder({
-      files,
-      store,
-      profile,
-      host,
-      blockSize: 64,
-      ...usual,
-      nowMs,
-      sleep,
-      newId,
-      ...changes,
-    });
+    const options = { files, store, profile, host, blockSize: 64, ...usual, nowMs, sleep, newId };
+    return syncFolder({ ...options, ...changes }, this.kept);
   }
 
   /** One sync, which no safety check may stop. @returns the reason for each file that it has left alone */

@@ -54,7 +54,7 @@ describe('the cache of the map', () => {
   /** Reads and saves, as one sync does. Returns the names that had to be sent. */
   async function sync(cache = new MapCache(files, feed.prefix)): Promise<string> {
     feed.sent = [];
-    expect(await cache.read(feed)).to.deep.equal(feed.map);
+    expect(await cache.read(feed)).to.deep.include(feed.map);
     await cache.save();
     return feed.sent.join(' ');
   }

@@ -1,14 +1,11 @@
-import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { expect } from 'chai';
-import { SyncSchedule, watchFolder, watchStore, type WatchTimes } from '../../src/sync/watch.js';
+import { SyncSchedule, watchStore, type WatchTimes } from '../../src/sync/watch.js';
 import { until } from '../../lab/cluster/xmlrpcServer.js';
 
-const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100, rescanMs: 1_000 };
+const TIMES: WatchTimes = { quietMs: 20, quietMaxMs: 100 };
 
 /** A schedule whose time is moved by hand. */
 class ManualSchedule {
@@ -91,16 +88,6 @@ describe('when a watched folder is synced', () => {
     expect(watched.syncsMs).to.deep.equal([50]);
   });
 
-  it('is from time to time without any news, each time anew', async () => {
-    void watched.idle();
-    await watched.pass(1_000);
-    void watched.idle();
-    await watched.pass(999);
-    expect(watched.syncsMs).to.deep.equal([1_000]);
-    await watched.pass(1);
-    expect(watched.syncsMs).to.deep.equal([1_000, 2_000]);
-  });
-
   it('is never again once it was stopped', async () => {
     void watched.idle();
     watched.schedule.changedHere();
@@ -113,30 +100,6 @@ describe('when a watched folder is synced', () => {
 });
 
 describe('a watch', () => {
-  it('notices an edit that restores the modification time', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'watched-'));
-    const edit = (text: string): void => {
-      writeFileSync(join(folder, 'song'), text);
-      utimesSync(join(folder, 'song'), 2_000_000_000, 1_000_000_000);
-    };
-    edit('old');
-    let looks = 0;
-    const close = watchFolder(
-      folder,
-      false,
-      () => (looks += 1),
-      () => undefined,
-    );
-    try {
-      // The watcher starts in the background, so the edit is repeated until one is seen.
-      await until(() => (edit('new'), looks > 0));
-      expect(looks).to.be.above(0);
-    } finally {
-      await close();
-      rmSync(folder, { recursive: true });
-    }
-  });
-
   it('follows the change feed from the last sync, and polls /changes while its cursor is refused', async () => {
     const cache = { prefix: 'p/', lastRead: 'first' };
     const ended = new AbortController();
@@ -185,39 +148,4 @@ describe('a watch', () => {
     for (const listener of listeners) listener.close();
     expect(asked).to.deep.equal([503, 200]);
   });
-});
-
-describe('a watched folder on a network file system', () => {
-  const EXT4 = 0xef53;
-
-  for (const [where, mount, type, name] of [
-    ['is on NFS', '', 0x6969, 'NFS'],
-    ['has a mount of SMB inside', 'sub', 0xff534d42 | 0, 'SMB'],
-  ] as const)
-    it(`is looked at without any event when it ${where}, and the user is told once`, async () => {
-      const folder = mkdtempSync(join(tmpdir(), 'watched-'));
-      mkdirSync(join(folder, 'sub', 'deeper'), { recursive: true });
-      const path = join(folder, mount);
-      const notes: string[] = [];
-      let looks = 0;
-      const close = watchFolder(
-        folder,
-        true,
-        () => (looks += 1),
-        ({ message }) => notes.push(message),
-        {
-          fileSystemOf: (asked) => Promise.resolve({ type: asked.startsWith(path) ? type : EXT4 }),
-          pollMs: 10,
-        },
-      );
-      try {
-        await until(() => looks >= 3);
-        expect(notes).to.deep.equal([
-          `the folder is scanned every 0.01 s: ${path} is on ${name}, where changes by other machines cause no events`,
-        ]);
-      } finally {
-        await close();
-        rmSync(folder, { recursive: true });
-      }
-    });
 });

@@ -8,6 +8,7 @@ const download = 'src/sync/download.ts';
 const scan = 'src/sync/scan.ts';
 const state = 'src/sync/state.ts';
 const engine = 'src/sync/syncFolder.ts';
+const incremental = 'src/sync/incremental.ts';
 const trash = 'src/sync/trash.ts';
 const cache = 'src/sync/mapCache.ts';
 const attributes = 'src/sync/attributeMerge.ts';
@@ -75,7 +76,7 @@ export const syncMutations: readonly Mutation[] = [
     'y7',
     'ten deletions too many pass the safety check',
     brakes,
-    'deletions * 2 <= files',
+    'deletions * 2 + earlier <= files',
     'deletions <= files',
   ),
   mutation(
@@ -341,7 +342,7 @@ export const syncMutations: readonly Mutation[] = [
   mutation(
     'y45',
     'a base with a prefix has the format that earlier releases read',
-    state,
+    'src/sync/baseFormat.ts',
     'return prefix === undefined ? 1 : 2;',
     "return prefix === '' ? 2 : 1;",
   ),
@@ -351,5 +352,33 @@ export const syncMutations: readonly Mutation[] = [
     'src/sync/prefix.ts',
     'name: prefix + update.name',
     'name: update.name',
+  ),
+  mutation(
+    'y47',
+    'incremental rounds delete in batches',
+    incremental,
+    'this.deletions.all += deletions.length;',
+    '',
+  ),
+  mutation(
+    'y48',
+    'a full round forgets the deletions before it',
+    brakes,
+    'earlier: unchecked',
+    'earlier: 0 * unchecked',
+  ),
+  mutation(
+    'y49',
+    'an incremental round trusts a rollback',
+    incremental,
+    'isBehind(file, remote.get(name))',
+    'isBehind(file, file)',
+  ),
+  mutation(
+    'y50',
+    'an incremental round forgets a skipped file',
+    incremental,
+    'if (!isPermanent) this.changedHere(name);',
+    '',
   ),
 ];

@@ -1,0 +1,202 @@
+// What one change costs two clients of `sync --tree --watch`, and two Syncthing peers, on copies of a real tree.
+import * as fs from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Command } from 'commander';
+import { problemOfName } from '../../src/sync/names.js';
+import { foldedName } from '../../src/sync/plan.js';
+import { timed, until } from '../cluster/waiting.js';
+import type { ProcessGroup } from '../processes/processGroup.js';
+import { wholeNumber } from '../sim/flagValues.js';
+import { Prng } from '../sim/prng.js';
+import { BenchCluster, main } from './cluster.js';
+import { startSyncthing } from './peers/syncthing.js';
+import { cpuMicros, memoryMib, runAndCleanUp, startProcess, temporaryDirectory } from './processes.js';
+import { median } from './results.js';
+import { markdownTable } from './tables.js';
+
+/** Longer than the delay after which a client examines its own writes. */
+const QUIET_MS = 3_000;
+const IDLE_MS = 60_000;
+const DEADLINE_MS = 3_600_000;
+
+const flags = new Command('watch-cost')
+  .option(
+    '--files <sizes>',
+    'the sizes of the trees',
+    (text) => text.split(',').map((size) => wholeNumber(size)),
+    [5_000, 50_000],
+  )
+  .option('--from <folder>', 'the tree that is copied, several times if it is too small', '/usr/share')
+  .option('--bytes-max <n>', 'leave out larger files', wholeNumber, 16_384)
+  .option('--rounds <n>', 'repetitions of each change', wholeNumber, 5)
+  .option('--seed <n>', 'chooses the files that are changed', wholeNumber, 1)
+  .option('--no-syncthing', 'measure only our client')
+  .option('--prefilled', 'start with the tree in both folders')
+  .parse()
+  .opts<{
+    files: number[];
+    from: string;
+    bytesMax: number;
+    rounds: number;
+    seed: number;
+    syncthing: boolean;
+    prefilled?: true;
+  }>();
+
+/** Each change affects only a file and its name with `.new`. */
+const changes: Readonly<Record<string, (path: string) => void>> = {
+  edit: (path) => fs.appendFileSync(path, `${path}\n`),
+  'save by rename': (path) => {
+    fs.writeFileSync(`${path}.new`, path);
+    fs.renameSync(`${path}.new`, path);
+  },
+  'new file': (path) => fs.writeFileSync(`${path}.new`, path),
+  deletion: (path) => fs.rmSync(path),
+  rename: (path) => fs.renameSync(path, `${path}.new`),
+};
+
+/** A sender and a receiver. */
+class Pair {
+  /** For each row of the table, its samples, each with one figure or with one for each client. */
+  readonly samples = new Map<string, number[][]>();
+  private readonly folders = [temporaryDirectory('sender'), temporaryDirectory('receiver')] as const;
+  private readonly random = new Prng(flags.seed);
+  private readonly names: string[] = [];
+  private clients: readonly ProcessGroup[] = [];
+
+  constructor(
+    readonly tool: 'ours' | 'Syncthing',
+    readonly size: number,
+  ) {}
+
+  async start(sources: readonly string[]): Promise<void> {
+    const { folders, names } = this;
+    for (let copy = 0; names.length < this.size; copy += 1)
+      for (const source of sources.slice(0, this.size - names.length)) {
+        names.push(`${copy}/${source}`);
+        for (const folder of folders.slice(0, flags.prefilled ? 2 : 1)) {
+          const path = join(folder, `${copy}`, source);
+          fs.mkdirSync(dirname(path), { recursive: true });
+          fs.copyFileSync(join(flags.from, source), path);
+          fs.utimesSync(path, 1e9, 1e9);
+        }
+      }
+    this.clients = await (this.tool === 'ours' ? startOurs : startSyncthing)(folders);
+    const { tookMs } = await timed(async () => {
+      for (const name of names) await this.arrivalOf(name);
+      while ((await this.costOf(() => sleep(QUIET_MS))).cpuMs.some((ms) => ms > 50));
+    });
+    this.add('first sync, until idle: s', [(tookMs - QUIET_MS) / 1_000]);
+  }
+
+  async measure(kind: string, change: (path: string) => void): Promise<void> {
+    const [name = ''] = this.names.splice(this.random.between(0, this.names.length - 1), 1);
+    const { cpuMs, kB } = await this.costOf(async () => {
+      change(join(this.folders[0], name));
+      const { tookMs } = await timed(() =>
+        Promise.all([name, `${name}.new`].map((each) => this.arrivalOf(each))),
+      );
+      this.add(`${kind}: delay, s`, [tookMs / 1_000]);
+      await sleep(QUIET_MS);
+    });
+    this.add(`${kind}: CPU, ms`, cpuMs);
+    this.add(`${kind}: written, kB`, kB);
+  }
+
+  async idle(): Promise<void> {
+    this.add('idle minute: CPU, ms', (await this.costOf(() => sleep(IDLE_MS))).cpuMs);
+    for (const [row, field] of [
+      ['memory', 'VmRSS'],
+      ['peak memory', 'VmHWM'],
+    ] as const)
+      this.add(
+        `${row}, MiB`,
+        this.clients.map(({ pid }) => memoryMib(pid, field)),
+      );
+  }
+
+  cell(row: string): string {
+    const samples = this.samples.get(row) ?? [];
+    const medians = samples[0]?.map((_first, at) => median(samples.map((sample) => sample[at] ?? NaN))) ?? [];
+    return medians.map((value) => value.toFixed(medians.length === 1 ? 1 : 0)).join(' / ');
+  }
+
+  private add(row: string, sample: number[]): void {
+    this.samples.set(row, [...(this.samples.get(row) ?? []), sample]);
+    console.error(
+      `${this.tool}, ${this.size}: ${row} ${sample.map((value) => value.toFixed(1)).join(' / ')}`,
+    );
+  }
+
+  private async arrivalOf(name: string): Promise<void> {
+    const read = (folder: string): Promise<string | undefined> =>
+      fs.promises.readFile(join(folder, name), 'latin1').catch(() => undefined);
+    const wanted = await read(this.folders[0]);
+    await until(
+      `${name} arrives`,
+      async () => {
+        if (this.clients.some(({ isRunning }) => !isRunning))
+          throw new Error(`a client has ended (${this.tool})`);
+        return (await read(this.folders[1])) === wanted;
+      },
+      DEADLINE_MS,
+    );
+  }
+
+  private async costOf(action: () => Promise<unknown>): Promise<{ cpuMs: number[]; kB: number[] }> {
+    const before = this.clients.map(({ pid }) => ({ pid, micros: cpuMicros(pid), bytes: writtenBytes(pid) }));
+    await action();
+    return {
+      cpuMs: before.map(({ pid, micros }) => (cpuMicros(pid) - micros) / 1_000),
+      kB: before.map(({ pid, bytes }) => (writtenBytes(pid) - bytes) / 1_000),
+    };
+  }
+}
+
+await runAndCleanUp(async () => {
+  const sources = [...filesIn('')];
+  if (sources.length === 0) throw new Error(`${flags.from} has no files to copy`);
+  const tools = flags.syncthing ? (['ours', 'Syncthing'] as const) : (['ours'] as const);
+  const pairs = flags.files.flatMap((size) => tools.map((tool) => new Pair(tool, size)));
+  for (const pair of pairs) await pair.start(sources);
+  // The pairs wait at the same time, but work one after the other.
+  for (let round = 0; round < flags.rounds; round += 1)
+    for (const [kind, change] of Object.entries(changes))
+      await Promise.all(pairs.map((pair, at) => sleep(300 * at).then(() => pair.measure(kind, change))));
+  await Promise.all(pairs.map((pair) => pair.idle()));
+  const columns = [
+    { head: 'sender / receiver', isText: true },
+    ...pairs.map(({ tool, size }) => ({ head: `${tool}, ${size}` })),
+  ];
+  const rows = [...(pairs[0]?.samples.keys() ?? [])].map((row) => [
+    row,
+    ...pairs.map((pair) => pair.cell(row)),
+  ]);
+  console.log(`Medians of ${flags.rounds}; seed ${flags.seed}.\n\n${markdownTable(columns, rows)}`);
+});
+
+/** The files that both tools can sync. */
+function* filesIn(directory: string): Iterable<string> {
+  const entries = fs.readdirSync(join(flags.from, directory), { withFileTypes: true });
+  for (const entry of new Map(entries.map((each) => [foldedName(each.name), each])).values()) {
+    const name = join(directory, entry.name);
+    if (problemOfName(name, 'tree') !== undefined) continue;
+    if (entry.isDirectory()) yield* filesIn(name);
+    else if (entry.isFile() && fs.statSync(join(flags.from, name)).size <= flags.bytesMax) yield name;
+  }
+}
+
+async function startOurs(folders: readonly string[]): Promise<ProcessGroup[]> {
+  const cluster = await BenchCluster.start({ servers: 1, durable: true });
+  await cluster.roles();
+  const env = { ...process.env, XDG_STATE_HOME: temporaryDirectory('state') };
+  const command = [process.execPath, main, 'sync', '--tree', '--watch', `127.0.0.1:${cluster.port(0)}`];
+  return folders.map((folder) =>
+    startProcess([...command, folder], { stdout: 'ignore', stderr: 'inherit', env }),
+  );
+}
+
+function writtenBytes(pid: number): number {
+  return Number(/^write_bytes: (\d+)/m.exec(fs.readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+}
