@@ -27,6 +27,9 @@ const REPLACEMENTS = {
     deletePrefix: '{ type: "kvDeletePrefix" }',
   },
 
+  // Simulated operators do not run `surfstore init`.
+  'src/raft/core.ts': unreachable('allowBootstrap'),
+
   // Simulated clients list only ASCII names.
   'src/protocol/binaryNames.ts': {
     bytesOfName: '{ return name; }',

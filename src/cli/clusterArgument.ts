@@ -1,6 +1,7 @@
 // The first argument of a client command: a cluster file, addresses of servers, or the default from the environment.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { parseServerAddresses } from '../client/addresses.js';
 import { credentialsOf } from '../client/credentials.js';
@@ -11,12 +12,16 @@ import { ConfigError, readClusterFile, type ClusterConfig } from '../config/clus
 import { shellWord } from '../config/ownCommand.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { decodeText, shown } from '../config/savedText.js';
+import { sharedAddresses } from '../wire/net/addressBook.js';
+import { lookupOptions } from '../wire/net/lookup.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
 export const CLUSTER_HELP = `cluster file, or HOST:PORT or URL of any server (default: $${CLUSTER_VARIABLE})`;
 
 /** How long a command without `--timeout` waits for an answer from the address that it was given. */
 export const FIND_MS = 3_000;
+/** How long a command that addresses every server waits for their names to be resolved. */
+const RESOLVE_MS = 10_000;
 
 /** Arguments that take any text, so that `user:42` may be meant for them. */
 const FREE_TEXT: readonly string[] = ['key', 'name', 'prefix'];
@@ -55,6 +60,7 @@ export async function findCluster(
   if (existsSync(config)) return { servers: withoutPlaceholders(readCluster(config).servers) };
   const addresses = parseServerAddresses(config);
   if (addresses === undefined) throw notACluster(config);
+  if (requiresAll) await resolveNames(addresses);
   return labelled(await discoverServers(addresses, { deadlineMs, requiresAll }));
 }
 
@@ -70,6 +76,7 @@ export async function findMembers(...args: Parameters<typeof findCluster>): Prom
 
 /** The members according to these servers; the servers themselves, unless a command has changed the members. */
 export async function currentMembers({ servers }: ClusterConfig): Promise<FoundMembers> {
+  await resolveNames(servers);
   const survey = new MemberSurvey(credentialsOf());
   try {
     const first = await survey.newest(servers);
@@ -83,7 +90,19 @@ export async function currentMembers({ servers }: ClusterConfig): Promise<FoundM
   }
 }
 
-function labelled(servers: readonly ServerInfo[]): ClusterConfig {
+/** Fills the DNS cache, so that a slow resolver does not make servers look silent. */
+export async function resolveNames(servers: readonly { readonly host: string }[]): Promise<void> {
+  const pending = new Set(servers.map(({ host }) => host).filter((host) => isIP(host) === 0));
+  const lookups = [...pending].map((host) => {
+    const { lookup = sharedAddresses.lookup } = lookupOptions(host);
+    return new Promise((resolve) => lookup(host, {}, () => resolve(pending.delete(host))));
+  });
+  await Promise.race([Promise.all(lookups), sleep(RESOLVE_MS, undefined, { ref: false })]);
+  if (pending.size > 0)
+    process.stderr.write(`surfstore: the DNS resolver has not answered for ${[...pending].join(', ')}\n`);
+}
+
+export function labelled(servers: readonly ServerInfo[]): ClusterConfig {
   return { servers: servers.map((server) => ({ ...server, label: `metadata${server.id}` })) };
 }
 

@@ -68,7 +68,7 @@ export async function withClientOf<Client extends { close(): void }>(
   needs?: { readonly requiresAll: boolean },
 ): Promise<void> {
   const cluster = await (needs === undefined ? findCluster : findMembers)(config, deadlineMs, needs);
-  const client = new kind({ servers: cluster.servers, deadlineMs });
+  const client = new kind({ servers: cluster.servers, deadlineMs, forwarding: true });
   try {
     await action({ cluster, client });
   } finally {

@@ -6,14 +6,21 @@ import { Denials } from '../client/denials.js';
 import { ClientError } from '../client/errors.js';
 import { serverOf, type ServerAddress } from '../config/clusterFile.js';
 import type { ClusterReport } from '../server/peers/clusterReport.js';
-import { ANSWER_MS, readSample, reasonOf } from '../server/peers/dashboardCalls.js';
+import { ANSWER_MS, readSample, reasonOf, RESTART_CHECK_MS } from '../server/peers/dashboardCalls.js';
 import { HealthCheck, type SampleAnswer } from '../server/health/healthCheck.js';
 import type { HealthStatus } from '../protocol/sample.js';
 import { messageOf } from '../util/errors.js';
 import { HttpClient } from '../wire/http/client.js';
 import { addressOf } from '../wire/net/connections.js';
 import { FAULT_CODES, XmlRpcFault } from '../wire/xmlrpc/index.js';
-import { CLUSTER_HELP, currentMembers, findCluster, FIND_MS, type FoundMembers } from './clusterArgument.js';
+import {
+  CLUSTER_HELP,
+  currentMembers,
+  findCluster,
+  FIND_MS,
+  labelled,
+  type FoundMembers,
+} from './clusterArgument.js';
 import {
   addOutputFlags,
   CommandError,
@@ -24,13 +31,12 @@ import {
   type ExitCode,
 } from './command.js';
 import { askListed, nonMembersAmong, splitAmong } from './listedClusters.js';
+import { SampleRelay } from './sampleRelay.js';
 
 /** The pause between two rounds of polling. */
 const STEP_MS = 250;
 /** The pause after a restart check that has failed: each check makes every server call all others. */
 const CHECK_STEP_MS = 1_000;
-/** How long a server may take for its restart check, which reads its whole log and snapshot. */
-const CHECK_MS = 60_000;
 
 const exitCodes: Readonly<Record<HealthStatus['level'], ExitCode>> = {
   healthy: EXIT.ok,
@@ -58,18 +64,18 @@ export function healthCommand(program: Command): void {
 
 async function run(config: string, { server, wait = 0, output }: HealthFlags): Promise<void> {
   const endsAt = performance.now() + wait;
-  const listed = await findCluster(config, Math.max(FIND_MS, wait), { requiresAll: true }).catch(
-    (error: unknown) => {
-      // Exit code 1 would mean degraded.
-      throw error instanceof ClientError && error.code === 'denied'
-        ? new CommandError(error.message, EXIT.usage)
-        : error;
-    },
-  );
-  let cluster = await currentMembers(listed);
+  const direct = new Connections(new HttpClient({ credentials: credentialsOf() }));
+  const findMs = Math.max(FIND_MS, wait);
+  const relay = await SampleRelay.open(config, findMs, direct).catch(rethrow);
+  const listed = relay
+    ? labelled([relay.entry])
+    : await findCluster(config, findMs, { requiresAll: true }).catch(rethrow);
+  const connections = relay ?? direct;
+  const membersOf = (known: FoundMembers): Promise<FoundMembers> =>
+    relay?.members(known) ?? currentMembers(known);
+  let cluster = await membersOf(listed);
   const only = server === undefined ? undefined : serverOf(cluster, server).id;
   const healthCheck = new HealthCheck(only);
-  const connections = new Connections(new HttpClient({ credentials: credentialsOf() }));
   const isFinal = (status: HealthStatus | undefined): status is HealthStatus =>
     status !== undefined && (status.level === 'healthy' || performance.now() >= endsAt);
   try {
@@ -78,7 +84,7 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
       const askedAt = performance.now();
       const { newest } = cluster;
       if (answers.some((answer) => changedIndexOf(answer) > (newest?.index ?? 0))) {
-        cluster = await currentMembers(cluster);
+        cluster = await membersOf(cluster);
         if ((cluster.newest?.index ?? 0) > (newest?.index ?? 0)) continue;
       }
       const { servers } = cluster;
@@ -104,8 +110,15 @@ async function run(config: string, { server, wait = 0, output }: HealthFlags): P
       await sleep(CHECK_STEP_MS);
     }
   } finally {
-    connections.close();
+    direct.close();
   }
+}
+
+/** A denial must not end with exit code 1, which would mean degraded. */
+function rethrow(error: unknown): never {
+  throw error instanceof ClientError && error.code === 'denied'
+    ? new CommandError(error.message, EXIT.usage)
+    : error;
 }
 
 /** The status to report if the listed servers are not the members of one cluster; otherwise undefined. */
@@ -133,7 +146,10 @@ function changedIndexOf(answer: SampleAnswer): number {
  * @throws CommandError when most servers and this command reject each other's credentials, which says nothing about the
  * servers' health
  */
-async function askAll(connections: Connections, { servers, newest }: FoundMembers): Promise<SampleAnswer[]> {
+async function askAll(
+  connections: Pick<Connections, 'attempt'>,
+  { servers, newest }: FoundMembers,
+): Promise<SampleAnswer[]> {
   const denials = new Denials(servers.length);
   const call = { methodName: 'surfstore.sample', params: [] };
   const ask = async (server: ServerAddress): Promise<SampleAnswer> => {
@@ -178,13 +194,16 @@ async function askAll(connections: Connections, { servers, newest }: FoundMember
  * times, and positions in the log can be compared only if they are from the same moment.
  */
 async function withRestartCheck(
-  connections: Connections,
+  connections: Pick<Connections, 'attempt'>,
   server: ServerAddress,
   answer: SampleAnswer,
 ): Promise<SampleAnswer> {
   if (!('sample' in answer)) return answer;
   const call = { methodName: 'surfstore.sample', params: [true] };
-  const attempt = await connections.attempt(server, call, { timeoutMs: CHECK_MS, headMs: CHECK_MS });
+  const attempt = await connections.attempt(server, call, {
+    timeoutMs: RESTART_CHECK_MS,
+    headMs: RESTART_CHECK_MS,
+  });
   try {
     if ('failure' in attempt) throw attempt.failure.error;
     const { concerns, failedCalls } = readSample(attempt.value, server.id);
@@ -192,7 +211,7 @@ async function withRestartCheck(
   } catch (error) {
     // Earlier releases have no restart check.
     if (error instanceof XmlRpcFault && error.faultCode === FAULT_CODES.INVALID_PARAMS) return answer;
-    return { ...answer, sample: { ...answer.sample, checkFailure: reasonOf(error, CHECK_MS) } };
+    return { ...answer, sample: { ...answer.sample, checkFailure: reasonOf(error, RESTART_CHECK_MS) } };
   }
 }
 

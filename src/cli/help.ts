@@ -11,6 +11,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     demo: 'run five servers on free ports, and keep nothing',
     cluster: 'run all servers of a cluster file on this machine',
     server: 'run one server of a cluster file',
+    init: 'bootstrap a new cluster out of servers that wait with --join',
   },
   'Files:': {
     put: 'store the content of a file',
@@ -64,6 +65,7 @@ const EXAMPLES: readonly string[] = [
   'cluster myconfig.txt --log-format pretty',
   'cluster myconfig.txt --data-dir data',
   'server myconfig.txt 0 --data-dir data/server0',
+  'init myconfig.txt --timeout 5m',
   'put myconfig.txt report.pdf',
   'put localhost:9001 report.pdf archive/2026.pdf',
   'cat myconfig.txt report.pdf > copy.pdf',

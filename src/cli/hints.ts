@@ -12,7 +12,7 @@ export async function noSuchFile(
   name: string,
   kvCommand: 'get' | 'delete',
 ): Promise<CommandError> {
-  const client = new KeyValueClient({ servers, deadlineMs: HINT_MS });
+  const client = new KeyValueClient({ servers, deadlineMs: HINT_MS, forwarding: true });
   const value = await client.get(name).catch(() => undefined);
   client.close();
   const hint = value === undefined ? '' : `, but there is a key of that name: use kv ${kvCommand}`;
@@ -32,7 +32,7 @@ export async function noSuchKey(
 
 /** The version of a file on the leader, for a message; undefined if it cannot be read quickly. */
 export async function storedVersion({ servers }: ClusterConfig, name: string): Promise<number | undefined> {
-  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS });
+  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS, forwarding: true });
   try {
     return await client.versionAt((await client.findLeader()).id, name);
   } catch {

@@ -22,6 +22,7 @@ import { forgetCommand } from './forgetCommand.js';
 import { healthCommand } from './healthCommand.js';
 import { arrangeHelp } from './help.js';
 import { historyCommand } from './historyCommand.js';
+import { initCommand } from './initCommand.js';
 import { kvCommands } from './kvCommands.js';
 import { leaseCommand } from './leaseCommand.js';
 import { lockCommand } from './lockCommand.js';
@@ -54,6 +55,7 @@ export function createProgram(): Command {
   serverCommand(program);
   clusterCommand(program);
   demoCommand(program);
+  initCommand(program);
   statusCommand(program);
   healthCommand(program);
   transferCommand(program);

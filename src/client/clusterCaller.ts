@@ -5,6 +5,7 @@ import type { Credentials } from '../wire/net/credentials.js';
 import { ClientSessions, type NumberedCall } from '../protocol/clientSessions.js';
 import type { FailureOutcome } from '../protocol/errors.js';
 import type { RequestId } from '../protocol/command.js';
+import { FORWARD_HEADER } from '../protocol/members.js';
 import { Denials } from './denials.js';
 import { type Attempt, type Carrier, ClientError, type Failure, serviceFailure } from './errors.js';
 import { LeaderFinder, type ServerInfo } from './leaderFinder.js';
@@ -26,6 +27,9 @@ const OPERATIONS_AT_ONCE = 256;
 
 /** How long a closed client keeps its connections in order to undo writes. */
 const UNDO_AFTER_CLOSE_MS = 3_000;
+
+/** How long a client lets followers forward its calls before it looks for the leader again. */
+const FORWARDING_MS = 60_000;
 
 type CallFor<Call> = (request: RequestId | undefined) => Call;
 
@@ -59,6 +63,8 @@ export class ClusterCaller<Call, Answer> {
   private readonly undoable = new Set<Promise<unknown>>();
   private readonly disconnected = new AbortController();
   private isClosed = false;
+  private readonly mayForward: boolean;
+  private forwardsUntil = 0;
 
   constructor(
     options: ResolvedOptions,
@@ -69,7 +75,12 @@ export class ClusterCaller<Call, Answer> {
     this.list = new ServerList(options, credentials);
     this.servers = this.list.servers;
     this.finder = new LeaderFinder(this.servers);
-    this.http = new HttpClient({ credentials, onResponse: this.list.members.onResponse });
+    this.mayForward = options.forwarding === true;
+    this.http = new HttpClient({
+      credentials,
+      onResponse: this.list.members.onResponse,
+      headers: () => (performance.now() < this.forwardsUntil ? { [FORWARD_HEADER]: '1' } : undefined),
+    });
     this.carrier = carrierOver(this.http);
     this.watch = new LeaderWatch(this.servers, this.http);
     this.defaults = {
@@ -313,7 +324,19 @@ export class ClusterCaller<Call, Answer> {
       for (const failure of failures?.values() ?? [])
         if (failure.kind === 'levelTooLow') throw operation.refused(failure);
       if (failures !== undefined) this.list.followLeader(failures);
+      if (failures !== undefined && this.mayForward) this.considerForwarding(failures);
       await operation.pause();
+    }
+  }
+
+  /** Turns to a follower if the leader that it names has not answered, or has no known address. */
+  private considerForwarding(failures: ReadonlyMap<number, Failure>): void {
+    for (const [id, { kind, leader }] of failures) {
+      if (kind !== 'notLeader' || leader === undefined) continue;
+      // Behind a load balancer, the leader's id may stand for the same address.
+      if (leader !== id && failures.get(leader)?.kind !== undefined) continue;
+      this.forwardsUntil = performance.now() + FORWARDING_MS;
+      this.finder.presume(id);
     }
   }
 

@@ -28,6 +28,13 @@ export interface ClientSettings extends CredentialOptions {
    * @default `{ minMs: 50, maxMs: 1000, random: Math.random }`
    */
   readonly backoff?: Partial<BackoffOptions>;
+  /**
+   * Whether to ask a follower to forward the calls while the leader cannot be reached, as behind a forwarded port.
+   * `MetadataClient` needs no leader anyway.
+   *
+   * @default false
+   */
+  readonly forwarding?: boolean;
 }
 
 /** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
@@ -66,7 +73,7 @@ export interface ResolvedOptions extends SurfStoreClientOptions {
 const EXAMPLES =
   "'localhost:9001', 'a:9001,b:9001', 'https://HOST:PORT' or { host: 'localhost', port: 9001 }";
 
-const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff'];
+const SETTINGS = ['token', 'ca', 'deadlineMs', 'attemptMs', 'backoff', 'forwarding'];
 const CONSTRUCTOR = "a client's constructor";
 
 /** @param args all arguments of a constructor @throws TypeError */
@@ -105,8 +112,8 @@ function hasIds(servers: unknown): servers is readonly unknown[] {
 }
 
 /** Not a spread, which would miss the getters and the inherited members of a configuration object. */
-function settingsIn({ token, ca, deadlineMs, attemptMs, backoff }: Fields): Fields {
-  return { token, ca, deadlineMs, attemptMs, backoff };
+function settingsIn({ token, ca, deadlineMs, attemptMs, backoff, forwarding }: Fields): Fields {
+  return { token, ca, deadlineMs, attemptMs, backoff, forwarding };
 }
 
 function endpointsOf(given: unknown): Endpoint[] {

@@ -193,7 +193,7 @@ export const serverFlags = {
   join: {
     kind: 'switch',
     default: false,
-    text: 'with an empty data directory, wait for the cluster instead of bootstrapping a new one',
+    text: 'with an empty data directory, wait for the cluster, or for surfstore init, instead of bootstrapping',
   },
   levelAfter: {
     kind: 'number',

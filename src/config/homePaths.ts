@@ -52,7 +52,7 @@ function withHome(path: string): string {
 }
 
 /** Empty for a user whom the system does not know, as in some containers. */
-function homeDirectory(): string {
+export function homeDirectory(): string {
   try {
     return homedir();
   } catch {

@@ -271,6 +271,11 @@ export class RaftNode<Result> implements PeerRequestHandler {
     this.isShuttingDown = true;
   }
 
+  /** See `RaftCore.allowBootstrap`. */
+  allowBootstrap(): void {
+    this.core?.allowBootstrap();
+  }
+
   /** The assignment's crash hook: only storage and state machine survive. No effect if the server is already down. */
   crash(): void {
     this.takeDown('crashed', 'crashedWhileWaiting', 'this server was crashed while the call waited');

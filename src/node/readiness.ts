@@ -24,7 +24,7 @@ export function whyNotReady(
       return `estranged: ${mismatchText(peer, reason)}`;
   if (whyNoBootstrap !== undefined) return `no leader: ${whyNoBootstrap}`;
   if (core.isWaiting)
-    return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files? A new server must be added with surfstore member add';
+    return 'waiting for its cluster (--join): the directory of this server is new, and no server of a cluster has reached it; is its address in their cluster files? A new server must be added with surfstore member add, and a new cluster needs surfstore init';
   if (core.standing === 'learner')
     return 'learner: the data directory of this server is new to its cluster; it does not vote or count towards a quorum until the leader has promoted it';
   const cutOff = unreachableFrom.length === 0 ? undefined : `; it is ${cutOffText(unreachableFrom)}`;

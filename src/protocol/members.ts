@@ -42,3 +42,6 @@ export interface ClusterMembers {
   /** In ascending order of id. The ids may have gaps. */
   readonly members: readonly ClusterMember[];
 }
+
+/** With the value 1, this request header asks a follower to forward a call that it would otherwise refuse. */
+export const FORWARD_HEADER = 'surfstore-forward';

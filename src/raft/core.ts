@@ -103,6 +103,13 @@ export class RaftCore {
     return statusOf(this.state, this.membership, this.follower, this.roles.leader);
   }
 
+  /** Ends the wait of rule F1, as a restart without `--join` would. */
+  allowBootstrap(): void {
+    const { state } = this;
+    state.config = { ...state.config, joins: false };
+    state.electionTimer.elapsed = 0;
+  }
+
   /** The number of ticks during which this server still neither votes nor campaigns. */
   get voteDelayTicksLeft(): number {
     return Math.max(0, this.state.config.voteDelayTicks - this.state.ticksSinceStart);

@@ -71,7 +71,7 @@ export class RaftState {
   private configurationEntry: Entry | undefined;
 
   constructor(
-    readonly config: RaftConfig,
+    public config: RaftConfig,
     readonly log: RaftLog,
     hardState: HardState,
     /** The latest snapshot that is durable, or will be once the pending batches are written. */

@@ -75,7 +75,7 @@ export async function assembleApis(
   });
   const messages = new JsonMessages({ service: services.keys, members, bodyBytesMax, access });
   const operations = jsonOperations(services, options.names);
-  const forPeers = peerMethods(replica, services.proposals, dashboard, peers.reached);
+  const forPeers = peerMethods(replica, services.proposals, dashboard, peers);
   const xmlrpc = new XmlRpcApi(
     [
       ...surfstoreMethods(services, members, options, forPeers),
@@ -108,6 +108,7 @@ export async function assembleApis(
       status,
       xmlrpc.methods.map(({ name }) => name),
       options.tlsOnly ? 'https' : 'http',
+      (leader) => peers.dashboardCalls.whyUnreachable(leader),
     ),
     routes: [
       new KeyValueHttp(services.keys, services.revisions, bodyBytesMax),
@@ -157,6 +158,7 @@ function servicesOf(
       ...blocks,
       blockReportOf: (peer) => peers.leaderCalls.blockReportOf(peer),
       failureOf: (peer) => peers.transport.failureOf(peer),
+      whyNotAllNew: () => peers.guard.whyNotAllNew(),
       pingPeer: (peer) => peers.leaderCalls.pingPeer(peer),
       onCollected: metrics.blocks.collected,
       reserve: (caller, bytes) => {

@@ -90,9 +90,10 @@ export class ClusterStore implements Store {
   constructor(private readonly options: ClusterStoreOptions) {
     this.members = MemberTracker.of(options.servers, credentialsOf());
     const { servers } = this.members;
-    this.client = new SurfStoreClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
-    this.keys = new KeyValueClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
-    this.metadata = new MetadataClient({ servers, deadlineMs: Number.POSITIVE_INFINITY });
+    const settings = { servers, deadlineMs: Number.POSITIVE_INFINITY, forwarding: true };
+    this.client = new SurfStoreClient(settings);
+    this.keys = new KeyValueClient(settings);
+    this.metadata = new MetadataClient(settings);
   }
 
   close(): void {

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, readlink, realpath, rm, stat, writeFile } from 'node:fs/promises';
-import { homedir, hostname } from 'node:os';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { unescape } from 'node:querystring';
 import { setTimeout as sleep } from 'node:timers/promises';
 import lockfile from 'proper-lockfile';
+import { homeDirectory } from '../config/homePaths.js';
 import { decodeText } from '../config/savedText.js';
 import { systemCodeOf, unlessRefused } from './fileSystem.js';
 import { OWN_FOLDER } from './names.js';
@@ -48,7 +49,10 @@ export async function openFolder(path: string): Promise<string> {
  */
 export function folderRegistry(folder: string): FolderRegistry {
   const state = process.env['XDG_STATE_HOME'] ?? '';
-  const root = join(state === '' ? join(homedir(), '.local', 'state') : state, 'surfstore', 'folders');
+  const home = homeDirectory();
+  if (state === '' && home === '')
+    return { lookUp: () => Promise.resolve(undefined), record: () => Promise.resolve() };
+  const root = join(state === '' ? join(home, '.local', 'state') : state, 'surfstore', 'folders');
   const file = join(root, `${createHash('sha256').update(folder).digest('hex').slice(0, 32)}.json`);
   return {
     async lookUp() {

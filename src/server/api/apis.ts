@@ -87,4 +87,4 @@ export interface Page {
 }
 
 /** Pages by path; each is built on request. */
-export type Pages = ReadonlyMap<string, () => Page>;
+export type Pages = ReadonlyMap<string, () => Page | Promise<Page>>;

@@ -155,7 +155,7 @@ function afterLoss(cluster: ClusterSummary): string | undefined {
   if (voters.length - fresh.length >= majority) return undefined;
   const learners = idsOf(({ isLearner }) => isLearner).length;
   if (fresh.length === voters.length && learners === 0)
-    return 'all servers wait with --join: start a new cluster without it; an old one has lost all its directories: check --data-dir, or use surfstore backup restore';
+    return 'all servers wait with --join: for a new cluster, run surfstore init; an old one has lost all its directories: check --data-dir, or use surfstore backup restore';
   const lost = `a majority of the directories is lost (new on ${serverNames(fresh)}): use surfstore backup restore, or surfstore recover`;
   if (voters.length - learners < majority) return lost;
   // Unlike a learner, a server that waits with --join may be waiting for a server that was restored or recovered.

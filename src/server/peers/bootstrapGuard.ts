@@ -51,6 +51,18 @@ export class BootstrapGuard {
     return this.askAll();
   }
 
+  /** For `surfstore init`, which is stricter than the guard: a server that does not answer may hold the data. */
+  async whyNotAllNew(): Promise<string | undefined> {
+    const { members, ask } = this.parts;
+    const reasons = members.peers.map(async (peer) => {
+      const report = await ask(peer);
+      if (report?.id !== peer)
+        return `server ${peer} does not answer server ${members.self}; check its address, token and certificate`;
+      return report.isNew === true ? undefined : `server ${peer} has no empty data directory`;
+    });
+    return (await Promise.all(reasons)).find((reason) => reason !== undefined);
+  }
+
   close(): void {
     this.isUnbound = () => false;
     clearTimeout(this.timer);

@@ -10,6 +10,8 @@ export interface ClusterReport {
   readonly members: readonly NodeId[] | undefined;
   /** Whether the members are those of a configuration, and not those of the server's cluster file. */
   readonly isConfigured: boolean;
+  /** Whether the server has a data directory that holds at most the beginning of a bootstrap. */
+  readonly isNew?: boolean;
   readonly knowsLeader: boolean;
   readonly isRetired: boolean;
   readonly files: number;
@@ -23,13 +25,18 @@ export function clusterReportIn(status: ParsedValue): ClusterReport | undefined 
   if (!(status instanceof Map)) return undefined;
   const [id, cluster, members] = [status.get('id'), status.get('cluster'), status.get('members')];
   if (typeof id !== 'number' || typeof cluster !== 'string') return undefined;
+  const isConfigured = Number(status.get('configurationIndex')) > 0;
   return {
     id,
     cluster,
     members: Array.isArray(members)
       ? members.flatMap((member) => (member instanceof Map ? Number(member.get('id')) : []))
       : undefined,
-    isConfigured: Number(status.get('configurationIndex')) > 0,
+    isConfigured,
+    isNew:
+      cluster === '' &&
+      status.get('standing') === 'founder' &&
+      (isConfigured || status.get('lastIndex') === 0),
     knowsLeader: Number(status.get('leader')) >= 0,
     isRetired: status.get('lifecycle') === 'replaced',
     files: Number(status.get('files')),

@@ -5,10 +5,13 @@ import {
   type ParsedValue,
 } from '../../wire/xmlrpc/index.js';
 import type { ServerSample, ShownLog } from '../../protocol/sample.js';
+import { messageOf } from '../../util/errors.js';
 import { unknownAddressText, type PeerClients } from './peerClient.js';
 
 /** Timeout of a call to a peer. */
 export const ANSWER_MS = 1_000;
+/** How long a server may take for its restart check, which reads its whole log and snapshot. */
+export const RESTART_CHECK_MS = 60_000;
 
 /** A peer did not answer. The message gives the reason in a few words. */
 export class NoAnswerError extends Error {
@@ -26,6 +29,8 @@ export class NoAnswerError extends Error {
 
 /** Calls the other servers on behalf of the dashboard, through the clients' XML-RPC API. */
 export class DashboardCalls {
+  private readonly pings = new Map<number, Promise<string | undefined>>();
+
   constructor(private readonly peers: PeerClients) {}
 
   /** @throws NoAnswerError */
@@ -33,16 +38,17 @@ export class DashboardCalls {
     server: number,
     method: string,
     params: readonly (boolean | readonly number[])[] = [],
+    timeoutMs = ANSWER_MS,
   ): Promise<ParsedValue> {
     try {
       return await this.clientOf(server).call(
         `surfstore.${method}`,
         params.map((param) => (typeof param === 'boolean' ? param : [...param])),
-        { timeoutMs: ANSWER_MS },
+        { timeoutMs },
       );
     } catch (error) {
       const isSilent = error instanceof XmlRpcTransportError && error.code === 'ETIMEDOUT';
-      throw new NoAnswerError(reasonOf(error), isSilent, { cause: error });
+      throw new NoAnswerError(reasonOf(error, timeoutMs), isSilent, { cause: error });
     }
   }
 
@@ -55,6 +61,26 @@ export class DashboardCalls {
         return this.sampleOf(server);
       throw error;
     }
+  }
+
+  /** A peer's sample as JSON, or `{failure}`, for a client that cannot reach the peer. */
+  relayedSample(server: number, checksRestart: boolean): Promise<string> {
+    const sample = checksRestart
+      ? this.call(server, 'sample', [true], RESTART_CHECK_MS)
+      : this.call(server, 'sample');
+    return sample.then(String, (error: unknown) => JSON.stringify({ failure: messageOf(error) }));
+  }
+
+  /** Undefined if the peer answers. Concurrent callers share one call. */
+  whyUnreachable(server: number): Promise<string | undefined> {
+    const { pings } = this;
+    const ping =
+      pings.get(server) ??
+      this.call(server, 'ping')
+        .then(() => undefined, messageOf)
+        .finally(() => pings.delete(server));
+    pings.set(server, ping);
+    return ping;
   }
 
   async logOf(server: number): Promise<ShownLog> {

@@ -5,7 +5,7 @@ import type { NodeId } from '../../raft/types.js';
 import type { BlockPeer } from '../blocks/clusterBlocks.js';
 import type { ServerSetup } from '../setup.js';
 import type { Credentials } from '../../wire/net/credentials.js';
-import { AddressBook } from './addressBook.js';
+import { AddressBook } from '../../wire/net/addressBook.js';
 import { AddressSelector } from './addressSelector.js';
 import { HttpBlockPeer } from './blockPeer.js';
 import { BootstrapGuard } from './bootstrapGuard.js';

@@ -1,7 +1,7 @@
 import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import { type HashList, TIMEOUT_MS } from '../../protocol/command.js';
+import { type CommandResult, type HashList, TIMEOUT_MS } from '../../protocol/command.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
@@ -19,7 +19,7 @@ import { loggedRequest, sessionOpening } from './requestScope.js';
 /** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
 const CONFIRM_MS = 2_000;
 
-/** The operations on the file map. Unless stated otherwise, only the leader performs them. */
+/** The operations on the file map. Unless stated otherwise, a follower performs them only if the context says `forward`. */
 export class FileService {
   private readonly checkText: ((text: string) => void) | undefined;
 
@@ -41,11 +41,8 @@ export class FileService {
     present: (files: FileList, bytes: number, filteredFor?: Principal) => Result,
   ): Promise<Result> {
     requireAnyPrefix(context, 'read');
-    const {
-      node,
-      state: { files },
-    } = this.replica;
-    return waitFor(node.read(), context.caller).then(() => {
+    const { files } = this.replica.state;
+    return this.confirm(context).then(() => {
       const { principal } = context;
       if (permits(principal, 'read', 'files', '')) return present(files.list(), files.bytes);
       const permitted = files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name));
@@ -63,9 +60,13 @@ export class FileService {
   ): boolean | Promise<boolean> {
     requireName(context, 'write', 'files', name);
     const { node } = this.replica;
+    // The router may send a command twice.
+    const isForwarded = this.forwards(context) && context.request !== undefined;
     const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, loggedRequest(context));
     return whenReady(this.proposals.textOf(command, this.checkText), (text) =>
-      waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),
+      (isForwarded ? this.forward(text, context) : waitFor(node.propose(text), context.caller)).then(
+        (result) => requireKnown(result) === 'applied',
+      ),
     );
   }
 
@@ -74,6 +75,7 @@ export class FileService {
     requireAnyPrefix(context, 'write');
     const { node, salt } = this.replica;
     const { command, idIn } = sessionOpening(context, salt);
+    if (this.forwards(context)) return this.forward(command, context).then(idIn);
     return waitFor(node.propose(command, 'commit'), context.caller).then(idIn);
   }
 
@@ -93,7 +95,7 @@ export class FileService {
   async forgotten(context: RequestContext): Promise<{ names: number; version: number; cluster: string }> {
     requireAnyPrefix(context, 'read', 'files');
     const { node, state } = this.replica;
-    await waitFor(node.read(), context.caller);
+    await this.confirm(context);
     const { forgotten: names, version } = state.files.forgotten;
     return { names, version, cluster: node.status.core.cluster ?? '' };
   }
@@ -118,5 +120,18 @@ export class FileService {
     // A partitioned server sees no changes, so only a linearizable read can confirm that there were none.
     if (!hasChanged()) await waitFor(router.read(CONFIRM_MS), caller);
     return { index: state.lastApplied, epoch: state.epoch.current, changed: hasChanged() };
+  }
+
+  private forwards({ whenElsewhere }: RequestContext): boolean {
+    return whenElsewhere === 'forward' && !this.replica.node.isLeader;
+  }
+
+  private confirm(context: RequestContext): Promise<unknown> {
+    const { node, router } = this.replica;
+    return waitFor(this.forwards(context) ? router.read(TIMEOUT_MS) : node.read(), context.caller);
+  }
+
+  private async forward(command: string, { caller }: RequestContext): Promise<CommandResult> {
+    return (await waitFor(this.replica.router.propose(command, TIMEOUT_MS), caller)).result;
   }
 }

@@ -20,6 +20,8 @@ export interface MemberParts {
   readonly blockReportOf: (peer: NodeId) => Promise<BlockReport>;
   /** Why the last Raft request to a peer failed; undefined if the peer answered. */
   readonly failureOf: (peer: NodeId) => string | undefined;
+  /** Undefined if every peer answers, and has an empty data directory. */
+  readonly whyNotAllNew: () => Promise<string | undefined>;
 }
 
 type MemberReplica = Pick<Replica, 'node' | 'status'>;
@@ -65,6 +67,23 @@ export class MemberService {
         problem: node.isLeader ? problemOf(replica, parts, member.id) : '',
       })),
     };
+  }
+
+  /**
+   * Lets a server that waits with `--join` take part in a bootstrap, until it restarts. The server asks its peers itself,
+   * because a call may arrive long after its sender has asked them.
+   *
+   * @returns false if this server was not waiting
+   */
+  async init(context: RequestContext): Promise<boolean> {
+    requireLevel(context, 'operate');
+    const { node } = this.replica;
+    node.requireRunning();
+    if (!node.status.core.isWaiting) return false;
+    const reason = await this.parts.whyNotAllNew();
+    if (reason !== undefined) throw new ServiceError('notChanged', reason);
+    node.allowBootstrap();
+    return true;
   }
 
   /** Adds a server, or records that a member has moved. */

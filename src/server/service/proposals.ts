@@ -1,4 +1,5 @@
 import type { ServerOptions } from '../../config/options.js';
+import { checkFileName, checkHashList, refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { TooLargeError, InputError } from '../../protocol/inputError.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import { partsOfText, SLICE_CHARS, type Sliced } from '../../wire/slices/sliced.js';
@@ -43,7 +44,7 @@ export class Proposals {
   }
 
   /**
-   * Validates a key/value command that another server has forwarded, and re-encodes it without unknown properties.
+   * Validates a command that another server has forwarded, and re-encodes it without unknown properties.
    * @throws InputError
    */
   forwarded(text: string): string | Promise<string> {
@@ -71,6 +72,12 @@ export class Proposals {
 
   private *encodeAnew(text: string): Sliced<string> {
     const command = yield* decodeLongCommand(text);
+    if (command?.type === 'updateFile' && command.request !== undefined) {
+      checkFileName('filename', command.name);
+      checkClientId(command.request.clientId);
+      yield* checkHashList(command.hashList);
+      return yield* this.encode(commandOf(command), this.names === 'bmp' ? refuseBeyondBmp : undefined);
+    }
     const input = command && definitionOf(command).forwarded?.(command);
     if (command === undefined || input === undefined)
       throw new InputError('command is not a command of the key/value service');

@@ -3,6 +3,7 @@ import { domainToASCII } from 'node:url';
 import { clearTimeout, nextTick, performance, setTimeout } from '../../util/realTime.js';
 import { addressOf, connectionFailureText, type Endpoint } from '../net/connections.js';
 import { SlotMap } from '../../util/slotMap.js';
+import { resolverNote, sharedAddresses } from '../net/addressBook.js';
 import { canBeToken, type Credentials } from '../net/credentials.js';
 import { lookupOptions } from '../net/lookup.js';
 import { connectSecurely, handshakeRefusalOf } from '../net/tlsClient.js';
@@ -37,10 +38,12 @@ export interface HttpClientOptions {
   readonly keepAlive?: boolean;
   /** The maximum number of concurrent connections per server; further requests wait. @default unlimited */
   readonly maxSockets?: number;
-  /** Resolves any host other than `localhost`. @default the system's resolver, asked for each connection */
+  /** Resolves any host other than `localhost`. @default the system's resolver, with a cache */
   readonly lookup?: LookupFunction | undefined;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;
+  /** Returns further headers for each request. */
+  readonly headers?: () => HttpRequest['headers'] | undefined;
   /** Sees every response before its caller does. Must not throw. */
   readonly onResponse?: (server: Endpoint, response: HttpResponse) => void;
   /** Whether the process may end while requests are in flight. @default false */
@@ -124,7 +127,9 @@ export class HttpClient {
       pool = new Pool(request.host, request.port, request.isTls === true, this.options);
       this.pools.set(key, pool);
     }
-    const exchange = new Exchange(request, pool, this.options, (outcome) => {
+    const added = this.options.headers?.();
+    const sent = added === undefined ? request : { ...request, headers: { ...request.headers, ...added } };
+    const exchange = new Exchange(sent, pool, this.options, (outcome) => {
       this.open.take(number);
       if (!(outcome instanceof HttpError)) this.options.onResponse?.(request, outcome);
       nextTick(done, outcome);
@@ -256,7 +261,10 @@ class Exchange implements HttpExchange {
 
   private timerFor(ms: number | undefined, what: string): NodeJS.Timeout | undefined {
     if (ms === undefined) return undefined;
-    const timer = setTimeout(() => this.fail('ETIMEDOUT', `no ${what} within ${ms} ms`), ms);
+    const timer = setTimeout(
+      () => this.fail('ETIMEDOUT', `no ${what} within ${ms} ms${resolverNote(this.request.host)}`),
+      ms,
+    );
     return this.options.isBackground === true ? timer.unref() : timer;
   }
 
@@ -378,7 +386,7 @@ class Pool {
       noDelay: true,
       keepAlive: true,
       keepAliveInitialDelay: PROBE_AFTER_MS,
-      ...lookupOptions(host, this.options.lookup),
+      ...lookupOptions(host, this.options.lookup ?? sharedAddresses.lookup),
     };
     let socket: Socket;
     try {

@@ -1,3 +1,4 @@
+import { resolverNote } from '../net/addressBook.js';
 import { addressOf, endpointOf, type Endpoint } from '../net/connections.js';
 import { SilenceWatch, type SilenceLimit } from '../net/silence.js';
 import { HttpError, type HttpClient, type HttpRequest } from './client.js';
@@ -21,7 +22,8 @@ export function requestWithIdleTimeout(
   return new Promise((resolve) => {
     const abort = (): void => exchange.abort('the request was given up');
     const watch = new SilenceWatch(limit, () => {
-      resolve(new HttpError('ETIMEDOUT', `${addressOf(request)}: silent for ${limit.silenceMs} ms`, true));
+      const reason = `silent for ${limit.silenceMs} ms${resolverNote(request.host)}`;
+      resolve(new HttpError('ETIMEDOUT', `${addressOf(request)}: ${reason}`, true));
       abort();
     });
     const exchange = client.request({ ...request, onBytes: watch.heard }, (outcome) => {

@@ -37,7 +37,7 @@ export interface XmlRpcClientOptions extends Endpoint {
   readonly bodyBytesMax?: number;
   /** The maximum number of concurrent connections; further calls wait. @default unlimited */
   readonly maxSockets?: number;
-  /** Resolves the host. @default the system's resolver, asked for each connection */
+  /** Resolves the host. @default the system's resolver, with a cache */
   readonly lookup?: LookupFunction;
   /** @default no token and no TLS */
   readonly credentials?: Credentials | undefined;

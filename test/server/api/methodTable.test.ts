@@ -30,6 +30,7 @@ describe('api: the method table', () => {
       'surfstore.hasblocks',
       'surfstore.holdhistory',
       'surfstore.installSnapshot',
+      'surfstore.init',
       'surfstore.isCrashed',
       'surfstore.isLeader',
       'surfstore.keephistory',

@@ -86,7 +86,6 @@ describe('api: surfstore.propose', () => {
     '[]',
     '{}',
     encodeUpdateFile('a', 1, ['h']),
-    encodeUpdateFile('a', 1, ['h'], { clientId: 'me', sequence: 1 }),
     '{"type":"kvPut","key":"a"}',
     '{"type":"kvPut","key":1,"value":1}',
     '{"type":"kvAppend","key":"a","items":"x"}',

@@ -23,7 +23,7 @@ function pagesOf(service: Pick<StatusSource, 'node'>, servers: typeof ours = our
   return (path) => {
     const page = pages.get(path);
     if (page === undefined) throw new Error(`there is no ${path}`);
-    return page();
+    return page() as Page;
   };
 }
 

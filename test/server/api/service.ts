@@ -208,6 +208,7 @@ export class Service {
         hasAllBlocks: () => Promise.resolve(true),
         blockReportOf: () => Promise.resolve({ failure: 'out of reach' }),
         failureOf: () => undefined,
+        whyNotAllNew: () => Promise.resolve(undefined),
         pingPeer: () => Promise.resolve(true),
         onCollected: () => undefined,
         reserve: () => undefined,
@@ -217,7 +218,11 @@ export class Service {
     // The expiry timer would keep the test process alive.
     services.close();
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
-    const forPeers = peerMethods(replica, services.proposals, dashboard, { tell: () => '{}' });
+    const forPeers = peerMethods(replica, services.proposals, dashboard, {
+      members: replica.status.members,
+      reached: { tell: () => '{}' },
+      dashboardCalls: { relayedSample: dashboard.sampleText },
+    });
     this.operations = jsonOperations(services, names);
     this.surface = new XmlRpcApi(
       [

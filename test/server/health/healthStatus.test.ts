@@ -128,7 +128,7 @@ describe('the health status', () => {
     const joining = (id: number): ServerView => viewOf(id, { isJoining: true });
     expect(verdict([gone(0), joining(1), joining(2)]).next).to.include('; if that is done, start server 0; ');
     expect(verdict([0, 1, 2].map(joining)).next).to.match(
-      /^all servers wait with --join: start a new cluster without it; .*backup restore$/,
+      /^all servers wait with --join: for a new cluster, run surfstore init; .*backup restore$/,
     );
   });
 

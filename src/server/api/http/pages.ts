@@ -2,6 +2,7 @@ import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import type { LeaderAddress } from '../../../protocol/errors.js';
 import { whyNotReady } from '../../../node/readiness.js';
+import { whenReady } from '../../../wire/slices/inSlices.js';
 import { escapeText } from '../../../wire/xmlrpc/index.js';
 import type { StatusSource } from '../../replica/statusSource.js';
 import type { Page, Pages, RequestLevels, Route } from '../apis.js';
@@ -9,13 +10,14 @@ import type { Page, Pages, RequestLevels, Route } from '../apis.js';
 const TEXT = 'text/plain; charset=utf-8';
 
 /** Serves the page for GET and HEAD, and for OPTIONS if it is a health check. Any other method gets 405. */
-export function servePage(call: HttpCall, makePage: () => Page): void {
+export function servePage(call: HttpCall, makePage: () => Page | Promise<Page>): void {
   if (!call.isRead && !(`${call.request.method ?? ''} ${call.path}` in pageLevels)) {
     call.text(405, 'This page is read with GET.', { Allow: 'GET, HEAD' });
     return;
   }
-  const { status, contentType, body } = makePage();
-  call.send(status, contentType, body);
+  void whenReady(makePage(), ({ status, contentType, body }) => {
+    if (!call.isGone) call.send(status, contentType, body);
+  });
 }
 
 export function textPage(status: Page['status'], line: string): Page {
@@ -45,15 +47,30 @@ export const pageLevels: RequestLevels = {
 /**
  * The health check endpoints and other pages for supervisors, load balancers and browsers:
  * - `/livez`: liveness; the process answers.
- * - `/readyz`: readiness; the server takes part in the cluster and knows a leader. Otherwise 503 with the reason.
+ * - `/readyz`: readiness; the server takes part in the cluster and reaches a leader. Otherwise 503 with the reason.
  * - `/leader`: the server is ready and is the leader.
  * - `/version`, and a landing page at `/`.
  */
-export function probePages(source: StatusSource, methodNames: readonly string[], scheme = 'http'): Pages {
+export function probePages(
+  source: StatusSource,
+  methodNames: readonly string[],
+  scheme = 'http',
+  whyUnreachable?: (leader: number) => Promise<string | undefined>,
+): Pages {
+  // Heartbeats arrive over the leader's connection, so they do not show that a follower can forward a call.
+  const readyz = (): Page | Promise<Page> => {
+    const page = readiness(source);
+    const { leader } = source.node.status.core;
+    if (page.status !== 200 || leader === null || leader === source.id || whyUnreachable === undefined)
+      return page;
+    return whyUnreachable(leader).then((reason) =>
+      reason === undefined ? page : readiness({ ...source, deniedCalls: new Map([[leader, reason]]) }),
+    );
+  };
   return new Map([
     ['/', () => landingPage(source, methodNames, scheme)],
     ['/livez', () => textPage(200, 'ok')],
-    ['/readyz', () => readiness(source)],
+    ['/readyz', readyz],
     ['/leader', () => leadership(source)],
     ['/version', () => jsonPage(versionOf(source))],
   ]);

@@ -12,6 +12,7 @@ import { type JsonValue, type KeyPage, type RequestId, TIMEOUT_MS } from '../../
 import type { KeyQuery } from '../../stateMachine/sortedKeys.js';
 import type { Members } from '../../peers/members.js';
 import { type Access, type Needs, refuse } from '../access.js';
+import { whenElsewhereOf } from '../forwarding.js';
 import { readJson, requestIdOf, sendJsonPieces } from '../http/jsonCall.js';
 import {
   checkKey,
@@ -163,14 +164,16 @@ export class JsonMessages implements Route {
     if (principal instanceof ServiceError) throw principal;
     const endsAt = performance.now() + message.timeoutMs;
     const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
-    await service.requireLeading('request' in message ? 'write' : 'read', subject, {
-      principal,
-      caller,
-      timeoutMs: message.timeoutMs,
-    });
+    const whenElsewhere = whenElsewhereOf(caller);
+    if (whenElsewhere === 'redirect')
+      await service.requireLeading('request' in message ? 'write' : 'read', subject, {
+        principal,
+        caller,
+        timeoutMs: message.timeoutMs,
+      });
     const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
     const request = 'request' in message ? message.request : undefined;
-    const context = { principal, caller, timeoutMs, request, whenElsewhere: 'redirect' } as const;
+    const context = { principal, caller, timeoutMs, request, whenElsewhere };
     switch (message.type) {
       case 'openSession':
         return { code: 'success', payload: { clientId: await service.openSession(context) } };

@@ -35,6 +35,15 @@ export function memberMethods(service: MemberService): Method[] {
         return struct({ ...listing, leader: listing.leader ?? -1, members });
       },
     ),
+    method(
+      'surfstore.init',
+      'operate',
+      [],
+      'boolean',
+      'Lets a server that waits with --join take part in the bootstrap of a new cluster; false if it is not waiting. ' +
+        'Refused unless all servers of its cluster file answer, and have empty data directories.',
+      (_args, context) => service.init(context),
+    ),
     addressMethod('add', 'Adds a server at HOST:PORT as a learner, which is promoted when it has caught up.'),
     addressMethod('move', 'Records that a member now runs at HOST:PORT.'),
     method(

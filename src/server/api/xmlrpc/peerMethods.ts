@@ -6,6 +6,7 @@ import { flag, serverId, text } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
 import { whenReady } from '../../../wire/slices/inSlices.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
+import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
 
 type PeerReplica = Pick<Replica, 'node' | 'receiver'>;
@@ -16,20 +17,26 @@ interface OwnDashboard {
   logTailText(): string;
 }
 
+interface Peers {
+  readonly members: { readonly self: number };
+  readonly reached: Pick<PeerResolver, 'tell'>;
+  readonly dashboardCalls: Pick<DashboardCalls, 'relayedSample'>;
+}
+
 /** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
 export function peerMethods(
   replica: PeerReplica,
   proposals: Proposals,
   dashboard: OwnDashboard,
-  reached: Pick<PeerResolver, 'tell'>,
+  peers: Peers,
 ): MethodsForPeers {
   return {
-    reports: reportMethods(dashboard, reached),
+    reports: reportMethods(dashboard, peers),
     requests: requestMethods(replica, proposals).map((each) => withCrashedFault(replica.node, each)),
   };
 }
 
-function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tell'>): Method[] {
+function reportMethods(dashboard: OwnDashboard, { members, reached, dashboardCalls }: Peers): Method[] {
   return [
     method(
       'surfstore.sample',
@@ -37,13 +44,20 @@ function reportMethods(dashboard: OwnDashboard, reached: Pick<PeerResolver, 'tel
       [
         { ...flag('checkRestart'), isOptional: true },
         { ...flag('withHistory'), isOptional: true },
+        { ...serverId('server'), isOptional: true },
       ],
       'string',
       'The status of this server and its counters as JSON, for the dashboards of other servers. With checkRestart it ' +
         'first reads its files, and calls its peers and its block store. With withHistory it adds its measurements of ' +
-        'the last minutes. Answers when crashed too.',
-      ([checksRestart = false, withHistory = false]: readonly [boolean?, boolean?]) =>
-        dashboard.sampleText(checksRestart, withHistory),
+        'the last minutes. With a server it fetches the sample of that member, or {failure}. Answers when crashed too.',
+      ([checksRestart = false, withHistory = false, server = members.self]: readonly [
+        boolean?,
+        boolean?,
+        number?,
+      ]) =>
+        server === members.self
+          ? dashboard.sampleText(checksRestart, withHistory)
+          : dashboardCalls.relayedSample(server, checksRestart),
     ),
     method(
       'surfstore.logTail',

@@ -3,6 +3,8 @@ import { type BlockService, blockNotFound } from '../../service/blockService.js'
 import type { ClusterService } from '../../service/clusterService.js';
 import type { FileService } from '../../service/fileService.js';
 import type { Services } from '../../service/services.js';
+import type { RequestContext } from '../../service/context.js';
+import { whenElsewhereOf } from '../forwarding.js';
 import type { Members } from '../../peers/members.js';
 import { struct, statusStruct, traceStruct } from './statusXml.js';
 import { fileMapWriter } from './fileXml.js';
@@ -48,6 +50,10 @@ export function surfstoreMethods(
   ];
 }
 
+function routed(context: RequestContext): RequestContext {
+  return whenElsewhereOf(context.caller) === 'forward' ? { ...context, whenElsewhere: 'forward' } : context;
+}
+
 function metadataMethods(files: FileService, cluster: ClusterService): Method[] {
   const toXml = fileMapWriter();
   return [
@@ -59,7 +65,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
       'struct',
       'All files: name -> [version, hashlist]. On the leader only; waits until a majority of the servers has ' +
         'confirmed that it leads, without a limit.',
-      (_args, context) => files.list(context, toXml),
+      (_args, context) => files.list(routed(context), toXml),
     ),
     method(
       'surfstore.updatefile',
@@ -72,7 +78,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
         'has named itself, it may be sent again: it takes effect once and gives the same answer. With the epoch of /blocks/stored it is refused when a ' +
         'garbage collection of blocks has begun since.',
       ([name, number, hashes, , collected], context) =>
-        files.update(name, number, hashes, collected, context),
+        files.update(name, number, hashes, collected, routed(context)),
     ),
     method(
       'surfstore.openSession',
@@ -81,7 +87,7 @@ function metadataMethods(files: FileService, cluster: ClusterService): Method[] 
       'string',
       'Opens a session: the clientId for requests with a struct {clientId, sequence}. A session has one request in ' +
         'flight at a time, and its sequences rise from 1. On the leader only; waits until a majority has it, without a limit.',
-      (_args, context) => files.openSession(context),
+      (_args, context) => files.openSession(routed(context)),
     ),
     method(
       'surfstore.tester_getversion',
@@ -130,7 +136,7 @@ function forgettingMethods(files: FileService): Method[] {
       'struct',
       'How many names were ever forgotten (names), the highest version that one of them had (version), and the id of ' +
         'the cluster that counts them (cluster). On the leader only; waits for a majority, without a limit.',
-      (_args, context) => files.forgotten(context).then(struct),
+      (_args, context) => files.forgotten(routed(context)).then(struct),
     ),
   ];
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { LookupAddress } from 'node:dns';
-import { AddressBook } from '../../../src/server/peers/addressBook.js';
+import { AddressBook } from '../../../src/wire/net/addressBook.js';
 
 type LookUpDone = (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void;
 

@@ -1,5 +1,6 @@
 import { lookup as lookUpName, type LookupAddress, type LookupAllOptions } from 'node:dns';
 import type { LookupFunction } from 'node:net';
+import { nextTick, performance } from '../../util/realTime.js';
 
 /** After this long a cached address is stale: it is still used, but is refreshed in the background. */
 const FRESH_MS = 10_000;
@@ -25,17 +26,21 @@ interface Name {
 }
 
 /**
- * A DNS cache for peer addresses. A lookup occupies one of the few threads of the libuv pool, which file I/O and other
+ * A DNS cache. A lookup occupies one of the few threads of the libuv pool, which file I/O and other
  * lookups also need. So at most one lookup per name is in flight, however many connections are attempted, and callers
  * never wait for a name that has been resolved before, except after `refresh`.
  */
 export class AddressBook {
   private readonly names = new Map<string, Name>();
 
-  /** @param lookUp replaceable in tests, as is the millisecond clock `now` */
+  /**
+   * @param lookUp replaceable in tests, as is the millisecond clock `now`
+   * @param keptMs how long a name is remembered after its last lookup
+   */
   constructor(
     private readonly lookUp: NameLookup = lookUpName,
     private readonly now: () => number = () => performance.now(),
+    private readonly keptMs = Infinity,
   ) {}
 
   /** The `lookup` option for sockets. */
@@ -55,12 +60,17 @@ export class AddressBook {
     if (name !== undefined) name.isSuspect = true;
   };
 
+  /** Whether connections to this host are waiting for the resolver. */
+  isWaitingFor(hostname: string): boolean {
+    return (this.names.get(hostname)?.waiting?.length ?? 0) > 0;
+  }
+
   private find(hostname: string, answer: Answer): void {
     const name = this.nameOf(hostname);
     const ageMs = this.now() - name.knownAt;
     const isKnown = name.addresses.length > 0 && name.isSuspect !== true;
     if (isKnown || (name.addresses.length === 0 && name.error !== null && ageMs < FAILED_MS)) {
-      process.nextTick(answer, isKnown ? null : name.error, name.addresses);
+      nextTick(answer, isKnown ? null : name.error, name.addresses);
       if (isKnown && ageMs >= FRESH_MS) this.ask(hostname, name);
       return;
     }
@@ -69,7 +79,8 @@ export class AddressBook {
 
   private nameOf(hostname: string): Name {
     const known = this.names.get(hostname);
-    if (known !== undefined) return known;
+    if (known !== undefined && (known.waiting !== null || this.now() - known.knownAt <= this.keptMs))
+      return known;
     const name: Name = { addresses: [], error: null, knownAt: -Infinity, waiting: null };
     this.names.set(hostname, name);
     return name;
@@ -90,4 +101,12 @@ export class AddressBook {
     });
     return waiting;
   }
+}
+
+/** Shared by the clients of a process, so that a lookup that outlasts one attempt serves the next. */
+export const sharedAddresses = new AddressBook(undefined, undefined, 3 * FRESH_MS);
+
+/** The end of the message of a timeout. */
+export function resolverNote(host: string): string {
+  return sharedAddresses.isWaitingFor(host) ? ', because the DNS resolver has not answered' : '';
 }

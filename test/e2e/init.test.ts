@@ -1,0 +1,45 @@
+import { rmSync } from 'node:fs';
+import { expect } from 'chai';
+import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { surfstore } from '../../lab/cluster/program.js';
+
+async function init(cluster: Cluster, timeout = '60s') {
+  const program = surfstore(['init', cluster.configFile, '--timeout', timeout]);
+  return `${await program.closed} ${program.stdout}${program.stderr}`;
+}
+
+describe('surfstore init', function () {
+  this.timeout(120_000);
+  afterEach(stopEverything);
+
+  const joining = { durable: true, flags: [...quickElections, '--join'] };
+
+  it('forms one cluster when it runs twice at once, and none after two disks are lost', async () => {
+    const cluster = await Cluster.start(3, { ...joining, up: [0, 1, 2] });
+    const outputs = await Promise.all([init(cluster), init(cluster)]);
+    await cluster.waitForVoters();
+    const id = String((await cluster.status(2))['cluster']);
+    for (const output of outputs) expect(output).to.match(/^0 /).and.include(`the cluster ${id}`);
+    expect(await init(cluster)).to.match(/^0 .*nothing was changed/);
+    expect(await cluster.call(0, 'init')).to.equal(false);
+
+    await cluster.call(2, 'crash');
+    await cluster.kill(0, 1);
+    for (const lost of [0, 1]) rmSync(cluster.dataDir(lost), { recursive: true });
+    await cluster.restart(0, 1);
+    expect(await init(cluster)).to.match(/^0 server 2 already belongs/);
+    expect((await cluster.faultOf(0, 'init')).message).to.include('server 2 has no empty data directory');
+    await cluster.kill(2);
+    expect(await init(cluster, '0s')).to.match(/^3 .*every server must answer; server 2/);
+    expect((await cluster.faultOf(0, 'init')).message).to.include('server 2 does not answer');
+    for (const lost of [0, 1]) expect(await cluster.status(lost)).to.include({ isJoining: true });
+  });
+
+  it('forms a cluster of one', async () => {
+    expect(await init(await Cluster.start(1, { ...joining, up: [0] }))).to.match(/^0 bootstrapped/);
+  });
+
+  it('refuses a server in memory', async () => {
+    expect(await init(await Cluster.start(1))).to.match(/^2 .*--data-dir and --join/);
+  });
+});
