@@ -15,6 +15,7 @@ kills        | build   | tsx lab/system/killsMain.ts                        | ki
 field        | build   | tsx lab/system/main.ts                             | system tests: real servers with cut or slow links, slow or lost disks
 locks        | build   | tsx lab/system/locksMain.ts                        | `surfstore lock` from four shells under faults: no two commands overlap
 etcd         | build   | tsx lab/etcd/main.ts                               | the etcd API: compared with etcd, and used by real programs
+kubernetes   | build   | tsx lab/kubernetes/main.ts                         | the manifests: validated by kube-apiserver, and run in network namespaces
 soak         | build   | tsx lab/bench/soak.ts                              | memory over a million updates, restarts, a replaced disk
 large-writes | build   | tsx lab/bench/largeWrites.ts                       | how the largest writes disturb a cluster
 large-store  | build   | tsx lab/bench/largeStore.ts                        | restart, listing and the cost of one change with many files

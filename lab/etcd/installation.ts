@@ -6,23 +6,29 @@ import { delimiter, join } from 'node:path';
 
 /** For each package, a shell command that succeeds if the package is not needed. */
 const DEBIAN = {
+  bubblewrap: 'command -v bwrap',
   curl: 'command -v curl',
   'etcd-client': 'command -v etcdctl',
   'etcd-server': 'command -v etcd',
   'golang-etcd-server-dev': 'test -d /usr/share/gocode/src/go.etcd.io/etcd',
   'golang-go': 'command -v go',
+  iproute2: 'command -v ip',
   patroni: 'command -v patroni',
   postgresql: 'ls /usr/lib/postgresql/*/bin/postgres',
   'python3-etcd': '/usr/bin/python3 -c "import etcd"',
   'python3-etcd3': '/usr/bin/python3 -c "import etcd3"',
 };
 const CONDA_FORGE = {
+  'kubernetes-client': 'command -v kubectl',
   'kubernetes-server': 'command -v kube-apiserver',
   traefik: 'command -v traefik',
 };
 const PROBES = { ...DEBIAN, ...CONDA_FORGE };
 
 export type Package = keyof typeof PROBES;
+
+/** The exit status if no check has failed, but a check cannot run on this machine. */
+export const SKIPPED = 77;
 
 const CACHE = join(process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache'), 'surfstore-checks');
 const DOWNLOAD_MS = 600_000;

@@ -46,6 +46,20 @@ class ApiServer {
     ]);
   }
 
+  /** The text of a configuration file for kubectl. */
+  get kubeconfig(): string {
+    const cluster = {
+      server: `https://127.0.0.1:${this.port}`,
+      'certificate-authority': join(this.certificates, 'apiserver.crt'),
+    };
+    return JSON.stringify({
+      clusters: [{ name: 'check', cluster }],
+      users: [{ name: 'check', user: { token: this.token } }],
+      contexts: [{ name: 'check', context: { cluster: 'check', user: 'check' } }],
+      'current-context': 'check',
+    });
+  }
+
   curl(path: string, ...flags: readonly string[]): Program {
     return new Program([
       ...['curl', '-sSN', '--cacert', join(this.certificates, 'apiserver.crt'), ...flags],
@@ -80,7 +94,7 @@ class ApiServer {
   }
 }
 
-export async function checkKubernetes(): Promise<void> {
+export async function startApiServer(): Promise<{ api: ApiServer; store: Store }> {
   console.log(await run('kube-apiserver', '--version'));
   const store = await Store.start({ durable: true, tokens: ['cert:write kube'] });
   await store.secrets.certs('--client', 'kube');
@@ -89,6 +103,11 @@ export async function checkKubernetes(): Promise<void> {
   const { tookMs } = await timed(() => api.waitFor('/readyz'));
   console.log(`ready after ${Math.round(tookMs / 1_000)} s`);
   await api.waitFor(NAMESPACE);
+  return { api, store };
+}
+
+export async function checkKubernetes(): Promise<void> {
+  const { api, store } = await startApiServer();
   for (const resource of RESOURCES) {
     await writesAndWatch(api, resource);
     await pagedList(api, resource);

@@ -12,7 +12,7 @@ import { checkPatroni } from './patroni.js';
 import { checkPerf } from './perf.js';
 import { checkSpeed } from './speed.js';
 import { checkTraefik } from './traefik.js';
-import { install, type Package } from './installation.js';
+import { install, SKIPPED, type Package } from './installation.js';
 
 interface Options {
   readonly seed: number;
@@ -35,9 +35,6 @@ const checks = {
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
 
 type Name = keyof typeof checks;
-
-/** The exit status if no check has failed, but a check cannot run on this machine. */
-const SKIPPED = 77;
 
 async function runCheck(name: Name, options: Options): Promise<void> {
   atEnd(stopEverything);

@@ -1,0 +1,116 @@
+apiVersion: v1
+kind: Service
+metadata: { name: surfstore-peers }
+spec:
+  clusterIP: None
+  # A server becomes ready only after it has reached its peers.
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: surfstore }
+  ports: [{ name: surfstore, port: 9001 }]
+---
+apiVersion: v1
+kind: Service
+metadata: { name: surfstore }
+spec:
+  selector: { app.kubernetes.io/name: surfstore }
+  ports: [{ name: surfstore, port: 9001 }]
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: surfstore }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app.kubernetes.io/name: surfstore } }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: surfstore }
+spec:
+  serviceName: surfstore-peers
+  replicas: 3
+  # No server becomes ready alone. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector: { matchLabels: { app.kubernetes.io/name: surfstore } }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 10Gi } }
+  template:
+    metadata: { labels: { app.kubernetes.io/name: surfstore } }
+    spec:
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: { matchLabels: { app.kubernetes.io/name: surfstore } }
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      containers:
+        - name: surfstore
+          image: surfstore
+          args:
+            - server
+            - $(SURFSTORE_CLUSTER)
+            - $(SERVER_ID)
+            - --data-dir=/var/lib/surfstore
+            - --join
+            - --no-chaos-hooks
+            - --tokens=/etc/surfstore/tokens
+            - --tls=/etc/surfstore/tls
+            - --tls-only
+          # The SURFSTORE_ variables also serve the commands that you run with kubectl exec.
+          env:
+            - { name: SURFSTORE_CLUSTER, value: /etc/surfstore/cluster.txt }
+            - { name: SURFSTORE_CA, value: /etc/surfstore/tls/ca.crt }
+            - name: SURFSTORE_TOKEN
+              valueFrom: { secretKeyRef: { name: surfstore-tokens, key: peer } }
+            - name: SERVER_ID
+              valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } }
+            # Half of the memory limit. Files and keys may take about a quarter of this heap.
+            - { name: NODE_OPTIONS, value: --max-old-space-size=512 }
+          ports: [{ name: surfstore, containerPort: 9001 }]
+          startupProbe:
+            httpGet: { path: /livez, port: surfstore, scheme: HTTPS }
+            timeoutSeconds: 5
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: { path: /livez, port: surfstore, scheme: HTTPS }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: surfstore, scheme: HTTPS }
+            timeoutSeconds: 5
+            periodSeconds: 2
+          volumeMounts:
+            - { name: config, mountPath: /etc/surfstore, readOnly: true }
+            - { name: data, mountPath: /var/lib/surfstore }
+          resources:
+            requests: { cpu: 100m, memory: 1Gi }
+            limits: { memory: 1Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+      volumes:
+        - name: config
+          projected:
+            defaultMode: 0440
+            sources:
+              - configMap: { name: surfstore }
+              - secret: { name: surfstore-tokens, items: [{ key: tokens, path: tokens }] }
+              - secret:
+                  name: surfstore-tls
+                  items:
+                    - { key: ca.crt, path: tls/ca.crt }
+                    - { key: tls.crt, path: tls/tls.crt }
+                    - { key: tls.key, path: tls/tls.key }
