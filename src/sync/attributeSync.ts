@@ -14,7 +14,7 @@ import { forEachOf } from '../util/concurrency.js';
 import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { BUSY, type Scan } from './scan.js';
-import { NeedsFullRound } from './scope.js';
+import { NeedsFullRound, type Scope } from './scope.js';
 import type { SyncState } from './state.js';
 import type { NextRecords } from './baseFormat.js';
 import type { RemoteMap, Store } from './store.js';
@@ -133,7 +133,8 @@ class AttributeRound {
 
   /** The deepest folders first: what is left in a folder decides whether the folder itself stays. */
   async run(): Promise<void> {
-    if (this.options.scope !== undefined) await this.requireSameFolders();
+    if (this.options.scope !== undefined) await this.checkScope(this.options.scope);
+    if (this.open.length > 0) return;
     const depths = new Map<number, string[]>();
     for (const directory of this.view.open.keys()) {
       const depth = directory === '' ? 0 : directory.split('/').length;
@@ -148,23 +149,40 @@ class AttributeRound {
       );
   }
 
-  /** Whether a subfolder is created or removed depends on its content, which lies outside the scope. */
-  private async requireSameFolders(): Promise<void> {
+  /**
+   * Widens the scope by the paths whose lines have changed in the store. They need another round.
+   *
+   * @throws NeedsFullRound if a subfolder may be created or removed, which depends on its content
+   */
+  private async checkScope(scope: Scope): Promise<void> {
     const { entries, state, scan } = this.options;
     await forEachOf(this.view.open, FOLDERS_AT_ONCE, async ([directory, paths]) => {
       // A failure is reported when the entry is needed.
       const entry = await entries.in(directory).catch(() => undefined);
       if (typeof entry !== 'object') return;
-      for (const path of [...paths, ...entry.lines.keys()]) {
-        if (!path.endsWith('/') || scan.isIgnored(path)) continue;
-        const sides = [this.view.here.get(path), state.attributes.get(path)?.stored, entry.lines.get(path)];
-        if (sides.some((side) => side?.mode === undefined)) throw new NeedsFullRound();
+      const changed: string[] = [];
+      for (const path of new Set([
+        ...paths,
+        ...entry.lines.keys(),
+        ...state.attributes.byDirectory.get(directory),
+      ])) {
+        const [line, stored] = [entry.lines.get(path), state.attributes.get(path)?.stored];
+        if (!scope.has(path)) {
+          if (!isEqual(line?.mode, stored?.mode) || !isEqual(line?.time, stored?.time)) changed.push(path);
+        } else if (
+          path.endsWith('/') &&
+          !scan.isIgnored(path) &&
+          [line, stored, this.view.here.get(path)].some((side) => side?.mode === undefined)
+        )
+          throw new NeedsFullRound();
       }
+      for (const path of changed) scope.add(path);
+      if (changed.length > 0) this.open.push({ name: attributesEntryOf(directory), reason: BUSY });
     });
   }
 
   private async settle(directory: string): Promise<void> {
-    const { entries, state, isDryRun, isStopping, map } = this.options;
+    const { entries, state, isDryRun, isStopping, map, scope } = this.options;
     if (isStopping()) return;
     const name = attributesEntryOf(directory);
     const problem = directory === '' ? undefined : problemOfName(directory, 'tree');
@@ -176,8 +194,8 @@ class AttributeRound {
     if (entry.problem !== undefined) this.left.push({ name, reason: entry.problem });
     // Paths without a line come first: a folder to be removed may differ only in case from one to be created.
     const unlisted = [...(this.view.open.get(directory) ?? [])].filter((path) => !entry.lines.has(path));
-    const paths = [...unlisted, ...entry.lines.keys()];
-    const lines = new Map<string, Attributes>();
+    const paths = [...unlisted, ...entry.lines.keys()].filter((path) => scope?.has(path) !== false);
+    const lines = new Map(entry.lines);
     const records = new Map<string, Awaited<ReturnType<AttributeChanges['settle']>>>();
     for (const path of paths) {
       const settled = await this.changes.settle(path, entry.lines.get(path) ?? noAttributes);

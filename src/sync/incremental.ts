@@ -59,18 +59,14 @@ export class IncrementalState {
   }
 
   /** Begins an incremental round. Later changes count towards the next round. @throws NeedsFullRound */
-  async begin({
-    store,
-    profile,
-    source,
-  }: SyncOptions): Promise<{ state: SyncState; scope: Scope; map: RemoteMap }> {
+  async begin({ store, source }: SyncOptions): Promise<{ state: SyncState; scope: Scope; map: RemoteMap }> {
     const { state, baseline } = this;
     if (state === undefined || baseline === undefined || baseline.rules !== source || state.intents.size > 0)
       throw new NeedsFullRound();
     if ((await store.clusterId(false)) !== state.header.cluster) throw new NeedsFullRound();
     const map = await store.readMap();
     if (!(await state.isCurrent()) || this.changes === undefined) throw new NeedsFullRound();
-    const scope = new Scope([...this.changes, ...this.remote.changes], profile);
+    const scope = new Scope([...this.changes, ...this.remote.changes]);
     this.changes.clear();
     this.remote.changes.clear();
     const isUnsettled = (path: string): boolean =>
@@ -159,6 +155,9 @@ export class IncrementalState {
   /** The next round tries the skipped files again, except those that only a change can help. */
   end({ operations, left }: SyncResult, { profile, isIgnored }: SyncOptions): void {
     for (const { name, reason } of left) {
+      // The attributes of any file in that directory may be pending.
+      if (isAttributesEntry(name))
+        for (const path of this.state?.base.byDirectory.get(parentOf(name)) ?? []) this.changedHere(path);
       const isPermanent =
         reason === NOT_A_FILE ||
         this.baseline?.closed.includes(name) === true ||
@@ -166,7 +165,11 @@ export class IncrementalState {
         (!isAttributesEntry(name) && (isOutside(name, profile) || isIgnored(name)));
       if (!isPermanent) this.changedHere(name);
     }
-    for (const { name } of operations) this.indexBlocks(name);
+    for (const { name } of operations) {
+      this.indexBlocks(name);
+      // Publishing the attributes of another client's file takes two rounds.
+      if (!name.endsWith('/')) this.changedHere(name);
+    }
   }
 
   /** A file of the folder that probably has this block. */

@@ -1,5 +1,5 @@
 import { directoryOf } from './fileSystem.js';
-import type { Profile } from './names.js';
+import { attributesEntryOf } from './names.js';
 import { foldedName } from './plan.js';
 
 /** Thrown when an incremental round meets something that only the whole folder can decide. */
@@ -7,69 +7,79 @@ export class NeedsFullRound extends Error {
   override readonly name = 'NeedsFullRound';
 }
 
-/** A map by path that can list the paths in a directory. The index for that is built at its first use. */
+/** The paths of a map by some key. The index is built at its first use. */
+class PathIndex {
+  private groups: Map<string, Set<string>> | undefined;
+
+  /** @param keyOf undefined leaves the path out */
+  constructor(
+    private readonly map: ReadonlyMap<string, unknown>,
+    private readonly keyOf: (path: string) => string | undefined,
+  ) {}
+
+  /** The result may include paths that the map no longer has. */
+  get(key: string): Iterable<string> {
+    if (this.groups === undefined) {
+      this.groups = new Map();
+      for (const path of this.map.keys()) this.add(path);
+    }
+    return this.groups.get(key) ?? [];
+  }
+
+  add(path: string): void {
+    const key = this.groups && this.keyOf(path);
+    if (key !== undefined) this.groups?.set(key, (this.groups.get(key) ?? new Set<string>()).add(path));
+  }
+}
+
+/** A map by path, where a folder's path may end with a slash. */
 export class PathMap<Value> extends Map<string, Value> {
-  private index: Map<string, Set<string>> | undefined;
+  readonly byDirectory: PathIndex = new PathIndex(this, directoryOf);
+  /** Only the paths that differ from their folded name. */
+  readonly byFoldedName: PathIndex = new PathIndex(this, (path) =>
+    foldedPath(path) === path ? undefined : foldedPath(path),
+  );
 
   override set(path: string, value: Value): this {
-    if (this.index !== undefined) addTo(this.index, path);
+    this.byDirectory.add(path);
+    this.byFoldedName.add(path);
     return super.set(path, value);
   }
-
-  override delete(path: string): boolean {
-    this.index?.get(foldedDirectoryOf(path))?.delete(path);
-    return super.delete(path);
-  }
-
-  override clear(): void {
-    this.index = undefined;
-    super.clear();
-  }
-
-  pathsIn(foldedDirectory: string): Iterable<string> {
-    if (this.index === undefined) {
-      this.index = new Map();
-      for (const path of this.keys()) addTo(this.index, path);
-    }
-    return this.index.get(foldedDirectory) ?? [];
-  }
 }
 
-function addTo(index: Map<string, Set<string>>, path: string): void {
-  const directory = foldedDirectoryOf(path);
-  index.set(directory, (index.get(directory) ?? new Set<string>()).add(path));
-}
-
-function foldedDirectoryOf(path: string): string {
-  return foldedName(directoryOf(path));
+function foldedPath(path: string): string {
+  return foldedName(path.endsWith('/') ? path.slice(0, -1) : path);
 }
 
 /**
- * The paths that an incremental round examines: the changed names in every letter case and Unicode form, and in a tree
- * their siblings, which share an entry of attributes. A path outside the scope is unknown, not deleted.
+ * The paths that an incremental round examines: the changed names in every letter case and Unicode form, and the entries
+ * that hold their attributes. A path outside the scope is unknown, not deleted.
  */
 export class Scope {
-  /** The changed names and their directories, both case-folded. */
-  readonly names: ReadonlySet<string>;
-  readonly directories: ReadonlySet<string>;
+  /** The names and their directories, both case-folded. */
+  readonly names = new Set<string>();
+  readonly directories = new Set<string>();
 
-  constructor(
-    changed: readonly string[],
-    private readonly profile: Profile,
-  ) {
-    this.names = new Set(changed.map(foldedName));
-    this.directories = new Set(changed.map(foldedDirectoryOf));
+  constructor(changed: Iterable<string>) {
+    for (const path of changed) this.add(path);
   }
 
-  /** @param path in one of the {@link directories} */
+  add(path: string): void {
+    this.names.add(foldedPath(path)).add(foldedName(attributesEntryOf(directoryOf(path))));
+    this.directories.add(foldedName(directoryOf(path)));
+  }
+
   has(path: string): boolean {
-    return this.profile === 'tree' || this.names.has(foldedName(path));
+    return this.names.has(foldedPath(path));
   }
 
   restrict<Value>(map: PathMap<Value>): Map<string, Value> {
     const part = new Map<string, Value>();
-    for (const directory of this.directories)
-      for (const path of map.pathsIn(directory)) if (this.has(path)) part.set(path, map.get(path) as Value);
+    for (const name of this.names)
+      for (const path of [name, ...map.byFoldedName.get(name)]) {
+        const value = map.get(path);
+        if (value !== undefined) part.set(path, value);
+      }
     return part;
   }
 }

@@ -37,7 +37,7 @@ async function stepsOfRound(machine: Machine) {
 
 describe('an incremental round', () => {
   for (const [profile, near, far] of [
-    ['tree', 'near/', 'far/'],
+    ['tree', 'sub/near-', 'sub/far-'],
     ['classic', 'near-', 'far-'],
   ] as const)
     for (const [what, change] of Object.entries<(machine: Machine) => unknown>({
@@ -64,6 +64,13 @@ describe('an incremental round', () => {
           expect(machine.files.all().get('index.txt')).to.equal(index);
         }
       });
+
+  it('applies new permissions, although the store names only their directory', async () => {
+    const { a, b } = await watching();
+    await a.files.setAttributes('near/1', { mode: 0o700 });
+    for (const machine of [a, b]) expect(await stepsOfRound(machine)).not.to.include('near/2');
+    expect(await b.files.stat('near/1')).to.include({ mode: 0o700 });
+  });
 
   it('takes the blocks of a copy from a file outside its scope', async () => {
     const { store, a, b } = await watching();
