@@ -49,9 +49,10 @@ class Load {
   }
 
   private async run(client: KeyValueClient): Promise<void> {
-    for (; this.isRunning; await sleep(10)) {
+    while (this.isRunning) {
       await client.append('load', this.acknowledged);
       this.acknowledged += 1;
+      await sleep(10);
     }
   }
 }

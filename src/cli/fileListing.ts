@@ -6,11 +6,13 @@ import {
   type FileInfo,
   type Moment,
   type RecordOf,
+  type ServerStatus,
   type SurfStoreClient,
 } from '../client/index.js';
 import { REVISIONS_LEVEL } from '../protocol/records.js';
 import { hashListToXml } from '../server/api/xmlrpc/fileXml.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
+import { FIND_MS } from './clusterArgument.js';
 import type { Session } from './command.js';
 import { listRecords } from './records.js';
 
@@ -56,8 +58,9 @@ async function readFiles(
   at: Moment | undefined,
   byRevision: (client: MetadataClient) => Promise<Files>,
 ): Promise<Files> {
-  const { id } = await client.findLeader();
-  const { clusterLevel = 0, programLevel = 0 } = await client.status(id).catch(() => NO_LEVELS);
+  const { clusterLevel = 0, programLevel = 0 } =
+    (await anyStatus({ cluster, client }, deadlineMs)) ??
+    (await client.status((await client.findLeader()).id).catch(() => NO_LEVELS));
   const metadata = new MetadataClient({ servers: cluster.servers, deadlineMs });
   try {
     if (at !== undefined || clusterLevel >= REVISIONS_LEVEL) return await byRevision(metadata);
@@ -71,6 +74,19 @@ async function readFiles(
   } finally {
     metadata.close();
   }
+}
+
+/** The first status of a server that knows a leader. The leader itself may be out of reach. */
+export function anyStatus(
+  { cluster, client }: Session<SurfStoreClient>,
+  deadlineMs: number,
+): Promise<ServerStatus | undefined> {
+  const statuses = cluster.servers.map(async ({ id }) => {
+    const status = await client.status(id, { deadlineMs: Math.min(deadlineMs, FIND_MS) });
+    if (status.leader < 0) throw new Error(`server ${id} knows no leader`);
+    return status;
+  });
+  return Promise.any(statuses).catch(() => undefined);
 }
 
 const NO_LEVELS = { clusterLevel: 0, programLevel: 0 };

@@ -2,6 +2,7 @@
 import { KeyValueClient, SurfStoreClient } from '../client/index.js';
 import type { ClusterConfig } from '../config/clusterFile.js';
 import { CommandError } from './command.js';
+import { anyStatus } from './fileListing.js';
 
 /** A hint must not delay the error much. Other implementations may not support the call at all. */
 const HINT_MS = 2_000;
@@ -30,11 +31,13 @@ export async function noSuchKey(
   return new CommandError(`there is no key ${JSON.stringify(key)}${hint}`);
 }
 
-/** The version of a file on the leader, for a message; undefined if it cannot be read quickly. */
+/** The version of a file on the leader if possible, for a message; undefined if it cannot be read quickly. */
 export async function storedVersion({ servers }: ClusterConfig, name: string): Promise<number | undefined> {
-  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS, forwarding: true });
+  const client = new SurfStoreClient({ servers, deadlineMs: HINT_MS });
   try {
-    return await client.versionAt((await client.findLeader()).id, name);
+    const status = await anyStatus({ cluster: { servers }, client }, HINT_MS);
+    if (status === undefined) return await client.versionAt((await client.findLeader()).id, name);
+    return await client.versionAt(status.leader, name).catch(() => client.versionAt(status.id, name));
   } catch {
     return undefined;
   } finally {

@@ -36,7 +36,7 @@ async function bootstrap(
   servers: readonly ServerInfo[],
   endsAt: number,
 ): Promise<string> {
-  for (let hasBegun = false; ; await sleep(STEP_MS)) {
+  for (let hasBegun = false; ;) {
     const { values, problems } = await callAll(connections, servers, 'surfstore.status');
     const reports = [...values].map(([id, status]) => reportOf(id, status));
     const split = splitAmong(reports);
@@ -51,7 +51,10 @@ async function bootstrap(
       hasBegun = true;
       problems.push(...(await callAll(connections, servers, 'surfstore.init')).problems);
     }
-    if (performance.now() < endsAt) continue;
+    if (performance.now() < endsAt) {
+      await sleep(STEP_MS);
+      continue;
+    }
     const outcome = hasBegun
       ? 'the cluster has not formed yet, but still may'
       : 'nothing was changed, because every server must answer';

@@ -28,6 +28,12 @@ export interface ClientSettings extends CredentialOptions {
    * @default `{ minMs: 50, maxMs: 1000, random: Math.random }`
    */
   readonly backoff?: Partial<BackoffOptions>;
+}
+
+/** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
+export interface SurfStoreClientOptions extends ClientSettings {
+  /** All servers of the cluster, as {@link "surfstore/cluster-file"!readClusterFile | readClusterFile} returns them. */
+  readonly servers: readonly ServerInfo[];
   /**
    * Whether to ask a follower to forward the calls while the leader cannot be reached, as behind a forwarded port.
    * `MetadataClient` needs no leader anyway.
@@ -35,12 +41,6 @@ export interface ClientSettings extends CredentialOptions {
    * @default false
    */
   readonly forwarding?: boolean;
-}
-
-/** {@link ClientSettings} with the complete list of servers. The client needs no discovery. */
-export interface SurfStoreClientOptions extends ClientSettings {
-  /** All servers of the cluster, as {@link "surfstore/cluster-file"!readClusterFile | readClusterFile} returns them. */
-  readonly servers: readonly ServerInfo[];
 }
 
 /** @inline */

@@ -1,10 +1,14 @@
 import { build, type Plugin } from 'esbuild';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
 /** The entry of each program, by the name of its file. */
-const programs = { client: 'src/client/index.ts', surfstore: 'src/cli/main.ts' } as const;
+const programs = {
+  client: 'src/client/index.ts',
+  surfstore: 'src/cli/main.ts',
+  watchdog: 'src/cli/lock/watchdogMain.ts',
+};
 
 /**
  * Packs the client library and the command line of a release into one file each, for the tests of all later versions.
@@ -12,7 +16,7 @@ const programs = { client: 'src/client/index.ts', surfstore: 'src/cli/main.ts' }
  * @param tree the sources of the release, with the packages that they use
  */
 export async function bundlePrograms(tree: string, target: string): Promise<void> {
-  for (const [name, entry] of Object.entries(programs))
+  for (const [name, entry] of Object.entries(programs).filter(([, path]) => existsSync(join(tree, path))))
     await build({
       absWorkingDir: resolve(tree),
       entryPoints: [entry],
@@ -28,7 +32,7 @@ export async function bundlePrograms(tree: string, target: string): Promise<void
       banner: {
         js: "import{createRequire as requireOf}from'node:module';const require=requireOf(import.meta.url);",
       },
-      plugins: [ownVersion(tree), withoutLevel],
+      plugins: [ownVersion(tree), ownWatchdog, withoutLevel],
       logLevel: 'error',
     });
 }
@@ -49,6 +53,16 @@ function ownVersion(tree: string): Plugin {
       }),
   };
 }
+
+/** `surfstore lock` starts the watchdog, which lies beside the program here. */
+const ownWatchdog: Plugin = {
+  name: 'own watchdog',
+  setup: (bundle) =>
+    bundle.onLoad({ filter: /\/config\/builtFiles\.ts$/ }, async ({ path }) => ({
+      contents: (await readFile(path, 'utf8')).replace('../cli/lock/watchdogMain.js', './watchdog.mjs'),
+      loader: 'ts',
+    })),
+};
 
 /** The first release stored its data with a native package, which cannot be bundled. Clients do not need it. */
 const withoutLevel: Plugin = {

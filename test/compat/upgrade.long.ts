@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path';
 import { Prng } from '../../lab/sim/prng.js';
 import { rollingReleases, Upgrade } from '../../lab/system/upgrade.js';
 import { Cluster, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 describe('a cluster of an earlier release', function () {
@@ -16,6 +17,19 @@ describe('a cluster of an earlier release', function () {
       const { appends } = await Upgrade.run({ ...options, prng: new Prng(1), say: () => undefined });
       expect(appends).to.be.above(0);
     });
+
+  it('has its leader named by a new follower, which cannot forward an update to that leader', async () => {
+    const main = join(import.meta.dirname, '617f28c', 'surfstore.mjs');
+    const { cluster, leader } = await Cluster.startWithLeader(3, { main, up: [0, 1] });
+    cluster.main = undefined;
+    await cluster.startServer(2);
+    const headers = { 'Surfstore-Forward': '1' };
+    const client = new XmlRpcClient({ host: 'localhost', port: cluster.port(2), headers, keepAlive: false });
+    expect(await client.call('getfileinfomap')).to.deep.equal(new Map());
+    expect(await client.call('updatefile', ['f', 1, ['h'], 'request']).catch(String)).to.include(
+      `the leader is server ${leader}`,
+    );
+  });
 });
 
 for (const [version, commit] of [

@@ -1,6 +1,7 @@
 import { rmSync } from 'node:fs';
 import { expect } from 'chai';
 import { Cluster, quickElections, stopEverything } from '../../lab/cluster/cluster.js';
+import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 
 async function init(cluster: Cluster, timeout = '60s') {
@@ -18,7 +19,7 @@ describe('surfstore init', function () {
     const cluster = await Cluster.start(3, { ...joining, up: [0, 1, 2] });
     const outputs = await Promise.all([init(cluster), init(cluster)]);
     await cluster.waitForVoters();
-    const id = String((await cluster.status(2))['cluster']);
+    const id = (await cluster.status(2))['cluster'] as string;
     for (const output of outputs) expect(output).to.match(/^0 /).and.include(`the cluster ${id}`);
     expect(await init(cluster)).to.match(/^0 .*nothing was changed/);
     expect(await cluster.call(0, 'init')).to.equal(false);
@@ -33,6 +34,16 @@ describe('surfstore init', function () {
     expect(await init(cluster, '0s')).to.match(/^3 .*every server must answer; server 2/);
     expect((await cluster.faultOf(0, 'init')).message).to.include('server 2 does not answer');
     for (const lost of [0, 1]) expect(await cluster.status(lost)).to.include({ isJoining: true });
+  });
+
+  it('leaves a growing cluster alone, for which health advises member add', async () => {
+    const cluster = await Cluster.start(3, { durable: true });
+    cluster.list([...cluster.ports, ...(await freePorts(2))]);
+    await cluster.restart(3, 4);
+    expect(await init(cluster)).to.match(/^0 .*nothing was changed/);
+    const health = surfstore(['health', cluster.configFile]);
+    expect(await health.closed).to.equal(2);
+    expect(health.stdout).to.include(`member add ${cluster.configFile} 3 4`);
   });
 
   it('forms a cluster of one', async () => {

@@ -48,6 +48,7 @@ describe('commands through a port that is forwarded to a follower', function () 
     expect(await run('put', temporaryFile('stored', 'by put'), 'stored')).to.match(/^0/);
     expect(await run('sync', folder, '--deadline', '60s')).to.match(/^0 .*4 uploaded, 1 downloaded/s);
     expect(readFileSync(join(folder, 'stored'), 'utf8')).to.equal('by put');
+    expect(await run('kv', 'get', 'd')).to.match(/^1 .*for files, use cat/);
     expect(await run('cat', 'd')).to.equal('0 text of d');
   });
 

@@ -55,7 +55,11 @@ describe('the watcher of a folder', () => {
     await until('a full round', () => (fs.writeFileSync(at('a'), 'new'), names.includes(undefined)));
   });
 
-  (process.platform === 'linux' ? describe : describe.skip)('on Linux', () => {
+  describe('on Linux', () => {
+    before(function () {
+      if (process.platform !== 'linux') this.skip();
+    });
+
     it("leaves out the client's files, and ignored folders until the rules change", async () => {
       await start();
       for (const name of ['.surfstore/base', 'index.txt', 'ignored/file', 'a'])

@@ -159,7 +159,7 @@ function afterLoss(cluster: ClusterSummary): string | undefined {
   const lost = `a majority of the directories is lost (new on ${serverNames(fresh)}): use surfstore backup restore, or surfstore recover`;
   if (voters.length - learners < majority) return lost;
   // Unlike a learner, a server that waits with --join may be waiting for a server that was restored or recovered.
-  return `${lost}; if that is done, ${sentence(repairs(cluster)) ?? 'wait'}; only a new cluster starts without --join`;
+  return `${lost}; if that is done, ${sentence(repairs(cluster)) ?? 'wait'}; surfstore init is only for a new cluster`;
 }
 
 /** The unavailable voters, and the actions that would bring them back. */

@@ -21,7 +21,7 @@ interface SimpleGauge {
 const simpleGauges: readonly SimpleGauge[] = [
   {
     name: 'surfstore_server_ready',
-    help: 'Whether this server can serve clients, as /readyz says',
+    help: 'Whether this server can serve clients, as /readyz says, but without its call to the leader',
     read: ({ status, source }) => Number(whyNotReady(status, source.deniedCalls) === undefined),
   },
   {

@@ -2,6 +2,7 @@ import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { type CommandResult, type HashList, TIMEOUT_MS } from '../../protocol/command.js';
+import { notTaken, ServiceError } from '../../protocol/errors.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
@@ -60,13 +61,16 @@ export class FileService {
   ): boolean | Promise<boolean> {
     requireName(context, 'write', 'files', name);
     const { node } = this.replica;
-    // The router may send a command twice.
-    const isForwarded = this.forwards(context) && context.request !== undefined;
     const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, loggedRequest(context));
-    return whenReady(this.proposals.textOf(command, this.checkText), (text) =>
-      (isForwarded ? this.forward(text, context) : waitFor(node.propose(text), context.caller)).then(
-        (result) => requireKnown(result) === 'applied',
-      ),
+    const encoded = this.proposals.textOf(command, this.checkText);
+    // The router may send a command twice.
+    if (this.forwards(context) && context.request !== undefined)
+      return whenReady(
+        encoded,
+        async (text) => requireKnown(await this.forward(text, context)) === 'applied',
+      );
+    return whenReady(encoded, (text) =>
+      waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),
     );
   }
 
@@ -132,6 +136,14 @@ export class FileService {
   }
 
   private async forward(command: string, { caller }: RequestContext): Promise<CommandResult> {
-    return (await waitFor(this.replica.router.propose(command, TIMEOUT_MS), caller)).result;
+    const { node, router } = this.replica;
+    try {
+      return (await waitFor(router.propose(command, TIMEOUT_MS), caller)).result;
+    } catch (error) {
+      // A leader of release 0.4 refuses forwarded updates, so the client has to call that leader itself.
+      throw error instanceof ServiceError
+        ? error
+        : notTaken('notLeader', node.status.core.id, node.knownLeader);
+    }
   }
 }

@@ -79,6 +79,15 @@ describe('api: surfstore.propose', () => {
     expect(service.state.keys.get('l\uffff')).to.deep.equal(['x']);
   });
 
+  it('applies a forwarded update of a file once, and validates it again', async () => {
+    const request = { clientId: 'forwarded', sequence: SINGLE };
+    for (let times = 0; times < 2; times += 1)
+      expect(await service.call('propose', encodeUpdateFile('a', 1, ['h'], request), 1)).to.equal('applied');
+    expect((await service.fault('propose', encodeUpdateFile('', 1, ['h'], request), 1)).faultCode).to.equal(
+      -32602,
+    );
+  });
+
   const garbage = [
     '',
     'x',

@@ -11,6 +11,7 @@ class Desk {
   readonly book = new AddressBook(
     (name, _options, done) => void this.asked.push({ name, done }),
     () => this.nowMs,
+    3_600_000,
   );
 
   connect(name: string): Promise<string> {
@@ -51,6 +52,17 @@ describe('the addresses of peers', () => {
     expect(desk.asked, 'one question').to.have.length(2);
     desk.answer(1, '10.0.0.2');
     expect(await desk.connect('peer')).to.equal('10.0.0.2');
+  });
+
+  it('are forgotten after the time that a client keeps them', async () => {
+    const desk = new Desk();
+    for (const [at, address] of ['10.0.0.1', '10.0.0.2'].entries()) {
+      const connection = desk.connect('peer');
+      expect(desk.book.isWaitingFor('peer')).to.equal(true);
+      desk.answer(at, address);
+      expect(await connection).to.equal(address);
+      desk.nowMs += 3_600_001;
+    }
   });
 
   it('stay known when the name is not found any more', async () => {
