@@ -32,7 +32,6 @@ const flags = new Command('watch-cost')
   .option('--rounds <n>', 'repetitions of each change', wholeNumber, 5)
   .option('--seed <n>', 'chooses the files that are changed', wholeNumber, 1)
   .option('--no-syncthing', 'measure only our client')
-  .option('--prefilled', 'start with the tree in both folders')
   .parse()
   .opts<{
     files: number[];
@@ -41,7 +40,6 @@ const flags = new Command('watch-cost')
     rounds: number;
     seed: number;
     syncthing: boolean;
-    prefilled?: true;
   }>();
 
 /** Each change affects only a file and its name with `.new`. */
@@ -75,12 +73,10 @@ class Pair {
     for (let copy = 0; names.length < this.size; copy += 1)
       for (const source of sources.slice(0, this.size - names.length)) {
         names.push(`${copy}/${source}`);
-        for (const folder of folders.slice(0, flags.prefilled ? 2 : 1)) {
-          const path = join(folder, `${copy}`, source);
-          fs.mkdirSync(dirname(path), { recursive: true });
-          fs.copyFileSync(join(flags.from, source), path);
-          fs.utimesSync(path, 1e9, 1e9);
-        }
+        const path = join(folders[0], `${copy}`, source);
+        fs.mkdirSync(dirname(path), { recursive: true });
+        fs.copyFileSync(join(flags.from, source), path);
+        fs.utimesSync(path, 1e9, 1e9);
       }
     this.clients = await (this.tool === 'ours' ? startOurs : startSyncthing)(folders);
     const { tookMs } = await timed(async () => {

@@ -21,6 +21,7 @@ const DELETIONS_SHARE = 0.01;
 /** What the last full round found. Incremental rounds are possible for as long as it holds. */
 interface Baseline {
   readonly rules: string | undefined;
+  /** How many files of the folder are synced. */
   readonly files: number;
   /** The permissions of each subfolder. */
   readonly folders: PathMap<number>;
@@ -147,7 +148,9 @@ export class IncrementalState {
       spellings.set(foldedName(name), [...(spellings.get(foldedName(name)) ?? []), name]);
     }
     const unsettled = new Set([...closed, ...openFolders].map(foldedName));
-    this.baseline = { rules: source, files: scan.files.size, folders, spellings, closed, unsettled };
+    let files = 0;
+    for (const name of scan.files.keys()) if (this.state?.base.get(name)?.content) files += 1;
+    this.baseline = { rules: source, files, folders, spellings, closed, unsettled };
     this.linked = new Map(linkedIn(scan));
     this.deletions = { all: 0, inStore: 0 };
   }

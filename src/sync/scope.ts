@@ -17,7 +17,6 @@ class PathIndex {
     private readonly keyOf: (path: string) => string | undefined,
   ) {}
 
-  /** The result may include paths that the map no longer has. */
   get(key: string): Iterable<string> {
     if (this.groups === undefined) {
       this.groups = new Map();
@@ -29,6 +28,17 @@ class PathIndex {
   add(path: string): void {
     const key = this.groups && this.keyOf(path);
     if (key !== undefined) this.groups?.set(key, (this.groups.get(key) ?? new Set<string>()).add(path));
+  }
+
+  delete(path: string): void {
+    const key = this.groups && this.keyOf(path);
+    if (key === undefined) return;
+    const group = this.groups?.get(key);
+    if (group?.delete(path) && group.size === 0) this.groups?.delete(key);
+  }
+
+  clear(): void {
+    this.groups = undefined;
   }
 }
 
@@ -44,6 +54,18 @@ export class PathMap<Value> extends Map<string, Value> {
     this.byDirectory.add(path);
     this.byFoldedName.add(path);
     return super.set(path, value);
+  }
+
+  override delete(path: string): boolean {
+    this.byDirectory.delete(path);
+    this.byFoldedName.delete(path);
+    return super.delete(path);
+  }
+
+  override clear(): void {
+    this.byDirectory.clear();
+    this.byFoldedName.clear();
+    super.clear();
   }
 }
 

@@ -2,6 +2,7 @@ import { expect } from 'chai';
 import { isVisible } from '../../lab/sim/sync/memoryFileSystem.js';
 import { IncrementalState } from '../../src/sync/incremental.js';
 import type { Profile } from '../../src/sync/names.js';
+import { PathMap } from '../../src/sync/scope.js';
 import { SyncState } from '../../src/sync/state.js';
 import { manyFiles, twoMachines, type Machine } from './machines.js';
 
@@ -156,6 +157,17 @@ describe('an incremental round', () => {
       expect([failedChecks.map((check) => check.kind), operations]).to.deep.equal([[kind], []]);
     });
 
+  it('counts only synced files towards the share that it may delete', async () => {
+    const { store, a } = await watching(manyFiles(20, 'near/'));
+    const refused = manyFiles(200, 'far/');
+    for (const name of Object.keys(refused)) store.refusals.set(name, 'not now');
+    a.write(refused);
+    await a.sync();
+    expect(await a.sync()).to.include({ isIncremental: true });
+    a.files.delete('near/1');
+    expect(await a.sync()).not.to.have.property('isIncremental');
+  });
+
   it('does not let a mass deletion pass in batches when its events come late', async () => {
     const { store, a } = await watching(manyFiles(100, 'f'), 'classic', 0.1);
     const names = Object.keys(manyFiles(51, 'f'));
@@ -167,5 +179,17 @@ describe('an incremental round', () => {
     }
     expect(checks).to.include('mass-deletion');
     expect(names.filter((name) => store.read(name) === null)).to.have.lengthOf(10);
+  });
+});
+
+describe('the indexes of a map by path', () => {
+  it('drop the paths that the map has dropped', () => {
+    const map = new PathMap<number>().set('d/A', 1).set('d/B', 2);
+    const indexed = () => [[...map.byDirectory.get('d')], [...map.byFoldedName.get('d/a')]];
+    expect(indexed()).to.deep.equal([['d/A', 'd/B'], ['d/A']]);
+    map.delete('d/A');
+    expect(indexed()).to.deep.equal([['d/B'], []]);
+    map.clear();
+    expect(indexed()).to.deep.equal([[], []]);
   });
 });
