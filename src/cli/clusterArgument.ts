@@ -1,7 +1,6 @@
 // The first argument of a client command: a cluster file, addresses of servers, or the default from the environment.
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { parseServerAddresses } from '../client/addresses.js';
 import { credentialsOf } from '../client/credentials.js';
@@ -13,15 +12,12 @@ import { shellWord } from '../config/ownCommand.js';
 import { withoutPlaceholders } from '../config/placeholder.js';
 import { decodeText, shown } from '../config/savedText.js';
 import { sharedAddresses } from '../wire/net/addressBook.js';
-import { lookupOptions } from '../wire/net/lookup.js';
 
 export const CLUSTER_VARIABLE = 'SURFSTORE_CLUSTER';
 export const CLUSTER_HELP = `cluster file, or HOST:PORT or URL of any server (default: $${CLUSTER_VARIABLE})`;
 
 /** How long a command without `--timeout` waits for an answer from the address that it was given. */
 export const FIND_MS = 3_000;
-/** How long a command that addresses every server waits for their names to be resolved. */
-const RESOLVE_MS = 10_000;
 
 /** Arguments that take any text, so that `user:42` may be meant for them. */
 const FREE_TEXT: readonly string[] = ['key', 'name', 'prefix'];
@@ -92,14 +88,11 @@ export async function currentMembers({ servers }: ClusterConfig): Promise<FoundM
 
 /** Fills the DNS cache, so that a slow resolver does not make servers look silent. */
 export async function resolveNames(servers: readonly { readonly host: string }[]): Promise<void> {
-  const pending = new Set(servers.map(({ host }) => host).filter((host) => isIP(host) === 0));
-  const lookups = [...pending].map((host) => {
-    const { lookup = sharedAddresses.lookup } = lookupOptions(host);
-    return new Promise((resolve) => lookup(host, {}, () => resolve(pending.delete(host))));
-  });
-  await Promise.race([Promise.all(lookups), sleep(RESOLVE_MS, undefined, { ref: false })]);
-  if (pending.size > 0)
-    process.stderr.write(`surfstore: the DNS resolver has not answered for ${[...pending].join(', ')}\n`);
+  const hosts = [...new Set(servers.map(({ host }) => host))];
+  const answered = await Promise.all(hosts.map((host) => sharedAddresses.prefetch(host)));
+  const pending = hosts.filter((_host, at) => answered[at] === false);
+  if (pending.length > 0)
+    process.stderr.write(`surfstore: the DNS resolver has not answered for ${pending.join(', ')}\n`);
 }
 
 export function labelled(servers: readonly ServerInfo[]): ClusterConfig {

@@ -11,6 +11,7 @@ import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
 import { until } from '../../lab/cluster/waiting.js';
 import { keyOf } from '../../src/protocol/blocks.js';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 
 describe('servers whose names resolve to the wrong IP addresses', function () {
   this.timeout(2 * LONG_TIMEOUT_MS);
@@ -59,6 +60,18 @@ describe('servers whose names resolve to the wrong IP addresses', function () {
     }
     return [...copies];
   }
+
+  it('fail the restart check as soon as a name has changed, although their connections still work', async () => {
+    resolveTo(...ids);
+    await Promise.all(ids.map((id) => start(id, id)));
+    await Promise.all(ids.map(ready));
+    const client = new XmlRpcClient({ host: ip(0), port, keepAlive: false });
+    expect(await client.call('surfstore.sample', [true])).not.to.include('connection refused');
+    resolveTo(0, 1, 3);
+    expect(await client.call('surfstore.sample', [true])).to.include(
+      '{"id":2,"reason":"connection refused"}',
+    );
+  });
 
   it('do not count their own copy of a block twice', async () => {
     resolveTo(0, 2, 2);

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { errorTable } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
 import type { FailedCall } from '../../protocol/sample.js';
+import { AddressBook } from '../../wire/net/addressBook.js';
 import { addressOf } from '../../wire/net/connections.js';
 import type { Credentials } from '../../wire/net/credentials.js';
 import { FAULT_CODES, XmlRpcClient, XmlRpcFault } from '../../wire/xmlrpc/index.js';
@@ -11,7 +12,7 @@ import type { Members } from './members.js';
 import { peerHeaders, type PeerAddress } from './peerClient.js';
 import { headersFor } from './recipient.js';
 
-/** Timeout of a probe. It covers a DNS lookup, a TLS handshake and a call while all servers probe each other. */
+/** Timeout of a probe. It covers a TLS handshake and a call while all servers probe each other. */
 const PROBE_MS = 3_000;
 /** Probes run in sequence so that handshakes do not delay heartbeats. A slow probe delays the next by at most this. */
 const TURN_MS = 200;
@@ -94,8 +95,11 @@ export class PeerProbes {
   /** Returns the reason for a failure, or undefined if the expected server answers and accepts the peer token. */
   private async probe({ id, host, port }: PeerAddress): Promise<string | undefined> {
     const { credentials } = this;
+    const addresses = new AddressBook();
+    if (!(await addresses.prefetch(host))) return 'the DNS resolver does not answer';
+    const { lookup } = addresses;
     const headers = { ...peerHeaders, ...headersFor(id) };
-    const client = new XmlRpcClient({ host, port, credentials, headers, keepAlive: false });
+    const client = new XmlRpcClient({ host, port, credentials, headers, lookup, keepAlive: false });
     try {
       readSample(await client.call('surfstore.sample', [], { timeoutMs: PROBE_MS }), id);
       return undefined;

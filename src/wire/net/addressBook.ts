@@ -1,11 +1,14 @@
 import { lookup as lookUpName, type LookupAddress, type LookupAllOptions } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { nextTick, performance } from '../../util/realTime.js';
+import { lookupOptions } from './lookup.js';
 
 /** After this long a cached address is stale: it is still used, but is refreshed in the background. */
 const FRESH_MS = 10_000;
 /** How long a failed lookup is cached. */
 const FAILED_MS = 1_000;
+const PREFETCH_MS = 10_000;
 
 type Answer = (error: NodeJS.ErrnoException | null, addresses: readonly LookupAddress[]) => void;
 
@@ -59,6 +62,17 @@ export class AddressBook {
     const name = this.names.get(hostname);
     if (name !== undefined) name.isSuspect = true;
   };
+
+  /**
+   * Resolves a name ahead of a call, so that a slow resolver does not use up the timeout of the call.
+   * @returns whether the resolver has answered in time, with addresses or with an error
+   */
+  async prefetch(host: string): Promise<boolean> {
+    if (isIP(host) !== 0) return true;
+    const { lookup = this.lookup } = lookupOptions(host);
+    const answered = new Promise<boolean>((resolve) => lookup(host, {}, () => resolve(true)));
+    return Promise.race([answered, sleep(PREFETCH_MS, false, { ref: false })]);
+  }
 
   /** Whether connections to this host are waiting for the resolver. */
   isWaitingFor(hostname: string): boolean {
