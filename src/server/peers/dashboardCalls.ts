@@ -27,9 +27,9 @@ export class NoAnswerError extends Error {
   }
 }
 
-/** Calls the other servers on behalf of the dashboard, through the clients' XML-RPC API. */
+/** Calls the other servers on behalf of the dashboard and of health checks, through the clients' XML-RPC API. */
 export class DashboardCalls {
-  private readonly pings = new Map<number, Promise<string | undefined>>();
+  private readonly inFlight = new Map<string, Promise<ParsedValue>>();
 
   constructor(private readonly peers: PeerClients) {}
 
@@ -66,25 +66,26 @@ export class DashboardCalls {
   /** A peer's sample as JSON, or `{failure}`, for a client that cannot reach the peer. */
   relayedSample(server: number, checksRestart: boolean): Promise<string> {
     const sample = checksRestart
-      ? this.call(server, 'sample', [true], RESTART_CHECK_MS)
-      : this.call(server, 'sample');
+      ? this.sharedCall(server, 'sample', [true], RESTART_CHECK_MS)
+      : this.sharedCall(server, 'sample');
     return sample.then(String, (error: unknown) => JSON.stringify({ failure: messageOf(error) }));
   }
 
-  /** Undefined if the peer answers. Concurrent callers share one call. */
+  /** Undefined if the peer answers. */
   whyUnreachable(server: number): Promise<string | undefined> {
-    const { pings } = this;
-    const ping =
-      pings.get(server) ??
-      this.call(server, 'ping')
-        .then(() => undefined, messageOf)
-        .finally(() => pings.delete(server));
-    pings.set(server, ping);
-    return ping;
+    return this.sharedCall(server, 'ping').then(() => undefined, messageOf);
   }
 
   async logOf(server: number): Promise<ShownLog> {
     return readLog(await this.call(server, 'logTail'), server);
+  }
+
+  /** Concurrent callers share one call, so that any number of them occupy one connection. */
+  private sharedCall(...args: Parameters<DashboardCalls['call']>): Promise<ParsedValue> {
+    const key = JSON.stringify(args);
+    const call = this.inFlight.get(key) ?? this.call(...args).finally(() => this.inFlight.delete(key));
+    this.inFlight.set(key, call);
+    return call;
   }
 
   private clientOf(server: number): XmlRpcClient {

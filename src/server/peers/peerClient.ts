@@ -14,8 +14,11 @@ import { headersFor, MISDIRECTED, type Recipient } from './recipient.js';
 export const PEER_HEADER = 'surfstore-peer';
 export const peerHeaders = { [PEER_HEADER]: '1' };
 
-/** One each for the dashboard page, a button action, and the comparison of disk space. */
-const DASHBOARD_CONNECTIONS_MAX = 3;
+/**
+ * One each for the dashboard page, a button action, the comparison of disk space, the readiness probe, a relayed sample
+ * and a relayed restart check.
+ */
+const DASHBOARD_CONNECTIONS_MAX = 6;
 /** Far larger than any sample. */
 const DASHBOARD_BODY_BYTES_MAX = 256 * 1024;
 

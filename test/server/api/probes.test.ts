@@ -7,7 +7,11 @@ import type { StatusSource } from '../../../src/server/replica/statusSource.js';
 import { entriesOf } from '../../support/coreHarness.js';
 import { atLevelZero, eventually, servers as ours, Service } from './service.js';
 
-function pagesOf(service: Pick<StatusSource, 'node'>, servers: typeof ours = ours): (path: string) => Page {
+function pagesOf(
+  service: Pick<StatusSource, 'node'>,
+  servers: typeof ours = ours,
+  whyUnreachable?: Parameters<typeof probePages>[3],
+): (path: string) => Page {
   const source: StatusSource = {
     id: 0,
     members: new Members(0, servers),
@@ -19,7 +23,7 @@ function pagesOf(service: Pick<StatusSource, 'node'>, servers: typeof ours = our
     levels: atLevelZero,
     uptimeSeconds: () => 0,
   };
-  const pages = probePages(source, ['surfstore.ping', 'surfstore.updatefile']);
+  const pages = probePages(source, ['surfstore.ping', 'surfstore.updatefile'], 'http', whyUnreachable);
   return (path) => {
     const page = pages.get(path);
     if (page === undefined) throw new Error(`there is no ${path}`);
@@ -100,6 +104,22 @@ describe('api: probes', () => {
     const ready = pagesOf({ node: { isCrashed: false, status: { ...node.status, core } } });
     expect(ready('/readyz').status).to.equal(503);
     expect(ready('/readyz').body).to.match(/^learner: .* new to its cluster/);
+  });
+
+  it('/readyz is 503 on a follower that gets heartbeats, but cannot call the leader', async () => {
+    const service = new Service();
+    service.node.receive(
+      {
+        ...{ type: 'appendEntries', from: 1, to: 0, term: 1, prevLogTerm: 0, prevLogIndex: 0 },
+        ...{ entries: entriesOf([1]), leaderCommit: 1, sequence: 1, readRound: 0, hasQuorum: true },
+      },
+      () => undefined,
+    );
+    const ready = (reason?: string) =>
+      Promise.resolve(pagesOf(service, ours, () => Promise.resolve(reason))('/readyz'));
+    expect(await ready()).to.include({ status: 200 });
+    const { status, body } = await ready('connection refused');
+    expect(`${status} ${body}`).to.match(/^503 .*cannot call server 1.*connection refused/);
   });
 
   it('/readyz tells whoever runs a replaced process to stop it', async () => {

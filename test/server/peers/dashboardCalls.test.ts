@@ -77,6 +77,23 @@ describe('dashboard: asking another server', () => {
     });
   });
 
+  it('answers a readiness probe while many clients wait for a relayed restart check', async () => {
+    let checks = 0;
+    let finish!: (sample: string) => void;
+    const finished = new Promise<string>((resolve) => (finish = resolve));
+    const caller = await serverThat((method) => {
+      if (method === 'surfstore.ping') return true;
+      checks += 1;
+      return finished;
+    });
+    const relayed = Array.from({ length: 50 }, () => caller.relayedSample(1, true));
+    expect(await caller.whyUnreachable(1)).to.equal(undefined);
+    finish('{}');
+    expect([...new Set(await Promise.all(relayed)), checks]).to.deep.equal(['{}', 1]);
+    await caller.relayedSample(1, true);
+    expect(checks).to.equal(2);
+  });
+
   it('takes nothing else for a sample', async () => {
     const { term, ...others } = serverSample(1);
     expect(term).to.equal(7);

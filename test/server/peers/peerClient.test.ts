@@ -69,7 +69,7 @@ describe('peers: the client of a peer', () => {
     let ended = 0;
     const end = (): void => void (ended += 1);
     for (let round = 0; round < 10; round += 1) for (const request of ask(blocks)) request.then(end, end);
-    const full = { forwarded: FORWARDED_MAX, probe: 10, block: 8, dashboard: 3 };
+    const full = { forwarded: FORWARDED_MAX, probe: 10, block: 8, dashboard: 6 };
     const counts = (): Record<string, number> =>
       Object.fromEntries(
         Object.keys(full).map((kind) => [kind, held.filter((each) => each === kind).length]),
