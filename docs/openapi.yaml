@@ -12,6 +12,7 @@ info:
     Later versions may add members of any type to the objects in the answers: ignore those that you do not know.
 
     The dashboard at `/ui/` is a page for people (docs/monitoring.md); what it asks for may change with it.
+    The routes under `/v3/` follow the specification of etcd's JSON gateway (docs/etcd.md).
 
     A server with `--tokens` answers a request without a valid token with 401, and one whose token is too low or
     lacks the prefix with 403, each with a line of text that begins with `notAllowed` (see docs/reference.md).
@@ -778,6 +779,12 @@ paths:
       summary: One JSON message, one reply
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
+        - name: Surfstore-Forward
+          in: header
+          description: A follower forwards the message to the leader instead of replying with a redirect.
+          schema:
+            type: string
+            enum: ['1']
       description: |
         The same messages may be sent as lines over a plain TCP connection to the same port: one JSON object per line, and
         one line as the reply to each.

@@ -91,9 +91,10 @@ describe('a token that is limited to app-a/', function () {
   after(() => Promise.all([stopEverything(), stopServers()]));
   afterEach(async () => expect(await recordsOutside()).to.deep.equal(planted));
 
-  for (const role of ['leader', 'follower'])
+  for (const role of ['leader', 'follower', 'forwarder'])
     describe(`on the ${role}`, () => {
       const id = (): number => (role === 'leader' ? leader : (leader + 1) % 3);
+      const forwarding = role === 'forwarder' ? ['Surfstore-Forward: 1'] : [];
 
       async function expectAll(
         requests: readonly Request[],
@@ -101,7 +102,8 @@ describe('a token that is limited to app-a/', function () {
         secret = /planted/,
       ): Promise<void> {
         for (const request of requests) {
-          const answer = await ask(id(), 'app-a', request);
+          const [line, body = '', ...headers] = request;
+          const answer = await ask(id(), 'app-a', [line, body, ...headers, ...forwarding]);
           const what = `${request.join(' ')} gave ${answer}`;
           expect(answer, what).not.to.match(secret);
           // A call that is invalid would prove nothing.

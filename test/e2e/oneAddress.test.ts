@@ -2,9 +2,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect } from 'chai';
-import { Cluster, stopEverything, temporaryFile, temporaryFolder } from '../../lab/cluster/cluster.js';
+import {
+  Cluster,
+  LONG_TIMEOUT_MS,
+  stopEverything,
+  temporaryFile,
+  temporaryFolder,
+} from '../../lab/cluster/cluster.js';
 import { freePorts } from '../../lab/cluster/ports.js';
 import { surfstore } from '../../lab/cluster/program.js';
+import { XmlRpcClient } from '../../src/wire/xmlrpc/index.js';
 
 describe('commands through a port that is forwarded to a follower', function () {
   this.timeout(120_000);
@@ -66,5 +73,21 @@ describe('commands through a port that is forwarded to a follower', function () 
     expect(await run('health'))
       .to.match(/^1 degraded/)
       .and.include(`connection refused (asked through server ${follower})`);
+  });
+});
+
+describe('a follower that forwards an update', function () {
+  this.timeout(2 * LONG_TIMEOUT_MS);
+  after(stopEverything);
+
+  it("passes on the leader's reason for refusing it", async () => {
+    const flags = ['--names', 'bmp'];
+    const { cluster } = await Cluster.startWithLeader(3, { flags, up: [0, 1] });
+    await surfstore(['server', cluster.configFile, '2']).firstLine(LONG_TIMEOUT_MS);
+    const headers = { 'Surfstore-Forward': '1' };
+    const client = new XmlRpcClient({ host: 'localhost', port: cluster.port(2), headers, keepAlive: false });
+    expect(await client.call('updatefile', ['\u{1f3c4}', 1, ['h'], 'request']).catch(String)).to.include(
+      'U+1F3C4 is beyond',
+    );
   });
 });

@@ -2,8 +2,9 @@ import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
 import { waitFor } from '../../node/pendingRequests.js';
 import { type CommandResult, type HashList, TIMEOUT_MS } from '../../protocol/command.js';
-import { notTaken, ServiceError } from '../../protocol/errors.js';
+import { notTaken } from '../../protocol/errors.js';
 import { refuseBeyondBmp } from '../../protocol/fileInput.js';
+import { InputError } from '../../protocol/inputError.js';
 import { isGranted } from '../../util/grants.js';
 import { whenReady } from '../../wire/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
@@ -14,7 +15,7 @@ import { requireKnown } from './commands.js';
 import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
-import type { Proposals } from './proposals.js';
+import { NOT_FORWARDABLE, type Proposals } from './proposals.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 /** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
@@ -141,9 +142,9 @@ export class FileService {
       return (await waitFor(router.propose(command, TIMEOUT_MS), caller)).result;
     } catch (error) {
       // A leader of release 0.4 refuses forwarded updates, so the client has to call that leader itself.
-      throw error instanceof ServiceError
-        ? error
-        : notTaken('notLeader', node.status.core.id, node.knownLeader);
+      throw error instanceof InputError && error.message === NOT_FORWARDABLE
+        ? notTaken('notLeader', node.status.core.id, node.knownLeader)
+        : error;
     }
   }
 }

@@ -19,6 +19,9 @@ const GROWTH_MAX = 8;
 
 const QUOTES_BYTES = bytesOnTheWire('');
 
+/** Release 0.4 refuses with the same text. */
+export const NOT_FORWARDABLE = 'command is not a command of the key/value service';
+
 /**
  * Encodes commands for the log. A long command is encoded, measured and decoded for the state machine in slices before
  * it is proposed, because afterwards it is processed in driver steps, which cannot yield. Short commands are returned
@@ -27,7 +30,7 @@ const QUOTES_BYTES = bytesOnTheWire('');
 export class Proposals {
   /**
    * @param bodyBytesMax the largest request that may carry a command to a peer
-   * @param names the characters that a forwarded transaction may store in files
+   * @param names the characters that a forwarded command may store in files
    */
   constructor(
     private readonly state: Pick<ServiceState, 'decodeAhead'>,
@@ -72,19 +75,15 @@ export class Proposals {
 
   private *encodeAnew(text: string): Sliced<string> {
     const command = yield* decodeLongCommand(text);
-    if (command?.type === 'updateFile' && command.request !== undefined) {
-      checkFileName('filename', command.name);
-      checkClientId(command.request.clientId);
-      yield* checkHashList(command.hashList);
-      return yield* this.encode(commandOf(command), this.names === 'bmp' ? refuseBeyondBmp : undefined);
-    }
     const input = command && definitionOf(command).forwarded?.(command);
-    if (command === undefined || input === undefined)
-      throw new InputError('command is not a command of the key/value service');
+    if (command === undefined || input === undefined) throw new InputError(NOT_FORWARDABLE);
     input.keys.forEach(checkKey);
     if (command.request !== undefined) checkClientId(command.request.clientId);
     input.values.forEach(checkValue);
     if (input.steps !== undefined) yield* checkSteps(input.steps, this.names);
-    return yield* this.encode(commandOf(command));
+    if (input.file === undefined) return yield* this.encode(commandOf(command));
+    checkFileName('filename', input.file.name);
+    yield* checkHashList(input.file.hashList);
+    return yield* this.encode(commandOf(command), this.names === 'bmp' ? refuseBeyondBmp : undefined);
   }
 }

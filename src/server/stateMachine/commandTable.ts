@@ -48,6 +48,8 @@ const updateFile: Definition<UpdateFile> = {
   growth: ({ files }, command) => files.growthBy(command),
   freesSpace: (growth) => growth < 0,
   longValue: ({ hashList }) => hashList,
+  // A forwarded command may be sent twice, so it needs a request id.
+  forwarded: (file) => (file.request === undefined ? undefined : { keys: [], values: [], file }),
 };
 
 interface PutKey extends Deduplicated {

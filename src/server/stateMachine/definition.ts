@@ -1,4 +1,4 @@
-import type { ChangeResult, JsonValue, RequestId } from '../../protocol/command.js';
+import type { ChangeResult, HashList, JsonValue, RequestId } from '../../protocol/command.js';
 import type { Step } from '../../protocol/records.js';
 import type { CollectionEpoch } from './collectionEpoch.js';
 import type { FileMetadata } from './fileMetadata.js';
@@ -59,6 +59,7 @@ interface ClientInput {
   readonly keys: readonly string[];
   readonly values: readonly JsonValue[];
   readonly steps?: readonly Step[];
+  readonly file?: { readonly name: string; readonly hashList: HashList };
 }
 
 /** A change with a request id takes effect once, however often the log contains it. */

@@ -59,7 +59,10 @@ const operationsWithoutName: [string, string, Record<string, Json>][] = [
 
 /** The parameters of the calls of each method that takes a name. */
 const methods: Record<string, (name: string) => Json[][]> = {
-  updatefile: (name) => [1, 2].map((version) => [name, version, ['h']]),
+  updatefile: (name) => [
+    [name, 1, ['h']],
+    [name, 2, ['h'], 'a request id'],
+  ],
   updatefiles: (name) => [
     [
       [
