@@ -262,7 +262,7 @@ async function keepRaisedLevel(
   await cluster.kill(replaced);
   cluster.wipe(replaced);
   await cluster.startServer(replaced, flags);
-  await cluster.waitForVoters();
+  await run('health', cluster.configFile, '--wait', '2m');
 
   // The made-up hash lists of the story are no files that a folder could hold.
   for (const [name, version] of await filesOn(cluster, leader))
