@@ -23,6 +23,11 @@ const unusedSyntax = [
   },
 ];
 
+const spreadIntoPush = {
+  selector: 'CallExpression[callee.property.name=/^(push|unshift)$/] > SpreadElement',
+  message: 'A long list overflows the stack: use pushAll or a loop.',
+};
+
 const DETERMINISTIC = 'The Raft core is deterministic: it has no clock, randomness, promises or I/O.';
 const impureGlobals = [
   ...[
@@ -77,6 +82,10 @@ export default tseslint.config(
     rules: onlyImports(['preact', '@preact/signals', 'uplot'], 'This code runs in the browser.'),
   },
   {
+    files: ['src/**/*.{ts,tsx}'],
+    rules: { 'no-restricted-syntax': ['error', ...unusedSyntax, spreadIntoPush] },
+  },
+  {
     files: ['src/raft/**/*.ts'],
     rules: {
       ...onlyImports([], DETERMINISTIC),
@@ -85,6 +94,7 @@ export default tseslint.config(
       'no-restricted-syntax': [
         'error',
         ...unusedSyntax,
+        spreadIntoPush,
         {
           selector: '[async=true], AwaitExpression, [await=true], MetaProperty, ImportExpression',
           message: DETERMINISTIC,

@@ -7,6 +7,7 @@ import { HttpClient, HttpError } from '../wire/http/client.js';
 import type { HttpResponse } from '../wire/http/message.js';
 import { isAnswered, questionTo, reasonIn, requestWithIdleTimeout } from '../wire/http/idleTimeoutRequest.js';
 import { endpointOf } from '../wire/net/connections.js';
+import { pushAll } from '../util/arrays.js';
 
 /** Blocks are up to 8 MiB; other answers are shorter. */
 const BODY_BYTES_MAX = 16 * 1024 * 1024;
@@ -101,7 +102,7 @@ export class BlockCalls {
         '/blocks/stored?local=1',
         part,
       );
-      stored.push(...answer.stored);
+      pushAll(stored, answer.stored);
     }
     return stored;
   }

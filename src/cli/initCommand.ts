@@ -6,6 +6,7 @@ import type { ServerInfo } from '../client/index.js';
 import { clusterReportIn, type ClusterReport } from '../server/peers/clusterReport.js';
 import { HttpClient } from '../wire/http/client.js';
 import type { ParsedValue } from '../wire/xmlrpc/index.js';
+import { pushAll } from '../util/arrays.js';
 import { findCluster } from './clusterArgument.js';
 import { clientCommand, CommandError, EXIT, print } from './command.js';
 import { splitAmong } from './listedClusters.js';
@@ -49,7 +50,7 @@ async function bootstrap(
     if (problems.length === 0) {
       for (const report of reports) requireNew(report, servers);
       hasBegun = true;
-      problems.push(...(await callAll(connections, servers, 'surfstore.init')).problems);
+      pushAll(problems, (await callAll(connections, servers, 'surfstore.init')).problems);
     }
     if (performance.now() < endsAt) {
       await sleep(STEP_MS);

@@ -4,6 +4,7 @@ import type { LeaseInfo, MetadataClient } from '../client/index.js';
 import { RENEWAL_SHARE } from '../client/keepAlive.js';
 import { isLeaseId } from '../protocol/history.js';
 import { counted } from '../util/format.js';
+import { pushAll } from '../util/arrays.js';
 import {
   addOutputFlags,
   clientCommand,
@@ -69,7 +70,7 @@ async function listLeases(client: MetadataClient, id: string | undefined): Promi
   const all: LeaseInfo[] = [];
   for (;;) {
     const { leases, more } = await client.getLeases({ id, after: all.at(-1)?.id });
-    all.push(...leases);
+    pushAll(all, leases);
     if (!more) return all;
   }
 }

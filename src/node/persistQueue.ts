@@ -1,5 +1,6 @@
 import type { Output, StorageBatch } from '../raft/output.js';
 import type { Message } from '../raft/types.js';
+import { pushAll } from '../util/arrays.js';
 import type { Storage } from './storage.js';
 import type { NodeListener, TimedOperation } from './listener.js';
 
@@ -44,7 +45,7 @@ export class PersistQueue {
     const deliveries = output.messagesAfterPersist.map((message) => () => deliver(message));
     const newest = this.outstanding.at(-1);
     if (output.batch !== null) this.persist({ batch: output.batch, deliveries, startedAt: 0 });
-    else if (newest !== undefined) newest.deliveries.push(...deliveries);
+    else if (newest !== undefined) pushAll(newest.deliveries, deliveries);
     else deliveries.forEach((send) => send());
   }
 

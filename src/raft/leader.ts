@@ -354,7 +354,8 @@ export class Leader {
     if (!reads.isWaiting) return;
     const echoed = [reads.round];
     for (const { isVoter, ackedRound } of this.followers.values()) echoed.push(isVoter ? ackedRound : 0);
-    state.draft.readable.push(...reads.takeReady(majorityReached(echoed, state.majority), state.commitIndex));
+    const ready = reads.takeReady(majorityReached(echoed, state.majority), state.commitIndex);
+    for (const read of ready) state.draft.readable.push(read);
   }
 
   /**

@@ -11,6 +11,7 @@ import { AttributeView, type SyncedView } from './attributeView.js';
 import type { AttributeOperation, SyncEvent, RemoteFile } from './plan.js';
 import type { FileSystem } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
+import { pushAll } from '../util/arrays.js';
 import { attributesEntryOf, problemOfName, type LeftFile } from './names.js';
 import { failureOf } from './operations.js';
 import { BUSY, type Scan } from './scan.js';
@@ -87,7 +88,7 @@ export class AttributeSync {
         ({ kind, name }) => kind !== 'sendAttributes' || !sent.has(name),
       );
       this.report(reportable);
-      operations.push(...reportable);
+      pushAll(operations, reportable);
       left = [...round.left, ...round.open];
       if (round.open.length === 0) break;
     }
@@ -125,7 +126,7 @@ class AttributeRound {
 
   constructor(private readonly options: AttributeRoundOptions) {
     this.view = new AttributeView(options, options.state, options.arrived);
-    this.left.push(...this.view.refused);
+    pushAll(this.left, this.view.refused);
     const done = (operation: AttributeOperation): void => void this.operations.push(operation);
     const leave = (file: LeftFile): void => void this.left.push(file);
     this.changes = new AttributeChanges({ ...options, done, leave }, this.view);
@@ -135,10 +136,10 @@ class AttributeRound {
   async run(): Promise<void> {
     if (this.options.scope !== undefined) await this.checkScope(this.options.scope);
     if (this.open.length > 0) return;
-    const depths = new Map<number, string[]>();
+    const depths = new Map<number, Set<string>>();
     for (const directory of this.view.open.keys()) {
       const depth = directory === '' ? 0 : directory.split('/').length;
-      depths.set(depth, [...(depths.get(depth) ?? []), directory]);
+      depths.set(depth, (depths.get(depth) ?? new Set<string>()).add(directory));
     }
     for (const [, directories] of [...depths].sort(([a], [b]) => b - a))
       await forEachOf(directories, FOLDERS_AT_ONCE, (directory) =>

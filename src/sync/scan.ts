@@ -8,6 +8,7 @@ import {
   type FileSystem,
 } from './fileSystem.js';
 import { forEachOf } from '../util/concurrency.js';
+import { pushAll } from '../util/arrays.js';
 import type { Doubt, IgnoreRules } from './ignoreRules.js';
 import { isAttributesEntry, isOutside, isTemporary, type Profile, type LeftFile } from './names.js';
 import { isSame, type BaseFile, type LocalFile } from './plan.js';
@@ -97,11 +98,17 @@ export async function scanFolder(files: FileSystem, options: ScanOptions): Promi
   const isIgnored = (name: string): boolean => options.isIgnored(name) || isClosed(name);
   const missedIn = foldersWithMissingFiles(options.base, found);
   // A folder that was moved to another disk often leaves a link behind: its files are hidden, not deleted.
-  closed.push(...others.filter((name) => missedIn.has(name)));
+  pushAll(
+    closed,
+    others.filter((name) => missedIn.has(name)),
+  );
   const missed = options.mounts.filter((folder) => !mounts.includes(folder) && missedIn.has(folder));
   const unmounted = missed.filter((folder) => options.profile === 'tree' && !isIgnored(`${folder}/`));
-  closed.push(...unmounted);
-  skipped.push(...unmounted.map((name) => ({ name, reason: UNMOUNTED })));
+  pushAll(closed, unmounted);
+  pushAll(
+    skipped,
+    unmounted.map((name) => ({ name, reason: UNMOUNTED })),
+  );
   const allMounts = [...mounts, ...missed].sort();
   return {
     files: found,

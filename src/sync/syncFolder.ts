@@ -1,4 +1,5 @@
 import { shown } from '../config/savedText.js';
+import { pushAll } from '../util/arrays.js';
 import { AttributeSync } from './attributeSync.js';
 import type { SyncedView } from './attributeView.js';
 import { checksBeforePlan, checksOnPlan, renamesIn, usableBase, type SafetyCheck } from './safetyChecks.js';
@@ -137,7 +138,7 @@ class Sync {
       this.announce(operations, scan);
       last = operations.length === 0 || isDryRun ? { scan, map, scope, trees: selected.trees } : undefined;
       if (isDryRun) {
-        this.done.push(...operations);
+        pushAll(this.done, operations);
         break;
       }
       const outcome = await this.carryOut(operations, renames, { scan, map, trees: selected.trees }, session);
@@ -295,7 +296,7 @@ class Sync {
       look,
       new Set(this.done.map(({ name }) => name)),
     );
-    this.done.push(...operations);
+    pushAll(this.done, operations);
     await this.stampChangedFiles(operations, state);
     return [...left];
   }

@@ -4,6 +4,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NodeFileSystem } from '../../src/sync/nodeFileSystem.js';
+import { manyFiles, twoMachines } from './machines.js';
 import { kindsOf, twoFolders } from './syncedFolder.js';
 
 const FILES = 10_000;
@@ -34,4 +35,12 @@ describe('a folder of 10,000 files', () => {
       await rm(root, { recursive: true });
     }
   }).timeout(180_000);
+});
+
+describe('a plan with more operations than a function can take arguments', () => {
+  it('is reported completely', async () => {
+    const { store, a } = await twoMachines('classic', {});
+    for (const name of Object.keys(manyFiles(150_000, 'f'))) store.write(name, '');
+    expect((await a.sync({ isDryRun: true })).operations.length).to.equal(150_000);
+  }).timeout(120_000);
 });

@@ -110,7 +110,7 @@ export const crashes: readonly Mutation[] = [
     edits: [
       {
         file: persistQueue,
-        find: '    else if (newest !== undefined) newest.deliveries.push(...deliveries);\n',
+        find: '    else if (newest !== undefined) pushAll(newest.deliveries, deliveries);\n',
         replace: '    else if (newest === undefined && this.epoch < 0) return;\n',
       },
     ],

@@ -176,7 +176,7 @@ export const syncMutations: readonly Mutation[] = [
     'y22',
     'a dry run sends its updates',
     engine,
-    'if (isDryRun) {\n        this.done.push(...operations);\n        break;\n      }',
+    'if (isDryRun) {\n        pushAll(this.done, operations);\n        break;\n      }',
     '',
   ),
   mutation(

@@ -4,6 +4,7 @@ import { contentIn, EMPTY_BLOCK, isTombstone } from '../../protocol/hashLists.js
 import type { NamedRecord } from '../../protocol/records.js';
 import { messageOf } from '../../util/errors.js';
 import { bytes } from '../format.js';
+import { pushAll } from '../../util/arrays.js';
 import { call, postJson } from './calls.js';
 import { sha256 } from './sha256.js';
 
@@ -95,7 +96,7 @@ export async function storeContent(
   for (let first = 0; first < count; first += BLOCKS_AT_ONCE) {
     progress(first / count);
     const length = Math.min(BLOCKS_AT_ONCE, count - first);
-    hashlist.push(...(await Promise.all(Array.from({ length }, (_, at) => store(first + at)))));
+    pushAll(hashlist, await Promise.all(Array.from({ length }, (_, at) => store(first + at))));
   }
   return { hashlist, epoch };
 }

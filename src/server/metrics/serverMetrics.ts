@@ -5,6 +5,7 @@ import type { BlockEvents } from '../blocks/clusterBlocks.js';
 import type { AlertConditions, Readings } from '../../protocol/sample.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
+import { pushAll } from '../../util/arrays.js';
 import { CallMetrics, NodeMetrics } from './callMetrics.js';
 import { concernMetrics } from './alertMetrics.js';
 import { resourceMetrics, type ResourceUse } from './resourceMetrics.js';
@@ -51,7 +52,7 @@ export class ServerMetrics {
 
   /** Adds the gauges for revisions, expiry, leases and history. To be called once. */
   watchRevisions(state: ServiceState): void {
-    this.updates.push(...stateGauges(this.registry, state));
+    pushAll(this.updates, stateGauges(this.registry, state));
   }
 
   /** Adds a counter that shows which tokens are still in use. To be called once. @returns the function that counts */

@@ -7,6 +7,7 @@ import { HttpError, type HttpRequest } from '../../wire/http/client.js';
 import type { HttpResponse } from '../../wire/http/message.js';
 import { membersOf, questionTo, reasonIn } from '../../wire/http/idleTimeoutRequest.js';
 import { sharedPing, transferMsOf } from '../../wire/net/silence.js';
+import { pushAll } from '../../util/arrays.js';
 import { LinkCutError, type PeerClient } from './peerClient.js';
 
 /** Limit on concurrent requests to one peer. Writes and reads each have their own limit of this size. */
@@ -88,7 +89,10 @@ export class HttpBlockPeer implements BlockPeer {
       const response = await this.request('POST', '/blocks/stored', body);
       const list = response.status === 200 ? listIn(response, 'stored') : undefined;
       if (list === undefined) throw this.refusal(response);
-      stored.push(...list.filter((hash) => typeof hash === 'string'));
+      pushAll(
+        stored,
+        list.filter((hash) => typeof hash === 'string'),
+      );
     }
     return stored;
   }

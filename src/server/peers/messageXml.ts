@@ -10,6 +10,7 @@ import {
   type PrebuiltXml,
 } from '../../wire/xmlrpc/index.js';
 import { sentEntry } from '../upgrade/entryKinds.js';
+import { pushAll } from '../../util/arrays.js';
 import { encodeMessage } from './messageCodec.js';
 
 /** Encoded entries are cached for the other peers: for this long, and short ones up to this many UTF-16 code units. */
@@ -43,7 +44,7 @@ async function longAppendXml(message: AppendEntries): Promise<PrebuiltXml> {
   const parts: (string | Buffer)[] = [openingOf(message)];
   for (const entry of message.entries) {
     if (parts.length > 1) parts.push(',');
-    parts.push(...(isLong(entry) ? await longEncodedOf(entry) : [encodedOf(entry)]));
+    pushAll(parts, isLong(entry) ? await longEncodedOf(entry) : [encodedOf(entry)]);
   }
   return stringOfParts([...parts, ']}']);
 }

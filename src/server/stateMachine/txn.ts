@@ -1,6 +1,7 @@
 // A transaction on ranges of keys, with two branches, as etcd defines it: its form, its limits and its result.
 import { type ByteString, bytesOfName } from '../../protocol/binaryNames.js';
 import type { RequestResult } from '../../protocol/command.js';
+import { pushAll } from '../../util/arrays.js';
 import { type KeyRange, boundsOf, isWithin } from './keyRange.js';
 import type { NameRange } from './sortedKeys.js';
 
@@ -75,7 +76,7 @@ export function partsOfTxn<Action extends TxnAction>(
   txn: Txn<Action>,
   parts: (KeyComparison | Action)[] = [],
 ): (KeyComparison | Action)[] {
-  parts.push(...txn.compare);
+  pushAll(parts, txn.compare);
   for (const branch of [txn.success, txn.failure])
     for (const operation of branch)
       if ('compare' in operation) partsOfTxn(operation, parts);
@@ -96,8 +97,8 @@ export function writesKeyTwice({ success, failure }: Txn): boolean {
       const ranges = parts.flatMap((part) => ('delete' in part ? boundsOf(part.delete) : []));
       if (keys.some((key) => puts.includes(key)) || covers(deletes, keys) || covers(ranges, puts))
         return true;
-      puts.push(...keys);
-      deletes.push(...ranges);
+      pushAll(puts, keys);
+      pushAll(deletes, ranges);
     }
     return false;
   });

@@ -2,6 +2,7 @@ import { ServiceError } from '../../../protocol/errors.js';
 import { isLeaseId } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { RequestContext } from '../../service/context.js';
+import { pushAll } from '../../../util/arrays.js';
 import { etcdError } from './errors.js';
 import { leaseIn } from './kvRequests.js';
 import {
@@ -88,7 +89,10 @@ export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
         const found: { readonly ID: string }[] = [];
         for (;;) {
           const page = await leases.list(found.at(-1)?.ID, PAGE_LEASES, context);
-          found.push(...page.leases.map(({ id }) => ({ ID: id })));
+          pushAll(
+            found,
+            page.leases.map(({ id }) => ({ ID: id })),
+          );
           if (!page.more) return { header: header(), leases: found };
         }
       },

@@ -2,6 +2,7 @@ import type { GrpcError } from '../../../../wire/grpc/status.js';
 import { OpenReplies } from '../../../../wire/http/limits.js';
 import { sliceQueue } from '../../../../wire/slices/sliceQueue.js';
 import type { EtcdContext, Inlet, Outlet } from '../method.js';
+import { pushAll } from '../../../../util/arrays.js';
 import { EtcdCall } from './call.js';
 
 /** After this many requests of one stream, other work gets a turn. */
@@ -122,7 +123,7 @@ export class StreamCall extends EtcdCall implements Outlet {
   /** At the limit on unread bytes, the slowest streams are aborted. Their clients reconnect and resume. */
   private queue(pieces: readonly Buffer[]): void {
     if (this.isFinished) return;
-    this.unsent.push(...pieces);
+    pushAll(this.unsent, pieces);
     this.write();
     if (!this.isBlocked) return;
     behind.add(this);
