@@ -118,9 +118,10 @@ function needsLine(path: string, required: readonly string[]): string {
 
 function parameterLines(route: string, { name, in: place, schema }: Parameter): string[] {
   const text = `${route} takes ${place === 'query' ? `?${name}=` : `the header ${name}`}`;
+  const separator = place === 'query' ? '' : ': ';
   if (schema.enum !== undefined)
     return schema.enum.map(
-      (word) => `${text}${String(word)}${word === schema.default ? ', the default' : ''}`,
+      (word) => `${text}${separator}${String(word)}${word === schema.default ? ', the default' : ''}`,
     );
   return [`${text}${schema.default === undefined ? '' : `, by default ${JSON.stringify(schema.default)}`}`];
 }
