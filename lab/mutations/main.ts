@@ -48,6 +48,8 @@ else await run(chosen());
 
 async function run(mutations: readonly Mutation[]): Promise<void> {
   const startedAt = performance.now();
+  if (values.sample !== undefined)
+    console.error(`the sample of seed ${values.seed}: --only ${mutations.map(({ id }) => id).join(',')}`);
   console.error(`${mutations.length} mutations; first the unmutated sources`);
   const results = await runMutations({
     mutations,
