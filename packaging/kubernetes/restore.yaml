@@ -29,7 +29,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: restore
-          image: surfstore:0.5.0
+          image: surfstore:0.6.0
           command: [sh, -ec]
           args:
             - |

@@ -5,6 +5,7 @@ import { Cluster, quickElections, stopEverything } from '../../lab/cluster/clust
 import { until } from '../../lab/cluster/waiting.js';
 import {
   ask,
+  expectAnswers,
   filesOn,
   plain,
   readingOf,
@@ -93,7 +94,8 @@ describe('the data directories of 26f7e91, whose servers are killed while they b
 });
 
 /** A client reads the same from the leader as before. */
-async function hasAll(cluster: Cluster, { files, keys, missingKeys, blocks }: Reading): Promise<void> {
+async function hasAll(cluster: Cluster, reading: Reading): Promise<void> {
+  const { files, keys, missingKeys, blocks, present, past } = reading;
   const leader = await cluster.leader(20_000);
   expect(await filesOn(cluster, leader)).to.deep.equal(files);
   for (const [key, value] of keys)
@@ -108,6 +110,8 @@ async function hasAll(cluster: Cluster, { files, keys, missingKeys, blocks }: Re
     );
   for (const [hash, text] of Object.entries(blocks))
     expect(await cluster.call(leader, 'getblock', [hash]), hash).to.deep.equal(Buffer.from(text));
+  await expectAnswers(cluster, leader, present);
+  await expectAnswers(cluster, leader, past);
 }
 
 /** Requests that are repeated get their first answers, whatever those were. */
@@ -123,11 +127,11 @@ async function repliesAsBefore(cluster: Cluster, { messages, updates }: Reading)
 }
 
 /** Every server ends up with the same data, including the one that was behind. */
-async function allHave(cluster: Cluster, { files, keys }: Reading): Promise<void> {
+async function allHave(cluster: Cluster, { files, keys, binaryKeys = 0 }: Reading): Promise<void> {
   for (const id of cluster.ids)
     await until(`server ${id} has all`, async () => {
       const status = await cluster.status(id);
-      return status['files'] === files.length && status['keys'] === keys.length;
+      return status['files'] === files.length && status['keys'] === keys.length + binaryKeys;
     });
 }
 

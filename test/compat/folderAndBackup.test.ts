@@ -9,7 +9,7 @@ import {
   temporaryFolder,
 } from '../../lab/cluster/cluster.js';
 import { surfstore } from '../../lab/cluster/program.js';
-import { filesOn, readingOf, releasesWithData, unpackData } from './release.js';
+import { expectAnswers, filesOn, readingOf, releasesWithData, unpackData } from './release.js';
 
 async function succeeds(...args: readonly string[]): Promise<void> {
   const program = surfstore(args);
@@ -21,7 +21,7 @@ for (const release of releasesWithData('backup.tar.gz'))
     this.timeout(120_000);
     after(stopEverything);
 
-    it('restore to the same files, and sync only what changes afterwards', async () => {
+    it('restore to the same files, leases and binary keys, and sync only what changes afterwards', async () => {
       const [saved, synced, fresh] = [temporaryFolder(), temporaryFolder(), temporaryFolder()];
       unpackData(release, saved, 'backup.tar.gz');
       unpackData(release, synced, 'folder.tar.gz');
@@ -39,8 +39,9 @@ for (const release of releasesWithData('backup.tar.gz'))
       await succeeds('backup', 'restore', backup, ...target);
       await cluster.restart(0);
       await cluster.leader(LONG_TIMEOUT_MS);
-      const { files } = readingOf(release);
+      const { files, present } = readingOf(release);
       expect(await filesOn(cluster, 0)).to.deep.equal(files);
+      await expectAnswers(cluster, 0, present);
 
       await succeeds('sync', cluster.configFile, synced);
       expect(await filesOn(cluster, 0)).to.deep.equal(files);

@@ -1,6 +1,7 @@
 // Keeps what a release stores for the tests of all later versions: the data directories of three servers, and what a
 // client read before they stopped, and its client library and command line. A release with feature levels also leaves
-// directories at its highest level, with a synced folder and a backup of them.
+// directories at its highest level, with a synced folder and a backup of them. From level 3 on, these hold leases,
+// binary keys and a history.
 //
 //   npm run keep-release -- COMMIT          writes test/compat/COMMIT/
 //   npm run keep-release -- COMMIT FOLDER   the same with a tree of that commit which is built already
@@ -8,6 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { HISTORY_LEVEL } from '../../src/protocol/history.js';
 import { REVISIONS_LEVEL } from '../../src/protocol/records.js';
 import { XmlRpcFault } from '../../src/wire/xmlrpc/index.js';
 import { Cluster, quickElections, stopEverything, temporaryFolder } from '../../lab/cluster/cluster.js';
@@ -20,14 +22,18 @@ import {
   pack,
   packData,
   plain,
+  post,
   toXmlRpc,
   type Json,
+  type Query,
   type Reading,
   type SentMessage,
 } from './release.js';
 
 /** Few, so that a short story has a snapshot in it. */
 const SNAPSHOT_ENTRIES = 40;
+
+const DAY_MS = 86_400_000;
 
 const names = [
   'notes.txt',
@@ -68,12 +74,17 @@ interface SessionClient {
   sequence: number;
 }
 
+type Question = Omit<Query, 'answer'>;
+
 /** Writes to the servers of one release, and notes what a later version has to know. */
 class Story {
   readonly keys = new Set<string>();
   private readonly messages = new Map<string, Reading['messages'][number]>();
   private readonly updates = new Map<string, Reading['updates'][number]>();
   private readonly blocks: Record<string, string> = {};
+  private readonly present: Question[] = [];
+  private readonly past: Question[] = [];
+  private binaryKeys = 0;
 
   constructor(
     private readonly cluster: Cluster,
@@ -133,15 +144,61 @@ class Story {
   async transact(prefix: string): Promise<void> {
     const steps = [
       { key: `${prefix}/permanent`, ifRevision: 0, value: 1 },
-      { key: `${prefix}/expiring`, ifRevision: 0, value: 2, ttl_ms: 86_400_000 },
+      { key: `${prefix}/expiring`, ifRevision: 0, value: 2, ttl_ms: DAY_MS },
     ];
     for (const { key } of steps) this.keys.add(key);
-    const response = await fetch(`http://127.0.0.1:${this.cluster.port(this.leader)}/transactions`, {
-      method: 'POST',
-      headers: { 'Content-Type': 'application/json', Connection: 'close' },
-      body: JSON.stringify({ steps }),
+    await this.commit(...steps);
+  }
+
+  /** Gives the history settings that differ from the defaults. */
+  async keepHistory(): Promise<void> {
+    await this.post('/history/keep', {
+      files_bytes: 1_000_000,
+      keys_bytes: 2_000_000,
+      files_for_ms: 3_650 * DAY_MS,
     });
-    if (!response.ok) throw new Error(await response.text());
+    this.present.push({ path: '/history', members: {} });
+  }
+
+  /** Grants a lease with two keys, and revokes another. Writes a binary value, and a key with a binary name. */
+  async useLeases(prefix: string): Promise<void> {
+    const grant = async (): Promise<string> =>
+      ((await this.post('/leases/grant', { ttl_ms: DAY_MS })) as { readonly id: string }).id;
+    const [lease, revoked] = [await grant(), await grant()];
+    const [leased, gone, bytes] = [`${prefix}/leased`, `${prefix}/revoked`, `${prefix}/bytes`];
+    const binaryName = `${prefix}/\udcff\udc80`;
+    await this.commit(
+      { key: leased, value: 3, lease },
+      { key: gone, value: 4, lease: revoked },
+      { key: bytes, value: '/wD+', encoding: 'base64' },
+      { key: binaryName, binary_name: true, value: 5, lease },
+    );
+    await this.post('/leases/renew', { id: lease });
+    await this.post('/leases/revoke', { id: revoked });
+    for (const key of [leased, gone]) this.keys.add(key);
+    this.binaryKeys += 2;
+    this.present.push(
+      { path: '/records', members: { keys: [leased, gone, bytes, binaryName] } },
+      { path: '/leases', members: { id: lease } },
+      { path: '/leases', members: {} },
+    );
+  }
+
+  /** Writes a file and a key twice, and deletes them. Only the history refers to the file's blocks afterwards. */
+  async makeHistory(name: string): Promise<void> {
+    this.keys.add(name);
+    for (const text of [`the first version of ${name}\n`, `the second version of ${name}\n`]) {
+      const at = await this.commit(
+        { file: name, hashlist: [await this.block(text)] },
+        { key: name, value: text },
+      );
+      this.past.push({ path: '/records', members: { files: [name], keys: [name], at } });
+    }
+    await this.commit({ file: name, hashlist: ['0'] }, { key: name, delete: true });
+    for (const of of ['files', 'keys']) this.past.push({ path: '/versions', members: { of, name } });
+    await until('the deletion has a timestamp', async () =>
+      JSON.stringify(await this.post('/versions', { of: 'keys', name, limit: 1 })).includes('"time"'),
+    );
   }
 
   /** Reads all that was written. */
@@ -166,7 +223,35 @@ class Story {
       blocks: hasBlocks ? this.blocks : {},
       messages: [...this.messages.values()],
       updates: [...this.updates.values()],
+      ...(this.present.length > 0 && {
+        binaryKeys: this.binaryKeys,
+        present: await this.answers(this.present),
+        past: await this.answers(this.past),
+      }),
     };
+  }
+
+  /** The answers lack what changes with the time, or with a restore: the store's revision and the history's extent. */
+  private answers(questions: readonly Question[]): Promise<Query[]> {
+    const changing = ['left_ms', 'bytes', 'changes', 'oldest', 'oldest_time'];
+    return Promise.all(
+      questions.map(async ({ path, members }) => {
+        const whole = { ...((await this.post(path, members)) as object), revision: undefined };
+        const text = JSON.stringify(whole, (name, value: unknown) =>
+          changing.includes(name) ? undefined : value,
+        );
+        return { path, members, answer: JSON.parse(text) as Json };
+      }),
+    );
+  }
+
+  /** @returns the revision of the transaction */
+  private async commit(...steps: readonly Json[]): Promise<number> {
+    return ((await this.post('/transactions', { steps })) as { readonly revision: number }).revision;
+  }
+
+  private post(path: string, members: Json): Promise<Json> {
+    return post(this.cluster, this.leader, path, members);
   }
 }
 
@@ -257,7 +342,14 @@ async function keepRaisedLevel(
   });
   const [behind = -1, replaced = -1] = cluster.others(leader);
   await run('forget', cluster.configFile, '--older-than', '0s');
-  if (level >= REVISIONS_LEVEL) await story.transact('in the snapshot');
+  const useLevel = async (prefix: string): Promise<void> => {
+    if (level >= REVISIONS_LEVEL) await story.transact(prefix);
+    if (level < HISTORY_LEVEL) return;
+    await story.useLeases(prefix);
+    await story.makeHistory(`${prefix}, deleted`);
+  };
+  if (level >= HISTORY_LEVEL) await story.keepHistory();
+  await useLevel('in the snapshot');
   for (let count = 1; count <= SNAPSHOT_ENTRIES; count += 1) await story.write('put', 'counter', count);
   await cluster.kill(replaced);
   cluster.wipe(replaced);
@@ -266,7 +358,7 @@ async function keepRaisedLevel(
 
   // The made-up hash lists of the story are no files that a folder could hold.
   for (const [name, version] of await filesOn(cluster, leader))
-    if (name !== 'with a block') await story.update(name, version + 1, ['0']);
+    if (name !== 'with a block' && !name.endsWith(', deleted')) await story.update(name, version + 1, ['0']);
   const [synced, saved] = [temporaryFolder(), temporaryFolder()];
   for (const name of ['report.txt', 'naïve.md']) {
     writeFileSync(join(synced, name), `the content of ${name}\n`);
@@ -277,7 +369,7 @@ async function keepRaisedLevel(
 
   await cluster.kill(behind);
   await story.write('append', 'late', 'fifth', await story.client('after the upgrade'));
-  if (level >= REVISIONS_LEVEL) await story.transact('in the log');
+  await useLevel('in the log');
   await run('backup', 'save', cluster.configFile, saved);
   const reading = await story.read(behind);
   await cluster.stop(replaced);

@@ -1,3 +1,4 @@
+import { expect } from 'chai';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
@@ -28,6 +29,19 @@ export interface Reading {
   /** The last request of each session, and requests with a name of their own, with their answers. */
   readonly messages: readonly { readonly sent: SentMessage; readonly answer: Json }[];
   readonly updates: readonly { readonly params: readonly Json[]; readonly answer: Json }[];
+  /** From feature level 3: the number of keys with a binary name or value, which `keys` lacks. */
+  readonly binaryKeys?: number;
+  /** From feature level 3: reads of leases, binary keys and the history's settings, all of which a backup holds. */
+  readonly present?: readonly Query[];
+  /** From feature level 3: reads of old versions. */
+  readonly past?: readonly Query[];
+}
+
+/** A read over HTTP, and its answer. */
+export interface Query {
+  readonly path: string;
+  readonly members: Json;
+  readonly answer: Json;
 }
 
 const folder = import.meta.dirname;
@@ -78,12 +92,44 @@ export function pack(commit: string, archive: Archive, root: string): void {
 
 /** Sends a message to a server, and returns its answer. */
 export async function ask(cluster: Cluster, id: number, message: SentMessage): Promise<Json> {
-  const response = await fetch(`http://127.0.0.1:${cluster.port(id)}/messages`, {
+  return (await (await send(cluster, id, '/messages', message)).json()) as Json;
+}
+
+/** Makes a call of the JSON API, and returns its answer. @throws Error if the call fails */
+export async function post(cluster: Cluster, id: number, path: string, members: Json): Promise<Json> {
+  const response = await send(cluster, id, path, members);
+  if (!response.ok) throw new Error(`${path} ${JSON.stringify(members)}: ${await response.text()}`);
+  return (await response.json()) as Json;
+}
+
+function send(cluster: Cluster, id: number, path: string, body: unknown): Promise<Response> {
+  return fetch(`http://127.0.0.1:${cluster.port(id)}${path}`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json', Connection: 'close' },
-    body: JSON.stringify(message),
+    body: JSON.stringify(body),
   });
-  return (await response.json()) as Json;
+}
+
+/** The server answers the queries as the release did, except that objects may have gained members. */
+export async function expectAnswers(
+  cluster: Cluster,
+  id: number,
+  queries: readonly Query[] = [],
+): Promise<void> {
+  for (const { path, members, answer } of queries)
+    expect(
+      withMembersOf(answer, await post(cluster, id, path, members)),
+      `${path} ${JSON.stringify(members)}`,
+    ).to.deep.equal(answer);
+}
+
+function withMembersOf(model: unknown, value: unknown): unknown {
+  if (typeof model !== 'object' || model === null || typeof value !== 'object' || value === null)
+    return value;
+  const reduced = (name: string | number): unknown =>
+    withMembersOf(Reflect.get(model, name), Reflect.get(value, name));
+  if (Array.isArray(value)) return value.map((_item, at) => reduced(at));
+  return Object.fromEntries(Object.keys(model).map((name) => [name, reduced(name)]));
 }
 
 /** An XML-RPC value that uses only JSON's types. */
