@@ -47,7 +47,7 @@ const REPLACEMENTS = {
   'src/server/stateMachine/history.ts': { link: '{}', ...unreachable('unlink', 'at', 'hold', 'date') },
   'src/server/stateMachine/leases.ts': unreachable('renew', 'start'),
   'src/server/stateMachine/transaction.ts': unreachable('obstacleTo'),
-  'src/server/revisions/leaseRenewals.ts': { LeaseRenewals: '{}' },
+  'src/server/service/leaseRenewals.ts': { LeaseRenewals: '{}' },
   'src/server/revisions/leaseTimer.ts': { LeaseTimer: '{ reconsider() {} }' },
   'lab/sim/reference.ts': unreachable('maintainAtLevel3', 'deleteAll', 'runTxn', 'fileAt'),
   'lab/sim/referenceHistory.ts': unreachable('at', 'hold', 'date'),

@@ -12,8 +12,10 @@ import type { Entry, EntryId, NodeId } from '../../src/raft/types.js';
 import { LEVEL, type CommandResult } from '../../src/protocol/command.js';
 import { ChangeWaiters } from '../../src/server/revisions/changeWaiters.js';
 import { ExpiryTimer } from '../../src/server/revisions/expiry.js';
-import { LeaseRenewals } from '../../src/server/revisions/leaseRenewals.js';
 import { LeaseTimer } from '../../src/server/revisions/leaseTimer.js';
+import { LeaseRenewals } from '../../src/server/service/leaseRenewals.js';
+import type { Command } from '../../src/server/stateMachine/commandTable.js';
+import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
 import type { ServiceState, StateLimits } from '../../src/server/stateMachine/serviceState.js';
 import type { StateMachine } from '../../src/node/stateMachine.js';
 import type { Prng } from './prng.js';
@@ -22,6 +24,7 @@ import type { FormerDirectory, WatchedServer } from './safety.js';
 import { DISK_FAILURE, type DiskCopy, type SimDisk } from './simDisk.js';
 import { SimHost, type VirtualTime } from './simHost.js';
 import { SimLeaderCalls } from './simLeaderCalls.js';
+import { simLogOf } from './simLog.js';
 
 /** Settings shared by all servers of a run. */
 export interface SimServerSettings {
@@ -300,15 +303,24 @@ export class SimServer implements WatchedServer, AtPlace {
       defer: (run) => host.after(0, run),
       requireRunning: () => node.requireRunning(),
     });
-    const expiry = new ExpiryTimer(state.keys, node, host.clock);
-    const leaseTimer = new LeaseTimer(state, node, host.clock);
+    const proposeOwn = async (command: Command): Promise<unknown> =>
+      node.propose(encodeCommand(command), 'commit').promise;
+    const expiry = new ExpiryTimer(state.keys, node, proposeOwn, host.clock);
+    const leaseTimer = new LeaseTimer(state, node, proposeOwn, host.clock);
     follow = () => {
       router.reconsider();
       waiters.reconsider();
       expiry.reconsider();
       leaseTimer.reconsider();
     };
-    this.current = { host, node, state, router, waiters, renewals: new LeaseRenewals(router, state.leases) };
+    this.current = {
+      host,
+      node,
+      state,
+      router,
+      waiters,
+      renewals: new LeaseRenewals(simLogOf(router), state.leases, host.clock),
+    };
     this.network.connect(this.place, {
       server: this,
       host,

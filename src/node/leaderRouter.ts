@@ -6,6 +6,7 @@ import type { PendingCall } from './pendingRequests.js';
 import type { RaftNode } from './raftNode.js';
 import { SharedReadIndex } from './sharedReadIndex.js';
 import type { Clock } from './clock.js';
+import type { Deadline } from './deadline.js';
 
 /**
  * Calls that a server forwards to the leader. The `outcome` of a ServiceError says whether the call may have taken
@@ -71,6 +72,9 @@ type Target = NodeId | 'here';
  */
 export type WhenElsewhere = 'forward' | 'redirect';
 
+/** A deadline that the call shares with earlier steps, or a timeout of its own in milliseconds. */
+type TimeLimit = Deadline | number;
+
 interface Route {
   readonly kind: 'read' | 'write';
   /** @default 'forward' */
@@ -107,12 +111,12 @@ export class LeaderRouter<Result> {
    */
   propose(
     command: string,
-    timeoutMs: number,
+    limit: TimeLimit,
     whenElsewhere?: WhenElsewhere,
   ): PendingCall<RoutedResult<Result>> {
     return this.begin(
       { kind: 'write', whenElsewhere },
-      timeoutMs,
+      limit,
       (target) =>
         target === 'here' ? this.node.propose(command, 'commit') : this.calls.propose(target, command),
       command.length,
@@ -120,15 +124,15 @@ export class LeaderRouter<Result> {
   }
 
   /** As `RaftNode.read`, but with a deadline. */
-  read(timeoutMs: number, whenElsewhere?: WhenElsewhere): PendingCall<unknown> {
-    return this.begin({ kind: 'read', whenElsewhere }, timeoutMs, (target) =>
+  read(limit: TimeLimit, whenElsewhere?: WhenElsewhere): PendingCall<unknown> {
+    return this.begin({ kind: 'read', whenElsewhere }, limit, (target) =>
       target === 'here' ? this.node.read() : this.readThrough(target),
     );
   }
 
   /** Resolves if this server leads; rejects with `notLeader` as soon as it knows that another one does. */
-  requireLeading(timeoutMs: number): PendingCall<unknown> {
-    return this.begin({ kind: 'read', whenElsewhere: 'redirect' }, timeoutMs, () => ({
+  requireLeading(limit: TimeLimit): PendingCall<unknown> {
+    return this.begin({ kind: 'read', whenElsewhere: 'redirect' }, limit, () => ({
       promise: Promise.resolve(),
       cancel: () => undefined,
     }));
@@ -157,12 +161,14 @@ export class LeaderRouter<Result> {
 
   private begin<T>(
     route: Route,
-    timeoutMs: number,
+    limit: TimeLimit,
     ask: (target: Target) => PendingCall<T>,
     chars = 0,
   ): PendingCall<RoutedResult<T>> {
     this.node.requireRunning();
     if (this.isShuttingDown) throw redirection(route, targetOf(this.node)) ?? shuttingDown();
+    const { timeoutMs, leftMs } = typeof limit === 'number' ? { timeoutMs: limit, leftMs: limit } : limit;
+    if (leftMs === 0) throw new ServiceError('noLeader', `no majority could be asked within ${timeoutMs} ms`);
     const { callsMax, charsMax } = this.limits;
     if (this.open.size >= callsMax || this.waitingChars + chars > charsMax)
       throw new ServiceError('overloaded', `${this.open.size} calls are waiting already; try again later`);
@@ -172,7 +178,7 @@ export class LeaderRouter<Result> {
     });
     const number = this.open.add(call);
     this.waitingChars += chars;
-    call.start(timeoutMs);
+    call.start(leftMs, timeoutMs);
     return { promise: call.promise, cancel: () => call.abandon() };
   }
 
@@ -227,8 +233,8 @@ class RoutedCall<T> {
     return this.attempt === undefined;
   }
 
-  start(timeoutMs: number): void {
-    this.cancelTimeout = this.clock.schedule(timeoutMs, () => this.expire(timeoutMs));
+  start(leftMs: number, timeoutMs: number): void {
+    this.cancelTimeout = this.clock.schedule(leftMs, () => this.expire(timeoutMs));
     this.next();
   }
 

@@ -43,6 +43,7 @@ import type { Storage } from '../node/storage.js';
 /** Everything that a server serves on its port: files, keys, blocks, web pages and the peer methods. */
 export interface AssembledApis {
   readonly apis: Apis;
+  readonly log: Services['log'];
   close(): void;
 }
 
@@ -75,7 +76,7 @@ export async function assembleApis(
   });
   const messages = new JsonMessages({ service: services.keys, members, bodyBytesMax, access });
   const operations = jsonOperations(services, options.names);
-  const forPeers = peerMethods(replica, services.proposals, dashboard, peers);
+  const forPeers = peerMethods(replica, services.log, dashboard, peers);
   const xmlrpc = new XmlRpcApi(
     [
       ...surfstoreMethods(services, members, options, forPeers),
@@ -142,7 +143,7 @@ export async function assembleApis(
     blocks.close();
     dashboard.close();
   };
-  return { apis, close };
+  return { apis, log: services.log, close };
 }
 
 function servicesOf(

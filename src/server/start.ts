@@ -75,8 +75,8 @@ async function serve(setup: ServerSetup, built: BuiltServer): Promise<RunningSer
     disk: stored.disk?.space,
     stateBytesMax: stored.diskLimit?.stateBytesMax,
   }));
-  const stopChecks = startPeriodicChecks(setup, stored, replica, peers, listener);
-  const stopUpkeep = startLeaderTasks(replica);
+  const stopChecks = startPeriodicChecks(setup, stored, replica, served.log, peers, listener);
+  const stopUpkeep = startLeaderTasks(replica, served.log.proposeOwn);
   const stopFollowingTls = followTlsFiles(setup);
   const stop = async (): Promise<void> => {
     stopChecks();

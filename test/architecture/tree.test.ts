@@ -91,6 +91,13 @@ describe('the source tree', () => {
       expect(importing.map(({ file }) => file)).to.deep.equal([]);
     });
 
+  it('has one entrance to the log in src/server', () => {
+    const proposing = pathsMatching(/\b(?:node|raft|router)\s*\.propose\b/);
+    expect(proposing.filter((path) => path.startsWith('src/server/'))).to.deep.equal([
+      'src/server/service/replicatedLog.ts',
+    ]);
+  });
+
   it('has no import cycle, including imports of types', () => {
     expect(importCircles(modules)).to.deep.equal([]);
   });

@@ -48,8 +48,8 @@ const rows: readonly Row[] = [
   [
     'a backup is made without a linearizable read',
     service,
-    'await waitFor(router.read(',
-    'void waitFor(router.read(',
+    'await this.log.linearizableRead(',
+    'void this.log.linearizableRead(',
   ],
   [
     'a backup is made faster than it is read',

@@ -31,9 +31,9 @@ const bugs: readonly (readonly [title: string, file: string, find: string, repla
   ['an election does not extend a lease', timer, 'Math.max(GRACE_MS, ttlMs / 2)', '0'],
   [
     'a renewal is answered before its commit',
-    'src/server/revisions/leaseRenewals.ts',
-    'await this.next.done;',
-    '',
+    'src/server/service/leaseRenewals.ts',
+    'return this.next.done;',
+    'return Promise.resolve();',
   ],
   [
     'a waiting reader skips the change that wakes it',

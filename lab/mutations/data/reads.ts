@@ -242,9 +242,9 @@ export const readsAndClients: readonly Mutation[] = [
       },
       {
         file: files,
-        find: "waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),",
+        find: "return proposed.then((result) => requireKnown(result) === 'applied');",
         replace:
-          'version === this.replica.state.files.versionOf(name) + 1 && waitFor(node.propose(text), context.caller).then(() => true),',
+          'const isNext = version === this.replica.state.files.versionOf(name) + 1; return proposed.then(() => isNext);',
       },
     ],
   },

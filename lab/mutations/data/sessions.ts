@@ -157,7 +157,7 @@ export const sessionMutations: readonly Mutation[] = [
     edits: [
       {
         file: 'src/server/api/xmlrpc/peerMethods.ts',
-        find: 'heard(from, () => waitFor(node.read(from), caller).then(() => node.lastApplied)),',
+        find: 'heard(from, () => log.readAsLeader(caller, from).then(() => node.lastApplied)),',
         replace:
           'heard(from, () => Promise.resolve(caller === undefined ? 0 : node.status.core.commitIndex)),',
       },
@@ -363,7 +363,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/service/keyValueService.ts',
+        file: 'src/server/service/replicatedLog.ts',
         find: 'if (!isForgotten || routed.repeated)',
         replace: 'if (!isForgotten)',
       },
@@ -375,7 +375,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/service/keyValueService.ts',
+        file: 'src/server/service/replicatedLog.ts',
         find: "call.end(isCertainlyNotDone(error) ? 'unused' : 'used');",
         replace: "call.end('unused');",
       },
@@ -471,7 +471,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/service/keyValueService.ts',
+        file: 'src/server/service/replicatedLog.ts',
         find: '`0${ownDigits}${',
         replace: '`0${ownDigits && ""}${',
       },
@@ -597,7 +597,7 @@ export const sessionMutations: readonly Mutation[] = [
     source: ours,
     edits: [
       {
-        file: 'src/server/service/keyValueService.ts',
+        file: 'src/server/service/replicatedLog.ts',
         find: "throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;",
         replace:
           "throw error instanceof ServiceError && error.code === 0 ? asNotDone(error, 'no session was opened') : error;",

@@ -1,4 +1,5 @@
 import { canonicalJson } from '../../linearizability/index.js';
+import { Deadline } from '../../../src/node/deadline.js';
 import { SINGLE, type CommandResult } from '../../../src/protocol/command.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import {
@@ -18,6 +19,7 @@ import type { Prng } from '../prng.js';
 import { SafetyViolation } from '../safety.js';
 import type { SimCluster } from '../simCluster.js';
 import type { VirtualTime } from '../simHost.js';
+import { simLogOf } from '../simLog.js';
 import type { SimProcess } from '../simServer.js';
 import type { Trace } from '../trace.js';
 import type { StoreHistory, StoreState } from './storeHistory.js';
@@ -59,7 +61,7 @@ export interface RevisionWorld {
 export interface Served {
   readonly process: SimProcess;
   readonly reader: ChangeReader;
-  readonly limits: Required<ReadLimits>;
+  readonly limits: ReadLimits & { readonly deadline: Deadline };
   /** The latest revision on any server when the call arrived, and when its last wait for a change ended. */
   readonly latest: { readonly onArrival: number; afterWait?: number };
 }
@@ -127,8 +129,8 @@ export class RevisionClient {
     const text = encodeCommand(command);
     for (;;) {
       const result = await this.attempt(0, async ({ process, reader, limits }) => {
-        if (!reader.isEnabled) await reader.confirm(limits);
-        const { promise, cancel } = process.router.propose(text, limits.timeoutMs);
+        if (!reader.isEnabled) await reader.readWithRevisions(limits);
+        const { promise, cancel } = process.router.propose(text, limits.deadline.timeoutMs);
         limits.caller.onHangUp(cancel);
         return (await promise).result;
       });
@@ -183,9 +185,9 @@ export class RevisionClient {
           },
         };
         process.host.perform(() => {
-          serve(this.servedBy(process, { timeoutMs, caller })).then(end, (error: unknown) =>
-            error instanceof ServiceError ? end() : world.fail(error),
-          );
+          serve(
+            this.servedBy(process, { deadline: new Deadline(timeoutMs, process.host.clock), caller }),
+          ).then(end, (error: unknown) => (error instanceof ServiceError ? end() : world.fail(error)));
         });
       });
     });
@@ -197,12 +199,12 @@ export class RevisionClient {
   }
 
   /** Each attempt gets a reader of its own, so that its waits can be observed. Readers keep no state between calls. */
-  private servedBy(process: SimProcess, limits: Required<ReadLimits>): Served {
+  private servedBy(process: SimProcess, limits: ReadLimits & { readonly deadline: Deadline }): Served {
     const { history } = this.world;
     const { state, router, waiters, host } = process;
     const latest: Served['latest'] = { onArrival: history.latest.revision };
     const reader = new ChangeReader({
-      ...{ state, router, clock: host.clock, inSlices: completed },
+      ...{ state, log: simLogOf(router), clock: host.clock, inSlices: completed },
       generateId: () => `${this.name}.${this.random.between(0, 1e9)}`,
       waiters: {
         wait: (...parameters) => {

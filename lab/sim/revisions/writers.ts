@@ -68,7 +68,7 @@ function getRecords(
 ): Promise<Records | undefined> {
   const { world } = client;
   return client.attempt(0, async ({ process: { state }, reader, limits, latest }) => {
-    await reader.confirm(limits);
+    await reader.readWithRevisions(limits);
     const shown = stateShown(world.history, state.revisions.current, latest.onArrival);
     const read = (of: NameSpace): NamedRecord[] =>
       names[of].map((name) => {

@@ -23,6 +23,7 @@ import { CollectionService } from '../../../src/server/service/collectionService
 import type { Prng } from '../prng.js';
 import type { SimCluster } from '../simCluster.js';
 import type { SimHost, VirtualTime } from '../simHost.js';
+import { simLogOf } from '../simLog.js';
 import type { SimProcess } from '../simServer.js';
 import type { FileView } from '../../../src/server/stateMachine/fileMetadata.js';
 import { SharedMemory } from './sharedMemory.js';
@@ -186,7 +187,7 @@ export class SimBlocks {
         new CollectionService(
           {
             node,
-            router,
+            log: simLogOf(router),
             state: {
               files: {
                 viewWithHistory: listed,

@@ -1,6 +1,7 @@
 // The operations whose arguments and results have one JSON form. HTTP and XML-RPC both serve this table.
 import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
+import { Deadline } from '../../node/deadline.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import { type RequestId, TIMEOUT_MS, TIMEOUT_MS_MAX } from '../../protocol/command.js';
 import { HISTORY_BYTES_MAX, RENEWED_LEASES_MAX } from '../../protocol/history.js';
@@ -59,11 +60,11 @@ export function runOperation(
   const request = given['request'] ?? undefined;
   if (request !== undefined && header !== undefined)
     throw new InputError('give the request id either as "request" or as Idempotency-Key, not as both');
-  const timeoutMs = checkTimeout(given['timeout_ms'] ?? TIMEOUT_MS);
+  const deadline = new Deadline(checkTimeout(given['timeout_ms'] ?? TIMEOUT_MS));
   return run(given, {
     principal,
     caller,
-    timeoutMs,
+    deadline,
     request: request === undefined ? header : requestIdFrom(request),
   });
 }

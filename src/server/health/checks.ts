@@ -2,6 +2,7 @@ import { votersOf } from '../../raft/membership/configuration.js';
 import type { PeerNetwork } from '../peers/peerNetwork.js';
 import { historyCompactor } from '../replica/historyCompaction.js';
 import type { Replica } from '../replica/replica.js';
+import type { ReplicatedLog } from '../service/replicatedLog.js';
 import type { ServerSetup } from '../setup.js';
 import type { StateAndStorage } from '../replica/storedState.js';
 import { CHECK_MS, HealthLog } from './healthLog.js';
@@ -15,6 +16,7 @@ export function startPeriodicChecks(
   { options, log }: ServerSetup,
   { disk, diskLimit }: StateAndStorage,
   { node, state, status }: Pick<Replica, 'node' | 'state' | 'status'>,
+  { proposeOwn }: Pick<ReplicatedLog, 'proposeOwn'>,
   peers: PeerNetwork,
   listener: ConstructorParameters<typeof HealthLog>[0]['listener'],
 ): () => void {
@@ -23,8 +25,7 @@ export function startPeriodicChecks(
     disk.onMeasured = () => {
       if (diskLimit?.isShort === true) node.diskShort();
     };
-  if (diskLimit !== undefined)
-    diskLimit.compact = historyCompactor(state, (command) => node.propose(command, 'commit').promise, log);
+  if (diskLimit !== undefined) diskLimit.compact = historyCompactor(state, proposeOwn, log);
   const health = new HealthLog({
     log,
     node,

@@ -1,4 +1,4 @@
-import type { PendingCall } from '../../node/pendingRequests.js';
+import { Deadline } from '../../node/deadline.js';
 import { messageOf } from '../../util/errors.js';
 import type { Replica } from './replica.js';
 import { BlocksUnavailableError, type Contact } from '../blocks/clusterBlocks.js';
@@ -20,9 +20,9 @@ export class ClusterContact implements Contact {
     return node.isLeader ? node.status.core.hasQuorum : node.knownLeader !== null;
   }
 
-  /** A linearizable read that fails early on a server without a leader. */
-  read(timeoutMs: number): PendingCall<unknown> {
-    return this.replica.router.read(this.hasLeader ? timeoutMs : Math.min(timeoutMs, CUT_OFF_MS));
+  /** For a linearizable read that should fail early on a server without a leader. */
+  earlyDeadline(): Deadline | undefined {
+    return this.hasLeader ? undefined : new Deadline(CUT_OFF_MS);
   }
 
   async confirmMembers(reachesMajority: boolean): Promise<void> {

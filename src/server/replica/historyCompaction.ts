@@ -1,6 +1,6 @@
 import type { Logger } from 'pino';
 import type { NameSpace } from '../../protocol/records.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 
 const WARN_EVERY_MS = 60_000;
@@ -11,7 +11,7 @@ const WARN_EVERY_MS = 60_000;
  */
 export function historyCompactor(
   state: ServiceState,
-  propose: (command: string) => Promise<unknown>,
+  propose: (command: Command) => Promise<unknown>,
   log: Pick<Logger, 'warn'>,
 ): (excessBytes: number) => Promise<void> {
   let isCompacting = false;
@@ -25,7 +25,7 @@ export function historyCompactor(
       const keptBytes = Math.max(0, state.historyBytes - excessBytes);
       const spaces = ['files', 'keys'] as const;
       const commands = spaces.flatMap((of) => compactionOf(state, of, keptBytes) ?? []);
-      await Promise.all(commands.map(async (command) => propose(command)));
+      await Promise.all(commands.map((command) => propose(command)));
       if (performance.now() - warnedAt < WARN_EVERY_MS) return;
       warnedAt = performance.now();
       log.warn(
@@ -41,14 +41,14 @@ export function historyCompactor(
 }
 
 /** Each history may keep half of `keptBytes`, and whatever the other history leaves unused. */
-function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): string | undefined {
+function compactionOf(state: ServiceState, of: NameSpace, keptBytes: number): Command | undefined {
   const { history } = state[of];
   const otherBytes = state.historyBytes - history.bytes;
   let excessBytes = history.bytes - Math.max(keptBytes / 2, keptBytes - otherBytes);
   if (excessBytes <= 0) return undefined;
   for (const { revision, bytes } of history.changesFrom(0)) {
     excessBytes -= bytes;
-    if (excessBytes <= 0) return encodeCommand({ type: 'compact', of, revision: revision + 1 });
+    if (excessBytes <= 0) return { type: 'compact', of, revision: revision + 1 };
   }
   return undefined;
 }

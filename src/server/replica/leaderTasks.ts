@@ -1,5 +1,5 @@
 import type { Replica } from './replica.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
+import type { Command } from '../stateMachine/commandTable.js';
 
 const CHECK_MS = 1_000;
 
@@ -10,18 +10,21 @@ const DATE_EVERY_MS = 60 * 60 * 1000;
  * Starts the leader's periodic tasks: raising the feature level, and dating tombstones and the history. Every server
  * also releases the memory of compacted changes. Returns a function that stops the tasks.
  */
-export function startLeaderTasks({ node, state, raiseIfDue }: Replica): () => void {
+export function startLeaderTasks(
+  { node, state, raiseIfDue }: Replica,
+  propose: (command: Command) => Promise<unknown>,
+): () => void {
   const { level, files } = state;
   let datedAt = Number.NEGATIVE_INFINITY;
   const date = async (): Promise<void> => {
     datedAt = performance.now();
-    await node.propose(encodeCommand({ type: 'dateDeletions', atMs: Date.now() }), 'commit').promise;
+    await propose({ type: 'dateDeletions', atMs: Date.now() });
   };
   let isDatingHistory = false;
   const dateHistory = async (): Promise<void> => {
     isDatingHistory = true;
     try {
-      await node.propose(encodeCommand({ type: 'dateHistory', atMs: Date.now() }), 'commit').promise;
+      await propose({ type: 'dateHistory', atMs: Date.now() });
     } catch {
       // The changes get a later time.
     }

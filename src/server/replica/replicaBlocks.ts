@@ -32,7 +32,7 @@ export interface ReplicaBlocks {
   /** The store of this server. */
   readonly own: CollectedStore;
   readonly backfill: Pick<Backfill, 'missing'>;
-  readonly contact: Pick<ClusterContact, 'read'>;
+  readonly contact: Pick<ClusterContact, 'earlyDeadline'>;
   concerns(): Pick<AlertConditions, 'isFetchingBlocks' | 'blocksMissing' | 'blockStoreProblem'>;
   /** `Backfill.hasAllBlocks`, or with `refresh`, `Backfill.check`; true with an object store. Never rejects. */
   readonly hasAllBlocks: (refresh: boolean) => Promise<boolean>;

@@ -1,6 +1,7 @@
 import type { Clock } from '../../node/clock.js';
-import { asNotDone, type LeaderRouter } from '../../node/leaderRouter.js';
-import type { PendingCall, Caller } from '../../node/pendingRequests.js';
+import { Deadline } from '../../node/deadline.js';
+import { asNotDone, type RoutedResult } from '../../node/leaderRouter.js';
+import { type Caller, waitFor } from '../../node/pendingRequests.js';
 import { type CommandResult, TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
@@ -10,14 +11,16 @@ import { InputError } from '../../protocol/inputError.js';
 import { changePage, needOf, type ChangeQuery } from '../stateMachine/changeFeed.js';
 import type { IndexNeed } from '../stateMachine/changeIndex.js';
 import type { Command } from '../stateMachine/commandTable.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
 import { CursorError, isAtEnd } from '../stateMachine/cursor.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { ChangeWaiters } from './changeWaiters.js';
 
 interface ReaderParts {
   readonly state: ServiceState;
-  readonly router: Pick<LeaderRouter<CommandResult>, 'read' | 'propose'>;
+  readonly log: {
+    linearizableRead(limits: ReadLimits): Promise<unknown>;
+    proposeIdempotent(command: Command, limits: ReadLimits): Promise<RoutedResult<CommandResult>>;
+  };
   readonly waiters: Pick<ChangeWaiters, 'wait'>;
   readonly clock: Clock;
   /** Generates the random id of a timeline. */
@@ -31,46 +34,13 @@ interface ReaderParts {
 }
 
 export interface ReadLimits {
-  /** The time in which a majority must confirm the read. @default TIMEOUT_MS */
-  readonly timeoutMs?: number;
+  /** The time by which a majority must have confirmed the read. */
+  readonly deadline?: Deadline | undefined;
   readonly caller: Caller;
 }
 
-/** The deadline of one call, and the operation to cancel if its client hangs up. */
-class CallScope {
-  private cancel = (): void => undefined;
-  private isAbandoned = false;
-
-  constructor(
-    private readonly clock: Clock,
-    private endsAtMs: number,
-    caller: Caller,
-  ) {
-    caller.onHangUp(() => {
-      this.isAbandoned = true;
-      this.cancel();
-    });
-  }
-
-  get leftMs(): number {
-    return Math.max(1, Math.round(this.endsAtMs - this.clock.now()));
-  }
-
-  /** Never settles once the client has hung up. */
-  run<T>({ promise, cancel }: PendingCall<T>): Promise<T> {
-    this.cancel = cancel;
-    if (this.isAbandoned) cancel();
-    return promise;
-  }
-
-  /** Like {@link run}, for a wait that does not count towards the deadline. */
-  async runUntimed<T>(call: PendingCall<T>): Promise<T> {
-    const startedMs = this.clock.now();
-    const result = await this.run(call);
-    this.endsAtMs += this.clock.now() - startedMs;
-    return result;
-  }
-}
+/** Has no effect. Before the leader appends it, the leader raises the feature level to 3, or explains why it cannot. */
+const REQUEST_HISTORY_LEVEL: Command = { type: 'renewLeases', ids: [] };
 
 /** Linearizable reads by revision, on any server. Keeps no state per reader between calls. */
 export class ChangeReader {
@@ -88,8 +58,13 @@ export class ChangeReader {
    * A linearizable read: resolves when the local state may be read, and has revisions.
    * @throws ServiceError, always with the outcome `notDone`
    */
-  confirm(limits: ReadLimits): Promise<void> {
-    return this.read(this.scopeOf(limits));
+  async readWithRevisions(limits: ReadLimits): Promise<void> {
+    const { log } = this.parts;
+    await log.linearizableRead(limits);
+    if (this.isEnabled) return;
+    // Before the leader appends a command of level 2, it raises the level, or explains why it cannot.
+    await this.beginTimeline(limits);
+    await log.linearizableRead(limits);
   }
 
   /**
@@ -97,41 +72,41 @@ export class ChangeReader {
    * @throws ServiceError, always with the outcome `notDone`
    */
   async reachHistoryLevel(limits: ReadLimits): Promise<void> {
-    const { state, router } = this.parts;
-    const scope = this.scopeOf(limits);
-    // Before the leader appends this command, which has no effect, it raises the level or explains why it cannot.
-    await this.proposeAtLevel({ type: 'renewLeases', ids: [] }, HISTORY_LEVEL, scope);
-    if (state.level.current < HISTORY_LEVEL) await scope.run(router.read(scope.leftMs));
+    const { state, log } = this.parts;
+    await this.proposeAtLevel(REQUEST_HISTORY_LEVEL, HISTORY_LEVEL, limits);
+    if (state.level.current < HISTORY_LEVEL) await log.linearizableRead(limits);
   }
 
   /**
    * The next page of a listing or change feed. With nothing to report, waits up to `waitMs` for a change.
+   * That wait and the first sorting of an index do not count towards the deadline.
    * @throws ServiceError, always with the outcome `notDone`; InputError for an invalid cursor
    */
-  async page(query: ChangeQuery, waitMs: number, limits: ReadLimits): Promise<ChangePage> {
+  async page(query: ChangeQuery, waitMs: number, given: ReadLimits): Promise<ChangePage> {
     const { state, waiters, clock, membersIndex } = this.parts;
     const members = membersIndex?.();
     const { of, prefix, isExact } = query;
-    const scope = this.scopeOf(limits);
+    const { caller, deadline = new Deadline(TIMEOUT_MS, clock) } = given;
+    const limits = { caller, deadline };
     const waitEndsAtMs = clock.now() + waitMs;
     let { cursor } = query;
     let unchangedUntil = 0;
-    await this.read(scope);
+    await this.readWithRevisions(limits);
     for (let isConfirmed = true; ;) {
       const asked = { ...query, cursor, unchangedUntil };
       const need = withServiceErrors(() => needOf(state, asked));
       if (!state.changes[of].isPrepared(need)) {
-        await scope.runUntimed(this.index(of, need));
+        await deadline.excluding(this.index(of, need));
         continue;
       }
       const page = changePage(state, asked);
       if (page === undefined) {
-        await this.beginTimeline(scope);
-        await this.read(scope);
+        await this.beginTimeline(limits);
+        await this.readWithRevisions(limits);
         isConfirmed = true;
         continue;
       }
-      this.parts.admit?.(limits.caller, page.records.length);
+      this.parts.admit?.(caller, page.records.length);
       if (page.records.length > 0 || page.more) return page;
       if (query.at !== undefined && query.isEveryChange !== true) return page;
       // Even an empty page is news to a reader that does not know yet that its copy is complete.
@@ -141,38 +116,26 @@ export class ChangeReader {
       if (leftMs <= 0 && isConfirmed) return page;
       // A server that is cut off sees no changes, so only another linearizable read shows that there were none.
       isConfirmed = leftMs <= 0;
-      if (isConfirmed) await this.read(scope);
-      else unchangedUntil = await scope.runUntimed(waiters.wait(of, prefix, leftMs, isExact));
+      if (isConfirmed) await this.readWithRevisions(limits);
+      else
+        unchangedUntil = await deadline.excluding(waitFor(waiters.wait(of, prefix, leftMs, isExact), caller));
     }
   }
 
-  private scopeOf({ timeoutMs = TIMEOUT_MS, caller }: ReadLimits): CallScope {
-    return new CallScope(this.parts.clock, this.parts.clock.now() + timeoutMs, caller);
-  }
-
-  private async read(scope: CallScope): Promise<void> {
-    const { router } = this.parts;
-    await scope.run(router.read(scope.leftMs));
-    if (this.isEnabled) return;
-    // Before the leader appends a command of level 2, it raises the level, or explains why it cannot.
-    await this.beginTimeline(scope);
-    await scope.run(router.read(scope.leftMs));
-  }
-
-  private beginTimeline(scope: CallScope): Promise<void> {
+  private beginTimeline(limits: ReadLimits): Promise<void> {
     return this.proposeAtLevel(
       { type: 'beginTimeline', id: this.parts.generateId() },
       REVISIONS_LEVEL,
-      scope,
+      limits,
     );
   }
 
-  private async proposeAtLevel(command: Command, level: number, scope: CallScope): Promise<void> {
-    const { router, state } = this.parts;
+  private async proposeAtLevel(command: Command, level: number, limits: ReadLimits): Promise<void> {
+    const { log, state } = this.parts;
     try {
-      const { result } = await scope.run(router.propose(encodeCommand(command), scope.leftMs));
+      const { result } = await log.proposeIdempotent(command, limits);
       // `beginTimeline` is also refused while a timeline is open, so the level decides.
-      if (result === 'refused' && state.level.current < level) await scope.run(router.read(scope.leftMs));
+      if (result === 'refused' && state.level.current < level) await log.linearizableRead(limits);
       if (result === 'refused' && state.level.current < level)
         throw levelTooLow(level, 'the cluster has not reached it');
     } catch (error) {
@@ -188,14 +151,14 @@ export class ChangeReader {
     }
   }
 
-  private index(of: NameSpace, need: IndexNeed): PendingCall<unknown> {
+  private index(of: NameSpace, need: IndexNeed): Promise<unknown> {
     const { state, inSlices } = this.parts;
     const job = `${of} ${need.isListing ? 'names' : 'revisions'}`;
     const promise =
       this.indexing.get(job) ??
       Promise.resolve(inSlices(state.changes[of].prepare(need))).finally(() => this.indexing.delete(job));
     this.indexing.set(job, promise);
-    return { promise, cancel: () => undefined };
+    return promise;
   }
 }
 

@@ -1,7 +1,5 @@
 import type { Clock } from '../../node/clock.js';
-import type { RaftNode } from '../../node/raftNode.js';
-import type { CommandResult } from '../../protocol/command.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import { SortedSet } from '../stateMachine/sortedSet.js';
 import type { Expiry } from '../stateMachine/storedValue.js';
 
@@ -51,7 +49,8 @@ export class ExpiryTimer {
 
   constructor(
     private readonly keys: Expiring,
-    private readonly node: Pick<RaftNode<CommandResult>, 'isLeader' | 'propose'>,
+    private readonly node: { readonly isLeader: boolean },
+    protected readonly propose: (command: Command) => Promise<unknown>,
     protected readonly clock: Clock,
   ) {
     keys.onExpiryChanged = (key) => this.changed(key);
@@ -94,9 +93,7 @@ export class ExpiryTimer {
 
   /** Proposes the removals that are due. */
   protected proposeDue(): Promise<unknown>[] {
-    return this.dueEntries().map(
-      async (keys) => this.node.propose(encodeCommand({ type: 'expireKeys', keys }), 'commit').promise,
-    );
+    return this.dueEntries().map((keys) => this.propose({ type: 'expireKeys', keys }));
   }
 
   private changed(key: string | undefined): void {

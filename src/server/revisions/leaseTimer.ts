@@ -1,7 +1,7 @@
 import type { Clock } from '../../node/clock.js';
 import type { RaftNode } from '../../node/raftNode.js';
 import type { CommandResult } from '../../protocol/command.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import { ExpiryTimer, type Due } from './expiry.js';
 
@@ -25,13 +25,11 @@ export class LeaseTimer extends ExpiryTimer {
 
   constructor(
     private readonly state: Pick<ServiceState, 'leases' | 'keys' | 'revisions'>,
-    private readonly raft: Pick<
-      RaftNode<CommandResult>,
-      'isLeader' | 'knownLeader' | 'status' | 'propose' | 'read'
-    >,
+    private readonly raft: Pick<RaftNode<CommandResult>, 'isLeader' | 'knownLeader' | 'status' | 'read'>,
+    propose: (command: Command) => Promise<unknown>,
     clock: Clock,
   ) {
-    super(state.leases, raft, clock);
+    super(state.leases, raft, propose, clock);
     const { onExpiryChanged } = state.leases;
     state.leases.onExpiryChanged = (id) => {
       // The check comes first, so that a new lease is not extended for the time in which nothing was checked.
@@ -67,11 +65,7 @@ export class LeaseTimer extends ExpiryTimer {
     const entries = this.dueEntries()
       .map((due) => due.filter(fits))
       .filter((due) => due.length > 0);
-    await Promise.all(
-      entries.map(
-        async (leases) => raft.propose(encodeCommand({ type: 'expireLeases', leases }), 'commit').promise,
-      ),
-    );
+    await Promise.all(entries.map((leases) => this.propose({ type: 'expireLeases', leases })));
   }
 
   private watch(): void {

@@ -1,8 +1,5 @@
-import type { LeaderRouter } from '../../node/leaderRouter.js';
-import { waitFor } from '../../node/pendingRequests.js';
 import type { SnapshotReader } from '../../node/stateMachine.js';
 import { type BackupHeader, CHUNK_CHARS, FORMAT, FORMAT_VERSION, Seal } from '../../protocol/backupFormat.js';
-import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { HISTORY_LEVEL } from '../../protocol/history.js';
 import { InputError } from '../../protocol/inputError.js';
@@ -10,6 +7,7 @@ import { partsOfText } from '../../wire/slices/sliced.js';
 import type { ServiceState } from '../stateMachine/serviceState.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** Limit on concurrent backups. Each one retains the old value of everything that changes while it runs. */
 const IN_FLIGHT_MAX = 2;
@@ -20,7 +18,6 @@ interface BackedUpReplica {
     requireRunning(): void;
     readonly status: { readonly core: Pick<BackupHeader, 'cluster' | 'term'> };
   };
-  readonly router: Pick<LeaderRouter<unknown>, 'read'>;
   readonly state: ServiceState;
 }
 
@@ -33,6 +30,7 @@ export class BackupService {
 
   constructor(
     private readonly replica: BackedUpReplica,
+    private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
     private readonly server: Pick<BackupHeader, 'program' | 'bucket'>,
   ) {}
 
@@ -48,9 +46,8 @@ export class BackupService {
     send: (begin: () => BackupPieces) => void,
   ): Promise<void> {
     requireLevel(context, 'operate');
-    const { caller, timeoutMs = TIMEOUT_MS } = context;
-    const { node, router, state } = this.replica;
-    await waitFor(router.read(timeoutMs), caller);
+    const { node, state } = this.replica;
+    await this.log.linearizableRead(context);
     node.requireRunning();
     if (state.backupLevel > levelMax) {
       const reason =
@@ -72,7 +69,7 @@ export class BackupService {
         this.inFlight -= 1;
         reader.return?.();
       };
-      caller.onHangUp(release);
+      context.caller.onHangUp(release);
       return this.whileRunning(piecesOf(header, reader), release);
     });
   }

@@ -1,22 +1,20 @@
-import type { LeaderRouter } from '../../node/leaderRouter.js';
-import { waitFor } from '../../node/pendingRequests.js';
-import { type CommandResult, TIMEOUT_MS, type HashList } from '../../protocol/command.js';
+import type { HashList } from '../../protocol/command.js';
 import type { NamedChange } from '../../protocol/records.js';
 import type { Backfill } from '../blocks/backfill.js';
 import type { BlockUsage, SweepResult } from '../blocks/blockStore.js';
 import type { CollectedStore } from '../blocks/collectedStore.js';
 import { referencedBlocks } from '../blocks/referencedBlocks.js';
-import { encodeRaiseEpoch, encodeCommand } from '../stateMachine/commandText.js';
 import { type FileMetadata, isTombstone } from '../stateMachine/fileMetadata.js';
 import { PAGE_BYTES } from '../stateMachine/pastReads.js';
 import type { Revisions } from '../stateMachine/revisions.js';
 import type { RequestContext } from './context.js';
 import { requireLevel } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** The part of a replica that a garbage collection uses. */
 interface CollectingReplica {
   readonly node: { requireRunning(): void };
-  readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read'>;
+  readonly log: Pick<ReplicatedLog, 'proposeIdempotent' | 'linearizableRead'>;
   readonly state: {
     readonly files: Pick<FileMetadata, 'viewWithHistory' | 'history'>;
     readonly revisions: Pick<Revisions, 'current' | 'of'>;
@@ -101,7 +99,7 @@ export class CollectionService {
   async begin(collection: string, context: RequestContext): Promise<number> {
     requireLevel(context, 'operate');
     // A server that was just restarted may not know the last epoch yet.
-    await waitFor(this.replica.router.read(TIMEOUT_MS), context.caller);
+    await this.replica.log.linearizableRead(context);
     this.requireRunning();
     if (!this.isShared) this.own.begin(collection);
     return this.replica.state.epoch.current;
@@ -110,9 +108,9 @@ export class CollectionService {
   /** Of several concurrent collections, only one can raise the epoch to a given number, and only that one continues. */
   async raise(epoch: number, context: RequestContext): Promise<number> {
     requireLevel(context, 'operate');
-    const { result, repeated } = await waitFor(
-      this.replica.router.propose(encodeRaiseEpoch(epoch), TIMEOUT_MS),
-      context.caller,
+    const { result, repeated } = await this.replica.log.proposeIdempotent(
+      { type: 'raiseEpoch', epoch },
+      context,
     );
     if (result !== 'applied')
       throw new OutOfStepError(
@@ -153,8 +151,8 @@ export class CollectionService {
   /** A page of the versions that changes after this revision have replaced, for the verification of their blocks. */
   async replacedVersions(after: number, context: RequestContext): Promise<ReplacedVersions> {
     requireLevel(context, 'read');
-    const { router, state } = this.replica;
-    await waitFor(router.read(TIMEOUT_MS), context.caller);
+    const { log, state } = this.replica;
+    await log.linearizableRead(context);
     const versions: ReplacedVersions['versions'][number][] = [];
     let [last, bytes] = [after, 0];
     for (const change of state.files.history.changesFrom(after + 1)) {
@@ -169,11 +167,11 @@ export class CollectionService {
 
   private async compact(
     { collection, epoch }: Sweep,
-    { caller }: RequestContext,
+    context: RequestContext,
   ): Promise<{ readonly keptFrom: number; readonly droppedVersions: number }> {
-    const { router, state } = this.replica;
+    const { log, state } = this.replica;
     if (!state.files.history.isKept) return { keptFrom: 0, droppedVersions: 0 };
-    await waitFor(router.read(TIMEOUT_MS), caller);
+    await log.linearizableRead(context);
     this.requireEpoch(epoch);
     const { history } = state.files;
     const { forMs, hold } = history.retention;
@@ -185,11 +183,7 @@ export class CollectionService {
       if (change.previous !== undefined && !isTombstone(change.previous.hashList)) droppedVersions += 1;
     }
     if (collection === undefined) return { keptFrom: revision, droppedVersions };
-    if (droppedVersions > 0)
-      await waitFor(
-        router.propose(encodeCommand({ type: 'compact', of: 'files', revision }), TIMEOUT_MS),
-        caller,
-      );
+    if (droppedVersions > 0) await log.proposeIdempotent({ type: 'compact', of: 'files', revision }, context);
     // The mark relies only on what the history really holds.
     return { keptFrom: 0, droppedVersions };
   }
@@ -231,12 +225,12 @@ export class CollectionService {
    * @param check validates the state first
    */
   private async neededBlocks(
-    { caller }: RequestContext,
+    context: RequestContext,
     keptFrom: number,
     check?: () => void,
   ): Promise<ReadonlySet<string>> {
-    const { router, state } = this.replica;
-    await waitFor(router.read(TIMEOUT_MS), caller);
+    const { log, state } = this.replica;
+    await log.linearizableRead(context);
     check?.();
     return referencedBlocks(state.files.viewWithHistory(keptFrom));
   }

@@ -15,7 +15,7 @@ import { InputError, TooLargeError } from '../../protocol/inputError.js';
 import type { FileRecord, TransactionOutcome } from '../../protocol/records.js';
 import { isTombstone } from '../stateMachine/fileMetadata.js';
 import type { BlockService } from './blockService.js';
-import type { RequestContext } from './context.js';
+import { type RequestContext, untimed } from './context.js';
 import { requireName } from './permissions.js';
 import type { RevisionService } from './revisionService.js';
 
@@ -134,7 +134,10 @@ export class ContentService {
     await this.find(name, undefined, context);
     const { epoch } = await this.blocks.stored([], 'local', context);
     const end = this.beginTransfer(bytes === 0 || bytes > SYNC_BLOCK_BYTES);
-    const hashlist = await this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end);
+    const hashlist = await untimed(
+      this.store(blocksOf(chunks, blockBytes), blocksMax, context).finally(end),
+      context,
+    );
     const steps = [{ file: name, hashlist, ...(ifRevision !== undefined && { ifRevision }) }];
     try {
       return await this.revisions.transact(steps, epoch, context);
@@ -169,7 +172,10 @@ export class ContentService {
   /** The epoch after a garbage collection has begun, if that has left all these blocks. */
   private async epochWith(hashes: readonly string[], context: RequestContext): Promise<number> {
     await this.revisions.getRecords({ files: [], keys: [] }, undefined, context);
-    const { epoch, stored } = await this.blocks.stored([...new Set(hashes)], 'cluster', context);
+    const { epoch, stored } = await untimed(
+      this.blocks.stored([...new Set(hashes)], 'cluster', context),
+      context,
+    );
     if (stored.length === new Set(hashes).size) return epoch;
     throw new ServiceError(
       'epochMoved',

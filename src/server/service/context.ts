@@ -1,20 +1,36 @@
+import type { Deadline } from '../../node/deadline.js';
 import type { WhenElsewhere } from '../../node/leaderRouter.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import type { Principal } from '../../config/tokensFile.js';
 import type { RequestId } from '../../protocol/command.js';
 
-/** What a transport passes to every operation, besides the operation's own arguments. */
-export interface RequestContext {
-  readonly principal: Principal;
+/** How long, and for whom, a call waits for the log. */
+export interface WaitContext {
   readonly caller: Caller;
   /**
-   * The deadline, counted from the start of the operation. The operations that only the leader performs have no
-   * deadline, as the course assignment demands.
-   * @default TIMEOUT_MS
+   * Bounds the whole call. Without a deadline, each wait for a majority is limited to `TIMEOUT_MS`, except that the
+   * calls of the course assignment wait on the leader without a limit.
    */
-  readonly timeoutMs?: number;
-  /** With a request id, a write takes effect once however often it is sent. */
-  readonly request?: RequestId | undefined;
+  readonly deadline?: Deadline | undefined;
   /** What a server does that is not the leader. @default 'forward' */
   readonly whenElsewhere?: WhenElsewhere | undefined;
+}
+
+/** What a transport passes to every operation, besides the operation's own arguments. */
+export interface RequestContext extends WaitContext {
+  readonly principal: Principal;
+  /** With a request id, a write takes effect once however often it is sent. */
+  readonly request?: RequestId | undefined;
+}
+
+export const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
+
+/** For the steps of a long call. They run to their end, and leave no listeners on the call's own caller. */
+export function detached({ principal }: RequestContext): RequestContext {
+  return { principal, caller: NEVER_HANGS_UP };
+}
+
+/** For the transfer of contents, whose duration depends on their size and does not count towards the deadline. */
+export function untimed<T>(transfer: Promise<T>, { deadline }: WaitContext): Promise<T> {
+  return deadline?.excluding(transfer) ?? transfer;
 }

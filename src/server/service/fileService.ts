@@ -1,21 +1,21 @@
-import type { ServerOptions } from '../../config/options.js';
 import type { Principal } from '../../config/tokensFile.js';
+import { Deadline } from '../../node/deadline.js';
 import { waitFor } from '../../node/pendingRequests.js';
-import { type CommandResult, type HashList, TIMEOUT_MS } from '../../protocol/command.js';
+import type { CommandResult, HashList } from '../../protocol/command.js';
 import { notTaken } from '../../protocol/errors.js';
-import { refuseBeyondBmp } from '../../protocol/fileInput.js';
 import { InputError } from '../../protocol/inputError.js';
 import { isGranted } from '../../util/grants.js';
-import { whenReady } from '../../wire/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeWaiters } from '../revisions/changeWaiters.js';
+import type { KeyValueChange } from '../stateMachine/commandTable.js';
 import { commandOf } from '../stateMachine/commandText.js';
 import type { FileList } from '../stateMachine/fileMetadata.js';
 import { requireKnown } from './commands.js';
 import type { RequestContext } from './context.js';
 import { forgetDeleted } from './forgetting.js';
 import { requireLevel, requireAnyPrefix, permits, requireName } from './permissions.js';
-import { NOT_FORWARDABLE, type Proposals } from './proposals.js';
+import { NOT_FORWARDABLE } from './proposals.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest, sessionOpening } from './requestScope.js';
 
 /** The time for a majority to confirm that nothing has changed, in addition to the timeout of a long poll. */
@@ -23,16 +23,11 @@ const CONFIRM_MS = 2_000;
 
 /** The operations on the file map. Unless stated otherwise, a follower performs them only if the context says `forward`. */
 export class FileService {
-  private readonly checkText: ((text: string) => void) | undefined;
-
   constructor(
-    private readonly replica: Pick<Replica, 'node' | 'router' | 'state' | 'levels' | 'salt'>,
-    private readonly proposals: Proposals,
+    private readonly replica: Pick<Replica, 'node' | 'state' | 'levels' | 'salt'>,
+    private readonly log: ReplicatedLog,
     private readonly waiters: Pick<ChangeWaiters, 'wait'>,
-    names: ServerOptions['names'],
-  ) {
-    this.checkText = names === 'bmp' ? refuseBeyondBmp : undefined;
-  }
+  ) {}
 
   /**
    * A linearizable read of all files that the caller may read.
@@ -44,7 +39,7 @@ export class FileService {
   ): Promise<Result> {
     requireAnyPrefix(context, 'read');
     const { files } = this.replica.state;
-    return this.confirm(context).then(() => {
+    return this.linearizableRead(context).then(() => {
       const { principal } = context;
       if (permits(principal, 'read', 'files', '')) return present(files.list(), files.bytes);
       const permitted = files.list().filter(([name]) => isGranted(principal.grants, 'read', 'files', name));
@@ -59,29 +54,23 @@ export class FileService {
     hashList: HashList,
     epoch: number | undefined,
     context: RequestContext,
-  ): boolean | Promise<boolean> {
+  ): Promise<boolean> {
     requireName(context, 'write', 'files', name);
-    const { node } = this.replica;
-    const command = commandOf({ type: 'updateFile', name, version, hashList, epoch }, loggedRequest(context));
-    const encoded = this.proposals.textOf(command, this.checkText);
-    // The router may send a command twice.
-    if (this.forwards(context) && context.request !== undefined)
-      return whenReady(
-        encoded,
-        async (text) => requireKnown(await this.forward(text, context)) === 'applied',
-      );
-    return whenReady(encoded, (text) =>
-      waitFor(node.propose(text), context.caller).then((result) => requireKnown(result) === 'applied'),
-    );
+    const change = { type: 'updateFile', name, version, hashList, epoch } as const;
+    // Only a request id makes it safe to forward the update, because a forwarded command may be sent twice.
+    const proposed =
+      this.forwards(context) && context.request !== undefined
+        ? this.forward(change, context)
+        : this.log.proposeAsLeader(commandOf(change, loggedRequest(context)), context.caller);
+    return proposed.then((result) => requireKnown(result) === 'applied');
   }
 
   /** The id of a new session. */
   openSession(context: RequestContext): Promise<string> {
     requireAnyPrefix(context, 'write');
-    const { node, salt } = this.replica;
-    const { command, idIn } = sessionOpening(context, salt);
-    if (this.forwards(context)) return this.forward(command, context).then(idIn);
-    return waitFor(node.propose(command, 'commit'), context.caller).then(idIn);
+    if (this.forwards(context)) return this.log.openSession(context);
+    const { command, idIn } = sessionOpening(context, this.replica.salt);
+    return this.log.proposeAsLeader(command, context.caller, 'commit').then(idIn);
   }
 
   /** The version that this server has applied. Any server answers, even a crashed one. */
@@ -93,14 +82,14 @@ export class FileService {
   /** Purges ("forgets") the tombstones of at least this age, and returns their number. */
   forgetDeleted(ageMs: number, isDryRun: boolean, context: RequestContext): Promise<number> {
     requireLevel(context, 'operate');
-    return forgetDeleted(this.replica, ageMs, isDryRun, context.caller);
+    return forgetDeleted(this.replica, this.log, ageMs, isDryRun, context.caller);
   }
 
   /** How many tombstones this cluster has ever purged, and the highest version among them. */
   async forgotten(context: RequestContext): Promise<{ names: number; version: number; cluster: string }> {
     requireAnyPrefix(context, 'read', 'files');
     const { node, state } = this.replica;
-    await this.confirm(context);
+    await this.linearizableRead(context);
     const { forgotten: names, version } = state.files.forgotten;
     return { names, version, cluster: node.status.core.cluster ?? '' };
   }
@@ -110,20 +99,21 @@ export class FileService {
     this.replica.node.requireRunning();
   }
 
-  /** Waits until the deadline for a change to any file after the log index `since`. Any server answers. */
+  /** Waits up to `waitMs` for a change to any file after the log index `since`. Any server answers. */
   async awaitChange(
     since: number,
+    waitMs: number,
     context: RequestContext,
   ): Promise<{ index: number; epoch: number; changed: boolean }> {
     // The answer depends on all files, so it cannot be limited to a prefix.
     requireName(context, 'read', 'files', '');
-    const { caller, timeoutMs = TIMEOUT_MS } = context;
-    const { router, state } = this.replica;
+    const { caller } = context;
+    const { state } = this.replica;
     // An index above `lastApplied` is answered at once: it comes from another log, or this server is behind.
     const hasChanged = (): boolean => state.filesChangedAt > since || since > state.lastApplied;
-    if (!hasChanged()) await waitFor(this.waiters.wait('files', '', timeoutMs), caller);
+    if (!hasChanged()) await waitFor(this.waiters.wait('files', '', waitMs), caller);
     // A partitioned server sees no changes, so only a linearizable read can confirm that there were none.
-    if (!hasChanged()) await waitFor(router.read(CONFIRM_MS), caller);
+    if (!hasChanged()) await this.log.linearizableRead({ caller, deadline: new Deadline(CONFIRM_MS) });
     return { index: state.lastApplied, epoch: state.epoch.current, changed: hasChanged() };
   }
 
@@ -131,15 +121,16 @@ export class FileService {
     return whenElsewhere === 'forward' && !this.replica.node.isLeader;
   }
 
-  private confirm(context: RequestContext): Promise<unknown> {
-    const { node, router } = this.replica;
-    return waitFor(this.forwards(context) ? router.read(TIMEOUT_MS) : node.read(), context.caller);
+  private linearizableRead(context: RequestContext): Promise<unknown> {
+    return this.forwards(context)
+      ? this.log.linearizableRead(context)
+      : this.log.readAsLeader(context.caller);
   }
 
-  private async forward(command: string, { caller }: RequestContext): Promise<CommandResult> {
-    const { node, router } = this.replica;
+  private async forward(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+    const { node } = this.replica;
     try {
-      return (await waitFor(router.propose(command, TIMEOUT_MS), caller)).result;
+      return await this.log.propose(change, context);
     } catch (error) {
       // A leader of release 0.4 refuses forwarded updates, so the client has to call that leader itself.
       throw error instanceof InputError && error.message === NOT_FORWARDABLE

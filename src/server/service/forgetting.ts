@@ -1,10 +1,10 @@
-import { waitFor, type Caller } from '../../node/pendingRequests.js';
+import type { Caller } from '../../node/pendingRequests.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Sliced } from '../../wire/slices/sliced.js';
 import type { Replica } from '../replica/replica.js';
 import type { Command } from '../stateMachine/commandTable.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
 import type { FileMetadata } from '../stateMachine/fileMetadata.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /**
  * The size of the names in one entry, in UTF-16 code units. Even with a maximum-length name added and every character
@@ -15,15 +15,15 @@ const NAMES_PER_SLICE = 5_000;
 
 /** Purges tombstones in many small entries, so that clients are served in between and a retry continues the work. */
 export async function forgetDeleted(
-  { node, state, levels }: Pick<Replica, 'node' | 'state' | 'levels'>,
+  { state, levels }: Pick<Replica, 'state' | 'levels'>,
+  log: ReplicatedLog,
   ageMs: number,
   isDryRun: boolean,
   caller: Caller,
 ): Promise<number> {
   const { files } = state;
-  const propose = (command: Command): Promise<unknown> =>
-    waitFor(node.propose(encodeCommand(command)), caller);
-  await waitFor(node.read(), caller);
+  const propose = (command: Command): Promise<unknown> => log.proposeAsLeader(command, caller);
+  await log.readAsLeader(caller);
   if (state.level.current < 1) throw levels.tooLow('forgetting deleted files', 1);
   const atMs = Date.now();
   const deletedByMs = atMs - ageMs;

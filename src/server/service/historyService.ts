@@ -1,5 +1,3 @@
-import { waitFor } from '../../node/pendingRequests.js';
-import { TIMEOUT_MS, type CommandResult } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import type { VersionPage, HistoryStatus, HistorySettings, Moment } from '../../protocol/history.js';
 import { TooLargeError } from '../../protocol/inputError.js';
@@ -8,8 +6,6 @@ import { messageOf } from '../../util/errors.js';
 import { inSlices } from '../../wire/slices/inSlices.js';
 import type { Replica } from '../replica/replica.js';
 import type { ChangeQuery } from '../stateMachine/changeFeed.js';
-import type { Command } from '../stateMachine/commandTable.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
 import {
   type VersionQuery,
   versionPage,
@@ -20,8 +16,8 @@ import {
   notKept,
 } from '../stateMachine/pastReads.js';
 import type { RequestContext } from './context.js';
-import type { KeyValueService } from './keyValueService.js';
 import { requireName, requireAnyPrefix, requireLevel } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 import type { RevisionService } from './revisionService.js';
 
 /** How long a hold lasts. A revert that takes longer renews its hold. */
@@ -30,29 +26,27 @@ const HOLD_MS = 5 * 60 * 1000;
 /** The versions of files and keys, and the settings of their history, on any server. */
 export class HistoryService {
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'router'>,
+    private readonly replica: Pick<Replica, 'state'>,
     private readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>,
-    private readonly writer: Pick<KeyValueService, 'write' | 'confirm'>,
+    private readonly log: ReplicatedLog,
   ) {}
 
   async versions(query: VersionQuery, context: RequestContext): Promise<VersionPage> {
     requireName(context, 'read', query.of, query.name);
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     return versionPage(this.replica.state, query);
   }
 
   async status(context: RequestContext): Promise<HistoryStatus> {
     requireAnyPrefix(context, 'read');
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     return historyStatusOf(this.replica.state);
   }
 
   async keep(settings: HistorySettings, context: RequestContext): Promise<HistoryStatus> {
     requireLevel(context, 'operate');
-    await this.writer.write(
-      { type: 'keepHistory', ...settings },
-      await this.revisions.requireHistoryLevel(context),
-    );
+    await this.revisions.requireHistoryLevel(context);
+    await this.log.propose({ type: 'keepHistory', ...settings }, context);
     return this.statusAfterWrite(context);
   }
 
@@ -64,7 +58,7 @@ export class HistoryService {
   ): Promise<HistoryStatus> {
     requireLevel(context, 'operate');
     const { state } = this.replica;
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     const revisionIn = (of: NameSpace): number => {
       if (at === undefined) return state.revisions.current + 1;
       return typeof at === 'number'
@@ -74,7 +68,7 @@ export class HistoryService {
     const commands = spaces
       .filter((of) => state[of].history.isKept)
       .map((of) => ({ type: 'compact', of, revision: revisionIn(of) }) as const);
-    await Promise.all(commands.map((command) => this.propose(command, context)));
+    await Promise.all(commands.map((command) => this.log.proposeIdempotent(command, context)));
     return this.statusAfterWrite(context);
   }
 
@@ -89,7 +83,7 @@ export class HistoryService {
   ): Promise<{ readonly revision: number; readonly for_ms: number }> {
     requireName(context, 'write', of, prefix);
     const { state } = this.replica;
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     const revision = revisionOfMoment(state, [of], at);
     requireReadable(state, of, revision);
     const { bytesMax, hold } = state[of].history.retention;
@@ -106,7 +100,7 @@ export class HistoryService {
       throw new TooLargeError(
         `this revert needs ${bytes} bytes of history, more than twice the budget; nothing was changed; first run: surfstore history keep --${of} ${Math.ceil(bytes / 1024 / 1024)}MiB`,
       );
-    const result = await this.propose(
+    const { result } = await this.log.proposeIdempotent(
       { type: 'holdHistory', of, revision, untilMs: Date.now() + HOLD_MS },
       context,
     );
@@ -122,13 +116,5 @@ export class HistoryService {
         `the change was made, but the new status could not be read: ${messageOf(error)}`,
       );
     });
-  }
-
-  /** For commands that can be repeated without harm. */
-  private async propose(
-    command: Command,
-    { caller, timeoutMs = TIMEOUT_MS }: RequestContext,
-  ): Promise<CommandResult> {
-    return (await waitFor(this.replica.router.propose(encodeCommand(command), timeoutMs), caller)).result;
   }
 }

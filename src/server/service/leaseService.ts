@@ -3,12 +3,12 @@ import type { RequestId } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type GrantedLease, HISTORY_LEVEL, type LeaseInfo, type LeasePage } from '../../protocol/history.js';
 import type { Replica } from '../replica/replica.js';
-import { LeaseRenewals } from '../revisions/leaseRenewals.js';
 import type { LeaseTimer } from '../revisions/leaseTimer.js';
 import { leaseNotFound, removedCountIn } from './commands.js';
 import type { RequestContext } from './context.js';
-import type { KeyValueService } from './keyValueService.js';
+import { LeaseRenewals } from './leaseRenewals.js';
 import { requireAnyPrefix, requireLease, permits, permitsAll } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 import { loggedRequest } from './requestScope.js';
 import type { RevisionService } from './revisionService.js';
 
@@ -20,12 +20,12 @@ export class LeaseService {
   private readonly renewals: LeaseRenewals;
 
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'router'>,
+    private readonly replica: Pick<Replica, 'state'>,
     private readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>,
-    private readonly writer: Pick<KeyValueService, 'write' | 'confirm'>,
+    private readonly log: ReplicatedLog,
     private readonly timer: Pick<LeaseTimer, 'leftMsOf'>,
   ) {
-    this.renewals = new LeaseRenewals(replica.router, replica.state.leases);
+    this.renewals = new LeaseRenewals(log, replica.state.leases);
   }
 
   async grant(ttlMs: number, context: RequestContext): Promise<GrantedLease> {
@@ -38,8 +38,8 @@ export class LeaseService {
   /** Grants a lease with a chosen id. False if that id is in use. */
   async grantAs(id: string, ttlMs: number, context: RequestContext): Promise<boolean> {
     requireAnyPrefix(context, 'write', 'keys');
-    const left = await this.revisions.requireHistoryLevel(context);
-    return (await this.writer.write({ type: 'grantLease', id, ttlMs }, left)) === 'applied';
+    await this.revisions.requireHistoryLevel(context);
+    return (await this.log.propose({ type: 'grantLease', id, ttlMs }, context)) === 'applied';
   }
 
   async renew(id: string, context: RequestContext): Promise<GrantedLease> {
@@ -55,21 +55,23 @@ export class LeaseService {
   async renewAll(ids: readonly string[], context: RequestContext): Promise<(number | undefined)[]> {
     requireAnyPrefix(context, 'write', 'keys');
     const { leases } = this.replica.state;
-    if (!ids.every((id) => leases.has(id))) await this.writer.confirm(context);
-    return Promise.all(ids.map(async (id) => (leases.has(id) ? this.renewals.renew(id) : undefined)));
+    if (!ids.every((id) => leases.has(id))) await this.log.linearizableRead(context);
+    return Promise.all(
+      ids.map(async (id) => (leases.has(id) ? this.renewals.renew(id, context.deadline) : undefined)),
+    );
   }
 
   /** Removes the lease and its keys, and returns the number of those keys. */
   async revoke(id: string, context: RequestContext): Promise<number> {
     requireAnyPrefix(context, 'write', 'keys');
     const { state } = this.replica;
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     requireLease(context, 'write', state.keys.leasedTo(id));
     // The lease may be gone because an earlier attempt has revoked it; only the log knows.
     const result =
       state.level.current < HISTORY_LEVEL
         ? 'missing'
-        : await this.writer.write({ type: 'revokeLease', id }, context);
+        : await this.log.propose({ type: 'revokeLease', id }, context);
     if (result === 'missing') throw leaseNotFound(id);
     return removedCountIn(result);
   }
@@ -77,7 +79,7 @@ export class LeaseService {
   /** One lease with its keys. */
   async get(id: string, context: RequestContext): Promise<LeaseInfo> {
     requireAnyPrefix(context, 'read', 'keys');
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     const keys = this.replica.state.keys.leasedTo(id);
     requireLease(context, 'read', keys);
     return { ...this.infoOf(id), keys: [...keys].sort() };
@@ -86,7 +88,7 @@ export class LeaseService {
   /** A limited token sees no lease without keys, because whoever knows the id of such a lease can take it over. */
   async list(after: string | undefined, limit: number, context: RequestContext): Promise<LeasePage> {
     requireAnyPrefix(context, 'read', 'keys');
-    await this.writer.confirm(context);
+    await this.log.linearizableRead(context);
     const { state } = this.replica;
     const seesAll = permits(context.principal, 'read', 'keys', '');
     const leases: LeaseInfo[] = [];

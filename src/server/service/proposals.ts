@@ -30,7 +30,7 @@ export const NOT_FORWARDABLE = 'command is not a command of the key/value servic
 export class Proposals {
   /**
    * @param bodyBytesMax the largest request that may carry a command to a peer
-   * @param names the characters that a forwarded command may store in files
+   * @param names the characters that a command may store in files
    */
   constructor(
     private readonly state: Pick<ServiceState, 'decodeAhead'>,
@@ -38,12 +38,9 @@ export class Proposals {
     private readonly names: ServerOptions['names'] = 'all',
   ) {}
 
-  /**
-   * @param check sees each part of the text, and throws to refuse it
-   * @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it
-   */
-  textOf(command: Command, check?: (part: string) => void): string | Promise<string> {
-    return inSlices(this.encode(command, check));
+  /** @throws TooLargeError for a command that could never be replicated, because no request to a peer could carry it */
+  textOf(command: Command): string | Promise<string> {
+    return inSlices(this.encode(command));
   }
 
   /**
@@ -54,7 +51,8 @@ export class Proposals {
     return inSlices(this.encodeAnew(text));
   }
 
-  private *encode(command: Command, check?: (part: string) => void): Sliced<string> {
+  private *encode(command: Command): Sliced<string> {
+    const check = this.names === 'bmp' && command.type === 'updateFile' ? refuseBeyondBmp : undefined;
     const text = yield* writeJson(command);
     const room = this.bodyBytesMax - ENVELOPE_BYTES;
     if (text.length <= SLICE_CHARS && text.length * GROWTH_MAX <= room) {
@@ -81,9 +79,10 @@ export class Proposals {
     if (command.request !== undefined) checkClientId(command.request.clientId);
     input.values.forEach(checkValue);
     if (input.steps !== undefined) yield* checkSteps(input.steps, this.names);
-    if (input.file === undefined) return yield* this.encode(commandOf(command));
-    checkFileName('filename', input.file.name);
-    yield* checkHashList(input.file.hashList);
-    return yield* this.encode(commandOf(command), this.names === 'bmp' ? refuseBeyondBmp : undefined);
+    if (input.file !== undefined) {
+      checkFileName('filename', input.file.name);
+      yield* checkHashList(input.file.hashList);
+    }
+    return yield* this.encode(commandOf(command));
   }
 }

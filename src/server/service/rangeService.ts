@@ -1,11 +1,8 @@
-import { waitFor } from '../../node/pendingRequests.js';
-import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { isLeaseId } from '../../protocol/history.js';
 import { InputError, TooLargeError } from '../../protocol/inputError.js';
 import { whenReady, inSlices } from '../../wire/slices/inSlices.js';
 import { type RangeQuery, KeyView } from '../revisions/keyView.js';
-import { encodeCommand } from '../stateMachine/commandText.js';
 import {
   type TxnObstacle,
   type Txn,
@@ -15,9 +12,10 @@ import {
   type KeyComparison,
 } from '../stateMachine/txn.js';
 import { obstacleToRead, TxnPlan } from '../stateMachine/txnCommand.js';
-import type { RequestContext } from './context.js';
+import { type RequestContext, detached } from './context.js';
 import { requireAnyPrefix, requireRange, permits, requireName, requireLease } from './permissions.js';
-import type { Services } from './services.js';
+import type { ReplicatedLog } from './replicatedLog.js';
+import type { ReserveMemory, RevisionService } from './revisionService.js';
 import type { Replica } from '../replica/replica.js';
 import { type ActionAnswer, type RangeAction, type TxnAnswer, readsState, TxnAnswers } from './txnAnswers.js';
 
@@ -26,6 +24,17 @@ const HISTORY_BYTES = 64 * 1024 * 1024;
 export const ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 /** The memory of an answer is reserved in steps of this size, so a small answer reserves none. */
 const RESERVED_STEP_BYTES = 64 * 1024;
+
+interface RangeParts {
+  readonly log: ReplicatedLog;
+  readonly revisions: Pick<RevisionService, 'requireHistoryLevel'>;
+  readonly reserve: ReserveMemory;
+}
+
+interface ReadOptions {
+  /** Reads this server's state without asking a majority, so the answer may be stale. */
+  readonly serializable?: boolean;
+}
 
 /** The state of the keys does not allow the call; nothing was done. */
 export class ObstacleError extends Error {
@@ -46,8 +55,8 @@ export class RangeService {
   private enabling: Promise<void> | undefined;
 
   constructor(
-    private readonly replica: Pick<Replica, 'state' | 'node' | 'router'>,
-    private readonly services: Pick<Services, 'keys' | 'revisions' | 'reserve'>,
+    private readonly replica: Pick<Replica, 'state' | 'node'>,
+    private readonly services: RangeParts,
   ) {}
 
   /** The last revision that has changed a key, as far as this server knows. */
@@ -60,40 +69,41 @@ export class RangeService {
     return isChosen === true ? bytesMax > 0 : bytesMax >= HISTORY_BYTES;
   }
 
-  /**
-   * Raises the feature level and turns on the history of keys. The operator has consented by offering this service.
-   *
-   * @param context must outlive its caller, because concurrent calls share one attempt
-   */
+  /** Raises the feature level and turns on the history of keys. The operator has consented by offering this service. */
   async enable(context: RequestContext): Promise<void> {
     requireAnyPrefix(context, 'read');
-    await (this.enabling ??= this.offerHistory(context).finally(() => (this.enabling = undefined)));
+    // Concurrent calls share one attempt, which outlives them.
+    this.enabling ??= this.offerHistory(detached(context)).finally(() => (this.enabling = undefined));
+    const timeoutError = (): Error => new ServiceError('noLeader', 'the history of keys is not enabled yet');
+    await (context.deadline?.limit(this.enabling, timeoutError) ?? this.enabling);
   }
 
   private async offerHistory(context: RequestContext): Promise<void> {
-    const { keys, revisions } = this.services;
+    const { log, revisions } = this.services;
     const { state } = this.replica;
-    await keys.confirm(context);
+    await log.linearizableRead(context);
     if (!this.isEnabled && state.keys.history.retention.isChosen !== true) {
-      await keys.write(
-        { type: 'offerHistory', bytes: HISTORY_BYTES },
-        await revisions.requireHistoryLevel(context),
-      );
-      await keys.confirm(context);
+      await revisions.requireHistoryLevel(context);
+      await log.propose({ type: 'offerHistory', bytes: HISTORY_BYTES }, context);
+      await log.linearizableRead(context);
     }
     if (!this.isEnabled) throw new ObstacleError('noHistory');
   }
 
   /** Resolves once this server has applied the writes that it has answered. Usually that needs no other server. */
-  async confirmOwnWrites(context: RequestContext): Promise<void> {
+  async readOwnWrites(context: RequestContext): Promise<void> {
     this.replica.node.requireRunning();
-    if (this.replica.state.revisions.current < this.answered) await this.services.keys.confirm(context);
+    if (this.replica.state.revisions.current < this.answered)
+      await this.services.log.linearizableRead(context);
   }
 
-  /** @param mayBeStale reads this server's state without asking a majority */
-  async read(query: RangeQuery, mayBeStale: boolean, context: RequestContext): Promise<ActionAnswer> {
+  async read(
+    query: RangeQuery,
+    context: RequestContext,
+    { serializable = false }: ReadOptions = {},
+  ): Promise<ActionAnswer> {
     requireRange(context, 'read', query);
-    await (mayBeStale ? this.confirmOwnWrites(context) : this.services.keys.confirm(context));
+    await (serializable ? this.readOwnWrites(context) : this.services.log.linearizableRead(context));
     const { state } = this.replica;
     const obstacle = obstacleToRead(state.keys, query.revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
@@ -108,25 +118,30 @@ export class RangeService {
     }));
   }
 
-  /** Needs the permissions for both branches. @param mayBeStale as for {@link read}, if no branch writes */
-  async transact(txn: Txn<RangeAction>, context: RequestContext, mayBeStale = false): Promise<TxnAnswer> {
+  /** Needs the permissions for both branches. `serializable` applies only if no branch writes. */
+  async transact(
+    txn: Txn<RangeAction>,
+    context: RequestContext,
+    { serializable = false }: ReadOptions = {},
+  ): Promise<TxnAnswer> {
     const { state } = this.replica;
-    const { keys } = this.services;
+    const { log } = this.services;
     const parts = partsOfTxn(txn);
     if (!permits(context.principal, 'write', 'keys', '')) await this.authorize(parts, context);
     let outcome: TxnOutcome | TxnObstacle;
     if (parts.some((part) => 'put' in part || 'delete' in part)) {
       const { compare, success, failure } = txn;
-      outcome = txnOutcomeIn(await keys.write({ type: 'kvTxn', compare, success, failure }, context));
+      outcome = txnOutcomeIn(await log.propose({ type: 'kvTxn', compare, success, failure }, context));
     } else {
-      await (mayBeStale ? this.confirmOwnWrites(context) : keys.confirm(context));
+      await (serializable ? this.readOwnWrites(context) : log.linearizableRead(context));
       const { branches, obstacle } = new TxnPlan(state, txn);
       outcome = obstacle ?? { revision: state.keys.history.lastRevision, hasChanged: false, branches };
     }
     if (typeof outcome === 'string') throw new ObstacleError(outcome);
     this.answered = Math.max(this.answered, outcome.revision);
     try {
-      if (state.revisions.current < outcome.revision && readsState(txn, outcome)) await keys.confirm(context);
+      if (state.revisions.current < outcome.revision && readsState(txn, outcome))
+        await log.linearizableRead(context);
       const answer = inSlices(new TxnAnswers(state, outcome, this.reserverFor(context)).to(txn));
       return answer instanceof Promise ? await answer : answer;
     } catch (error) {
@@ -142,20 +157,19 @@ export class RangeService {
   /** Discards the versions that were replaced before a revision. */
   async compact(revision: number, context: RequestContext): Promise<void> {
     requireName(context, 'write', 'keys', '');
-    const { state, router } = this.replica;
-    await this.services.keys.confirm(context);
+    const { state } = this.replica;
+    await this.services.log.linearizableRead(context);
     const obstacle =
       revision <= state.keys.history.retention.compacted ? 'compacted' : obstacleToRead(state.keys, revision);
     if (obstacle !== undefined) throw new ObstacleError(obstacle);
-    const command = encodeCommand({ type: 'compact', of: 'keys', revision });
-    await waitFor(router.propose(command, context.timeoutMs ?? TIMEOUT_MS), context.caller);
+    await this.services.log.proposeIdempotent({ type: 'compact', of: 'keys', revision }, context);
     await this.catchUp(context);
   }
 
   /** After a write whose revision is not known. The write has succeeded, so a failure here is not reported. */
   async catchUp(context: RequestContext): Promise<void> {
     try {
-      if (!this.replica.node.isLeader) await this.services.keys.confirm(context);
+      if (!this.replica.node.isLeader) await this.services.log.linearizableRead(context);
     } catch (error) {
       if (!(error instanceof ServiceError)) throw error;
     }
@@ -173,7 +187,7 @@ export class RangeService {
         if (isLeaseId(part.lease)) leases.add(part.lease);
       } else if ('delete' in part) requireRange(context, 'write', part.delete);
       else requireRange(context, 'read', 'read' in part ? part.read : part);
-    if (leases.size > 0) await this.services.keys.confirm(context);
+    if (leases.size > 0) await this.services.log.linearizableRead(context);
     for (const id of leases) requireLease(context, 'write', this.replica.state.keys.leasedTo(id));
   }
 

@@ -9,7 +9,7 @@ import {
   type CommandResult,
 } from '../../protocol/command.js';
 import { randomSessionDigits } from '../replica/replica.js';
-import { encodeOpenSession } from '../stateMachine/commandText.js';
+import type { Command } from '../stateMachine/commandTable.js';
 import { requireOpened } from './commands.js';
 import type { RequestContext } from './context.js';
 
@@ -27,7 +27,7 @@ export function loggedRequest({
 }
 
 interface SessionOpening {
-  readonly command: string;
+  readonly command: Command;
   /** The id that the caller gets, given the result of the command. */
   readonly idIn: (result: CommandResult) => string;
 }
@@ -38,12 +38,13 @@ interface SessionOpening {
  */
 export function sessionOpening(
   { principal: { requestScope } }: RequestContext,
-  serverSalt?: string,
+  serverSalt = NO_SALT,
 ): SessionOpening {
-  if (requestScope === undefined) return { command: encodeOpenSession(serverSalt), idIn: requireOpened };
+  if (requestScope === undefined)
+    return { command: { type: 'openSession', salt: serverSalt }, idIn: requireOpened };
   const digits = randomSessionDigits();
   return {
-    command: encodeOpenSession(saltOf(requestScope, digits)),
+    command: { type: 'openSession', salt: saltOf(requestScope, digits) },
     idIn: (result) => requireOpened(result).slice(0, -NO_SALT.length) + digits,
   };
 }

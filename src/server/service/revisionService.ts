@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isAtLeast } from '../../config/tokensFile.js';
 import type { Caller } from '../../node/pendingRequests.js';
 import { systemClock, systemDefer } from '../../node/clock.js';
+import { Deadline } from '../../node/deadline.js';
 import { TIMEOUT_MS } from '../../protocol/command.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { type Moment, REMOVED_KEYS_MAX, HISTORY_LEVEL } from '../../protocol/history.js';
@@ -21,6 +22,7 @@ import { removedCountIn } from './commands.js';
 import type { RequestContext } from './context.js';
 import { type KeyValueService, leasesIn } from './keyValueService.js';
 import { requireAnyPrefix, requireName, permits, requireLease } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** The size of the records in one answer of `getrecords`. A single record may be larger. */
 const RECORDS_BYTES_MAX = 16 * 1024 * 1024;
@@ -39,7 +41,8 @@ export class RevisionService {
   constructor(
     private readonly state: ServiceState,
     private readonly reader: ChangeReader,
-    private readonly writer: Pick<KeyValueService, 'transact' | 'write'>,
+    private readonly log: Pick<ReplicatedLog, 'propose'>,
+    private readonly keys: Pick<KeyValueService, 'transact'>,
     private readonly reserve: ReserveMemory,
     private readonly expiry: Pick<ExpiryTimer, 'overdueMs'>,
   ) {}
@@ -52,7 +55,7 @@ export class RevisionService {
     requireAnyPrefix(context, 'read');
     for (const name of files) requireName(context, 'read', 'files', name);
     for (const name of keys) requireName(context, 'read', 'keys', name);
-    await this.reader.confirm(context);
+    await this.reader.readWithRevisions(context);
     const { state } = this;
     if (at !== undefined) return this.pastRecords({ files, keys }, at, context);
     const bytes =
@@ -82,25 +85,23 @@ export class RevisionService {
     if (!isAtLeast(context.principal.level, 'write')) for (const step of steps) requireStep(context, step);
     if (steps.some(needsHistoryLevel)) return this.transactAtHistoryLevel(steps, epoch, context);
     if (this.reader.isEnabled && !this.outpacesExpiry(steps))
-      return this.writer.transact(steps, epoch, context);
-    const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
-    await this.reader.confirm(context);
+      return this.keys.transact(steps, epoch, context);
+    const { deadline = new Deadline(TIMEOUT_MS) } = context;
+    const limited = { ...context, deadline };
+    await this.reader.readWithRevisions(limited);
     while (this.outpacesExpiry(steps)) {
-      if (performance.now() + OVERDUE_POLL_MS >= endsAt)
+      if (deadline.leftMs <= OVERDUE_POLL_MS)
         throw new ServiceError('overloaded', 'keys expire faster than they can be removed; try again later');
       await sleep(OVERDUE_POLL_MS, undefined, { ref: false });
     }
-    const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
-    return this.writer.transact(steps, epoch, { ...context, timeoutMs });
+    return this.keys.transact(steps, epoch, limited);
   }
 
   /** Atomically deletes the keys with a prefix, and returns their number. */
   async deletePrefix(prefix: string, context: RequestContext): Promise<number> {
     requireName(context, 'write', 'keys', prefix);
-    const result = await this.writer.write(
-      { type: 'kvDeletePrefix', prefix },
-      await this.requireHistoryLevel(context),
-    );
+    await this.requireHistoryLevel(context);
+    const result = await this.log.propose({ type: 'kvDeletePrefix', prefix }, context);
     if (result === 'tooLarge')
       throw new TooLargeError(
         `more than ${REMOVED_KEYS_MAX} keys have this prefix, and none was deleted; delete longer prefixes first`,
@@ -108,15 +109,9 @@ export class RevisionService {
     return removedCountIn(result);
   }
 
-  /**
-   * Must precede every write that servers below feature level 3 would not understand.
-   * @returns the context with the remaining time
-   */
-  async requireHistoryLevel(context: RequestContext): Promise<RequestContext> {
-    if (this.state.level.current >= HISTORY_LEVEL) return context;
-    const endsAt = performance.now() + (context.timeoutMs ?? TIMEOUT_MS);
-    await this.reader.reachHistoryLevel(context);
-    return { ...context, timeoutMs: Math.max(1, Math.round(endsAt - performance.now())) };
+  /** Must precede every write that servers below feature level 3 would not understand. */
+  async requireHistoryLevel(context: RequestContext): Promise<void> {
+    if (this.state.level.current < HISTORY_LEVEL) await this.reader.reachHistoryLevel(context);
   }
 
   /** The revision of an existing key in this server's state; undefined below feature level 2. */
@@ -167,9 +162,10 @@ export class RevisionService {
     context: RequestContext,
   ): Promise<TransactionOutcome> {
     const leases = permits(context.principal, 'write', 'keys', '') ? [] : leasesIn(steps);
-    if (leases.length > 0) await this.reader.confirm(context);
+    if (leases.length > 0) await this.reader.readWithRevisions(context);
     for (const id of leases) requireLease(context, 'write', this.state.keys.leasedTo(id));
-    return this.writer.transact(steps, epoch, await this.requireHistoryLevel(context));
+    await this.requireHistoryLevel(context);
+    return this.keys.transact(steps, epoch, context);
   }
 
   /** A lock writes a single key, and so never waits. */
@@ -180,11 +176,12 @@ export class RevisionService {
 
 /** Builds the service with its waiting calls and the expiry timer, and makes these two follow the replica. */
 export function buildRevisionService(
-  replica: Pick<Replica, 'node' | 'router' | 'state' | 'onChange' | 'status'>,
-  writer: Pick<KeyValueService, 'transact' | 'write'>,
+  replica: Pick<Replica, 'node' | 'state' | 'onChange' | 'status'>,
+  log: ReplicatedLog,
+  keys: Pick<KeyValueService, 'transact'>,
   reserve: ReserveMemory,
 ): { readonly revisions: RevisionService; readonly waiters: ChangeWaiters; readonly expiry: ExpiryTimer } {
-  const { node, router, state } = replica;
+  const { node, state } = replica;
   const clock = systemClock;
   const requireRunning = (): void => node.requireRunning();
   const waiters = new ChangeWaiters({ changes: state.changes, clock, defer: systemDefer, requireRunning });
@@ -193,7 +190,7 @@ export function buildRevisionService(
   const membersIndex = (): number => members.announcedIndex ?? 0;
   const reader = new ChangeReader({
     state,
-    router,
+    log,
     waiters,
     clock,
     generateId,
@@ -204,12 +201,12 @@ export function buildRevisionService(
   members.onChange(() => {
     if (membersIndex() > 0) waiters.wakeAll();
   });
-  const expiry = new ExpiryTimer(state.keys, node, clock);
+  const expiry = new ExpiryTimer(state.keys, node, log.proposeOwn, clock);
   replica.onChange(() => {
     waiters.reconsider();
     expiry.reconsider();
   });
-  return { revisions: new RevisionService(state, reader, writer, reserve, expiry), waiters, expiry };
+  return { revisions: new RevisionService(state, reader, log, keys, reserve, expiry), waiters, expiry };
 }
 
 const CONDITION_MEMBERS = ['file', 'key', 'binary_name', 'ifRevision'];

@@ -1,6 +1,5 @@
 import type { ServerOptions } from '../../config/options.js';
 import { systemClock } from '../../node/clock.js';
-import { ClientSessions } from '../../protocol/clientSessions.js';
 import type { NodeId } from '../../raft/types.js';
 import { type Replica, randomSessionDigits } from '../replica/replica.js';
 import type { ReplicaBlocks } from '../replica/replicaBlocks.js';
@@ -11,13 +10,17 @@ import { BrowseService } from './browseService.js';
 import { ClusterService } from './clusterService.js';
 import { CollectionService } from './collectionService.js';
 import { ContentService } from './contentService.js';
+import type { WaitContext } from './context.js';
 import { FileService } from './fileService.js';
 import { HistoryService } from './historyService.js';
 import { KeyValueService } from './keyValueService.js';
 import { LeaseService } from './leaseService.js';
 import { MemberService, type MemberParts } from './memberService.js';
 import { Proposals } from './proposals.js';
+import { RangeService } from './rangeService.js';
+import { ReplicatedLog } from './replicatedLog.js';
 import { type RevisionService, type ReserveMemory, buildRevisionService } from './revisionService.js';
+import { WatchService } from './watchService.js';
 
 /** Every operation of the product. A transport parses a request, calls one of these, and writes the answer. */
 export interface Services {
@@ -26,6 +29,8 @@ export interface Services {
   readonly revisions: RevisionService;
   readonly history: HistoryService;
   readonly leases: LeaseService;
+  readonly ranges: RangeService;
+  readonly watches: WatchService;
   readonly contents: ContentService;
   readonly browser: BrowseService;
   readonly blocks: BlockService;
@@ -33,8 +38,8 @@ export interface Services {
   readonly backups: BackupService;
   readonly cluster: ClusterService;
   readonly members: MemberService;
-  /** Admission to the log, which commands that peers have forwarded pass too. */
-  readonly proposals: Proposals;
+  /** Checks no permissions. Outside the services, only peers, health checks and the leader's own tasks use it. */
+  readonly log: ReplicatedLog;
   readonly reserve: ReserveMemory;
   /** The number of calls that wait for a change. */
   readonly waitingReaders: () => number;
@@ -51,46 +56,53 @@ interface ServiceParts extends MemberParts, Pick<ReplicaBlocks, 'blocks' | 'own'
 export function buildServices(replica: Replica, parts: ServiceParts, options: ServerOptions): Services {
   const { node, router, state, levels, salt, status } = replica;
   const { blocks, own, backfill, contact } = parts;
-  const proposals = new Proposals(state, options.bodyBytesMax, options.names);
-  const keys = new KeyValueService({
+  const { reserve } = parts;
+  const log = new ReplicatedLog({
+    node,
     router,
-    keys: state.keys,
-    sessions: new ClientSessions(),
+    proposals: new Proposals(state, options.bodyBytesMax, options.names),
     ownDigits: randomSessionDigits() + randomSessionDigits(),
     lastApplied: () => state.lastApplied,
     opensByEntry: () => levels.canDowngrade,
     salt,
-    proposals,
-    requireRunning: () => node.requireRunning(),
   });
-  const { revisions, waiters, expiry } = buildRevisionService(replica, keys, parts.reserve);
-  const leaseTimer = new LeaseTimer(state, node, systemClock);
+  const keys = new KeyValueService(log, state.keys, node);
+  const { revisions, waiters, expiry } = buildRevisionService(replica, log, keys, reserve);
+  const leaseTimer = new LeaseTimer(state, node, log.proposeOwn, systemClock);
   replica.onChange(() => leaseTimer.reconsider());
+  const watches = new WatchService(replica, log);
   const collecting = {
     node,
     state,
-    router: { propose: router.propose.bind(router), read: contact.read.bind(contact) },
+    log: {
+      proposeIdempotent: log.proposeIdempotent.bind(log),
+      linearizableRead: ({ caller }: WaitContext) =>
+        log.linearizableRead({ caller, deadline: contact.earlyDeadline() }),
+    },
   };
   const blockService = new BlockService(replica, blocks, own);
   return {
-    files: new FileService(replica, proposals, waiters, options.names),
+    files: new FileService(replica, log, waiters),
     keys,
     revisions,
-    history: new HistoryService(replica, revisions, keys),
-    leases: new LeaseService(replica, revisions, keys, leaseTimer),
+    history: new HistoryService(replica, revisions, log),
+    leases: new LeaseService(replica, revisions, log, leaseTimer),
+    ranges: new RangeService(replica, { log, revisions, reserve }),
+    watches,
     browser: new BrowseService({ state, blocks, expiry, leaseTimer }),
     blocks: blockService,
     contents: new ContentService(revisions, blockService, options),
     collection: new CollectionService(collecting, own, backfill, parts.onCollected),
-    backups: new BackupService(replica, { program: status.version, bucket: blocks.isShared }),
+    backups: new BackupService(replica, log, { program: status.version, bucket: blocks.isShared }),
     cluster: new ClusterService(replica, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),
-    proposals,
-    reserve: parts.reserve,
+    log,
+    reserve,
     waitingReaders: () => waiters.size,
     close: () => {
       expiry.close();
       leaseTimer.close();
+      watches.close();
     },
   };
 }

@@ -1,4 +1,5 @@
 import { systemClock, systemDefer } from '../../node/clock.js';
+import { Deadline } from '../../node/deadline.js';
 import type { PendingCall } from '../../node/pendingRequests.js';
 import { ServiceError } from '../../protocol/errors.js';
 import { completed } from '../../wire/slices/sliced.js';
@@ -7,8 +8,9 @@ import { errorOf } from '../../util/errors.js';
 import { KeyView } from '../revisions/keyView.js';
 import { WatchHub, type WatchSink, type RangeWatcher, type EventPage } from '../revisions/watchHub.js';
 import type { KeyRange } from '../stateMachine/keyRange.js';
-import type { RequestContext } from './context.js';
+import { type RequestContext, NEVER_HANGS_UP } from './context.js';
 import { requireRange } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** This much of the newest changes stays in memory after a compaction, for the reads and watchers that are under way. */
 const RETAINED_BYTES = 16 * 1024 * 1024;
@@ -21,11 +23,20 @@ export class WatchService {
   private readonly watchers: WatchHub;
   /** The function that fails each supervised call, and whether that call requires a leader. */
   private readonly calls = new Map<(error: Error) => void, boolean>();
-  private readonly timer = setInterval(() => void this.checkLeader(), LEADER_CHECK_MS).unref();
+  private timer: NodeJS.Timeout | undefined;
 
-  constructor(private readonly replica: Pick<Replica, 'state' | 'node' | 'router' | 'onChange'>) {
+  constructor(
+    private readonly replica: Pick<Replica, 'state' | 'node' | 'onChange'>,
+    private readonly log: Pick<ReplicatedLog, 'linearizableRead'>,
+  ) {
+    this.watchers = new WatchHub(replica.state, systemClock, systemDefer);
+  }
+
+  /** Must precede all other calls. A server that offers no watches does not pay for their memory and timer. */
+  start(): void {
+    const { replica } = this;
     const { state, node } = replica;
-    this.watchers = new WatchHub(state, systemClock, systemDefer);
+    this.timer = setInterval(() => void this.checkLeader(), LEADER_CHECK_MS).unref();
     state.onApplied = () => {
       // Installing a snapshot replaces the history.
       state.keys.history.retainedBytesMin = RETAINED_BYTES;
@@ -114,8 +125,9 @@ export class WatchService {
   /** A leader does not step down without a majority, so only a linearizable read shows that the cluster works. */
   private async checkLeader(): Promise<void> {
     const strict = [...this.calls].filter(([, requiresLeader]) => requiresLeader);
+    if (strict.length === 0) return;
     try {
-      if (strict.length > 0) await this.replica.router.read(LEADER_WAIT_MS).promise;
+      await this.log.linearizableRead({ caller: NEVER_HANGS_UP, deadline: new Deadline(LEADER_WAIT_MS) });
     } catch (error) {
       if (error instanceof ServiceError && error.kind === 'noLeader')
         for (const [fail] of strict) if (this.calls.has(fail)) fail(noLeader());

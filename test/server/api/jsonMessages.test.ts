@@ -1,9 +1,9 @@
 import { Socket } from 'node:net';
 import { expect } from 'chai';
+import { ReplicatedLog } from '../../../src/server/service/replicatedLog.js';
 import { ClientCall, noCallEvents } from '../../../src/wire/http/httpCall.js';
 import { JsonMessages } from '../../../src/server/api/jsonLines/jsonMessages.js';
 import { KeyValueService } from '../../../src/server/service/keyValueService.js';
-import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaderRouter, type LeaderCalls } from '../../../src/node/leaderRouter.js';
 import { systemClock } from '../../../src/node/clock.js';
@@ -30,16 +30,15 @@ class Messages {
     const { node, state } = service;
     const router = new LeaderRouter(node, noCalls, systemClock, { callsMax: 100, charsMax: 1_000_000 });
     const proposals = new Proposals(state, 100_000);
+    const log = new ReplicatedLog({
+      node,
+      router,
+      proposals,
+      ownDigits: '7',
+      lastApplied: () => state.lastApplied,
+    });
     this.messages = new JsonMessages({
-      service: new KeyValueService({
-        router,
-        keys: state.keys,
-        sessions: new ClientSessions(),
-        ownDigits: '7',
-        lastApplied: () => state.lastApplied,
-        proposals,
-        requireRunning: () => node.requireRunning(),
-      }),
+      service: new KeyValueService(log, state.keys, node),
       members: new Members(0, servers),
       bodyBytesMax: 100_000,
     });

@@ -3,11 +3,11 @@ import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
 import { InputError, TooLargeError } from '../../../src/protocol/inputError.js';
 import type { RequestContext } from '../../../src/server/service/context.js';
 import { KeyValueService } from '../../../src/server/service/keyValueService.js';
-import { ClientSessions } from '../../../src/protocol/clientSessions.js';
 import { ServiceError, type ErrorKind } from '../../../src/protocol/errors.js';
 import { WriteInDoubtError, type LeaderRouter, type RoutedResult } from '../../../src/node/leaderRouter.js';
 import type { PendingCall } from '../../../src/node/pendingRequests.js';
 import type { CommandResult, RequestId } from '../../../src/protocol/command.js';
+import { ReplicatedLog } from '../../../src/server/service/replicatedLog.js';
 import { decodeCommand, encodeOpenSession } from '../../../src/server/stateMachine/commandText.js';
 import { KeyValue } from '../../../src/server/stateMachine/keyValue.js';
 import { Proposals } from '../../../src/server/service/proposals.js';
@@ -55,15 +55,14 @@ class Bench {
         cancel: () => undefined,
       }),
     };
-    this.service = new KeyValueService({
+    const log = new ReplicatedLog({
+      node: undefined as never,
       router: router as LeaderRouter<CommandResult>,
-      keys: new KeyValue(),
-      sessions: new ClientSessions(),
       ownDigits: '7',
       lastApplied: () => 30,
       proposals: new Proposals(new ServiceState(), 65_536),
-      requireRunning: () => undefined,
     });
+    this.service = new KeyValueService(log, new KeyValue(), { requireRunning: () => undefined });
   }
 
   private nextSession(): Answer {
@@ -73,12 +72,10 @@ class Bench {
   /** `ok`, or the error that the append ended with. */
   append(limits: Partial<RequestContext> = {}, item = 'x'): Promise<unknown> {
     const caller = { onHangUp: () => undefined };
-    return this.service
-      .append('k', [item], { timeoutMs: 1_000, principal: UNRESTRICTED, caller, ...limits })
-      .then(
-        () => 'ok',
-        (error: unknown) => error,
-      );
+    return this.service.append('k', [item], { principal: UNRESTRICTED, caller, ...limits }).then(
+      () => 'ok',
+      (error: unknown) => error,
+    );
   }
 
   async kindOf(limits?: Partial<RequestContext>): Promise<ErrorKind> {

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { UNRESTRICTED } from '../../../src/config/tokensFile.js';
+import { Deadline } from '../../../src/node/deadline.js';
 import { RevisionService } from '../../../src/server/service/revisionService.js';
 import type { ChangeReader } from '../../../src/server/revisions/changeReader.js';
 import { revisedState } from '../stateMachine/revisedStates.js';
@@ -11,7 +12,8 @@ describe('transactions while removals are overdue', () => {
     const written: number[] = [];
     const service = new RevisionService(
       revisedState(),
-      { isEnabled: true, confirm: () => Promise.resolve() } as unknown as ChangeReader,
+      { isEnabled: true, readWithRevisions: () => Promise.resolve() } as unknown as ChangeReader,
+      { propose: () => Promise.reject(new Error('not used')) },
       { transact: (steps) => Promise.resolve({ applied: true, revision: written.push(steps.length) }) },
       () => undefined,
       expiry,
@@ -20,7 +22,7 @@ describe('transactions while removals are overdue', () => {
       service.transact(
         keys.map((key) => ({ key, value: 1, ttl_ms: 1_000 })),
         undefined,
-        { principal: UNRESTRICTED, caller: nobody, timeoutMs },
+        { principal: UNRESTRICTED, caller: nobody, deadline: new Deadline(timeoutMs) },
       );
     const waiting = write(60_000, 'a', 'b');
     await turn();

@@ -204,7 +204,7 @@ export class Service {
         own,
         blocks: new ClusterBlocks(0, own, []),
         backfill: { missing: undefined },
-        contact: replica.router,
+        contact: { earlyDeadline: () => undefined },
         hasAllBlocks: () => Promise.resolve(true),
         blockReportOf: () => Promise.resolve({ failure: 'out of reach' }),
         failureOf: () => undefined,
@@ -218,7 +218,7 @@ export class Service {
     // The expiry timer would keep the test process alive.
     services.close();
     const dashboard = { sampleText: () => Promise.resolve('{}'), logTailText: () => '{}' };
-    const forPeers = peerMethods(replica, services.proposals, dashboard, {
+    const forPeers = peerMethods(replica, services.log, dashboard, {
       members: replica.status.members,
       reached: { tell: () => '{}' },
       dashboardCalls: { relayedSample: dashboard.sampleText },

@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { simLogOf } from '../../../lab/sim/simLog.js';
+import { Deadline } from '../../../src/node/deadline.js';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { InputError } from '../../../src/protocol/inputError.js';
 import { ChangeReader } from '../../../src/server/revisions/changeReader.js';
@@ -29,7 +31,7 @@ class Server {
     clock: this.clock,
     generateId: () => `timeline ${this.proposals}`,
     inSlices: completed,
-    router: {
+    log: simLogOf({
       read: () => this.pending(this.readError, () => (this.reads += 1)),
       propose: (command) =>
         this.pending(this.proposalError, () => {
@@ -37,7 +39,7 @@ class Server {
           const [index, term] = [this.state.lastApplied + 1, 1];
           return { result: this.state.apply({ index, term, kind: 'command', command }), repeated: false };
         }),
-    },
+    }),
   });
   isCrashed = false;
   readError: Error | undefined;
@@ -53,7 +55,7 @@ class Server {
   page(query: Partial<ChangeQuery> = {}, waitMs = 0) {
     const caller = { onHangUp: (listener: () => void) => void (this.hangUp = listener) };
     return this.reader.page({ of: 'keys', prefix: 'a', limit: 10, ...query }, waitMs, {
-      timeoutMs: 100,
+      deadline: new Deadline(100, this.clock),
       caller,
     });
   }

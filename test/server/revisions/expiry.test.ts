@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { ServiceError } from '../../../src/protocol/errors.js';
 import { ExpiryTimer } from '../../../src/server/revisions/expiry.js';
+import { encodeCommand } from '../../../src/server/stateMachine/commandText.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { copyOf, revisedState, transact } from '../stateMachine/revisedStates.js';
@@ -17,14 +18,19 @@ class Server {
   isOverloaded = false;
 
   constructor(readonly state = revisedState()) {
-    this.timer = new ExpiryTimer(state.keys, this, this.clock);
+    this.timer = new ExpiryTimer(
+      state.keys,
+      this,
+      (command) => this.propose(encodeCommand(command)),
+      this.clock,
+    );
   }
 
   propose(command: string) {
-    if (this.isOverloaded) throw new ServiceError('overloaded', 'by the test');
+    if (this.isOverloaded) return Promise.reject(new ServiceError('overloaded', 'by the test'));
     this.proposed.push(command);
     const result = this.state.apply({ index: this.state.lastApplied + 1, term: 1, kind: 'command', command });
-    return { promise: Promise.resolve(result), cancel: () => undefined };
+    return Promise.resolve(result);
   }
 
   /** The keys that exist after this much more time. */

@@ -1,5 +1,7 @@
 import { expect } from 'chai';
-import { LeaseRenewals } from '../../../src/server/revisions/leaseRenewals.js';
+import { simLogOf } from '../../../lab/sim/simLog.js';
+import { LeaseRenewals } from '../../../src/server/service/leaseRenewals.js';
+import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
 import { stateWithHistory } from '../stateMachine/revisedStates.js';
 import { allOf, apply, applyTexts, install } from '../stateMachine/serviceStates.js';
@@ -10,7 +12,8 @@ const grant = (id: string) => ({ type: 'grantLease', id, ttlMs: 1_000 }) as cons
 class Follower {
   readonly leader = stateWithHistory(0, grant('1'), grant('2'));
   readonly state = stateWithHistory(0, grant('1'), grant('2'));
-  readonly renewals: LeaseRenewals = new LeaseRenewals(this, this.state.leases);
+  readonly clock = new ManualClock();
+  readonly renewals: LeaseRenewals = new LeaseRenewals(simLogOf(this), this.state.leases, this.clock);
   readonly proposed: string[][] = [];
   private readonly waiting: ((error?: Error) => void)[] = [];
 

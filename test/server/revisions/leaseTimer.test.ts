@@ -18,14 +18,15 @@ class Server {
   readonly knownLeader = 1;
   isLeader = true;
   majority = Promise.resolve();
-  readonly timer: LeaseTimer = new LeaseTimer(this.state, this, this.clock);
+  readonly timer: LeaseTimer = new LeaseTimer(
+    this.state,
+    this,
+    (command) => Promise.resolve(this.apply(command)),
+    this.clock,
+  );
 
   read() {
     return { promise: this.majority, cancel: () => undefined };
-  }
-
-  propose(command: string) {
-    return { promise: Promise.resolve(this.applyText(command)), cancel: () => undefined };
   }
 
   apply(command: Command, term = this.core.term): void {

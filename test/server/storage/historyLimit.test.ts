@@ -41,7 +41,9 @@ describe('the history on a small disk', () => {
       ...{ server: 0, state, memory: { reserve: () => 0 }, bytesPerCharMax: BYTES_PER_CHAR_MAX },
       disk: { space, announcedBytes: 0, announce: () => undefined },
     });
-    limit.compact = historyCompactor(state, propose, { warn: () => void (warnings += 1) });
+    limit.compact = historyCompactor(state, async (command) => propose(encodeCommand(command)), {
+      warn: () => void (warnings += 1),
+    });
     limit.mayCompact = true;
     await write({ type: 'raiseLevel', level: 3, historyBytes: 10 * DISK_BYTES });
   });

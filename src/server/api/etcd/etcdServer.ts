@@ -50,7 +50,8 @@ export class EtcdServer implements EtcdApi {
     bodyBytesMax: number,
   ) {
     this.parts = etcdParts(replica, services);
-    this.pages = new EtcdPages(replica);
+    this.pages = new EtcdPages(replica.status, services.log);
+    services.watches.start();
     for (const method of etcdMethods(this.parts, access)) {
       const messageBytesMax =
         method.needs === 'open' ? OPEN_MESSAGE_BYTES_MAX : Math.min(MESSAGE_BYTES_MAX, bodyBytesMax);
@@ -87,7 +88,6 @@ export class EtcdServer implements EtcdApi {
 
   close(): void {
     clearInterval(this.timer);
-    this.parts.watches.close();
     for (const call of this.calls) if (call instanceof StreamCall) call.end(etcdError('stopped'));
   }
 

@@ -1,7 +1,7 @@
 import { kvMethods } from './kvMethods.js';
 import { leaseMethods } from './leaseMethods.js';
 import { lockMethods, electionMethods } from './lockMethods.js';
-import { type EtcdParts, type EtcdMethod, detached } from './method.js';
+import type { EtcdParts, EtcdMethod } from './method.js';
 import { WatchStream } from './watchStream.js';
 
 /** The methods that work on keys. The first of their calls turns on the history. */
@@ -30,7 +30,7 @@ function supervised(method: EtcdMethod, { ranges, watches }: EtcdParts): EtcdMet
         watches.requireServing(context.requiresLeader);
         return ranges.isEnabled
           ? method.run(request, context)
-          : ranges.enable(detached(context)).then(() => method.run(request, context));
+          : ranges.enable(context).then(() => method.run(request, context));
       },
     };
   return {
@@ -42,7 +42,7 @@ function supervised(method: EtcdMethod, { ranges, watches }: EtcdParts): EtcdMet
         receive: (request) =>
           ranges.isEnabled
             ? inlet.receive(request)
-            : ranges.enable(detached(context)).then(() => inlet.receive(request)),
+            : ranges.enable(context).then(() => inlet.receive(request)),
         end: () => inlet.end?.(),
         drained: () => inlet.drained?.(),
       };

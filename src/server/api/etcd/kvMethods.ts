@@ -32,7 +32,9 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
       paths: ['kv/range'],
       needs: 'prefix read',
       run: async (request: RangeRequest, context) => {
-        const answer = await ranges.read(rangeQueryIn(request), request.serializable, context);
+        const answer = await ranges.read(rangeQueryIn(request), context, {
+          serializable: request.serializable,
+        });
         return inSlices(responseTo(answer, header(answer.revision)));
       },
     },
@@ -59,7 +61,9 @@ export function kvMethods({ ranges, leases, header }: EtcdParts): EtcdMethod[] {
       paths: ['kv/txn'],
       needs: 'prefix read',
       run: async (request: TxnRequest, context) => {
-        const answer = await ranges.transact(txnIn(request), context, isSerializable(request));
+        const answer = await ranges.transact(txnIn(request), context, {
+          serializable: isSerializable(request),
+        });
         return inSlices(txnResponse(answer, header(answer.revision)));
       },
     },

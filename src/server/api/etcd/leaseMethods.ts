@@ -1,19 +1,11 @@
 import { ServiceError } from '../../../protocol/errors.js';
 import { isLeaseId } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
-import type { RequestContext } from '../../service/context.js';
+import { type RequestContext, detached } from '../../service/context.js';
 import { pushAll } from '../../../util/arrays.js';
 import { etcdError } from './errors.js';
 import { leaseIn } from './kvRequests.js';
-import {
-  type Int64,
-  type EtcdParts,
-  type EtcdMethod,
-  detached,
-  keyField,
-  type Outlet,
-  type Inlet,
-} from './method.js';
+import { type Int64, type EtcdParts, type EtcdMethod, keyField, type Outlet, type Inlet } from './method.js';
 
 interface LeaseRequest {
   readonly ID: Int64;

@@ -3,7 +3,7 @@
 import { GrpcError, GRPC } from '../../../wire/grpc/status.js';
 import type { RangeQuery, KeyVersion } from '../../revisions/keyView.js';
 import { checkAnyKey } from '../../service/commands.js';
-import type { RequestContext } from '../../service/context.js';
+import { type RequestContext, detached } from '../../service/context.js';
 import { ObstacleError } from '../../service/rangeService.js';
 import { valueOfBytes } from '../../service/revisionInput.js';
 import type { RangeAction, TxnAnswer, ActionAnswer } from '../../service/txnAnswers.js';
@@ -19,7 +19,6 @@ import {
   keyField,
   keyValueMessage,
   type EtcdContext,
-  detached,
   type Outlet,
   type Inlet,
 } from './method.js';
@@ -122,7 +121,7 @@ export function electionMethods(parts: EtcdParts): EtcdMethod[] {
         const {
           keys: [leader],
           revision,
-        } = await ranges.read(oldestOf(name), false, context);
+        } = await ranges.read(oldestOf(name), context);
         if (leader === undefined) throw new GrpcError(GRPC.unknown, 'election: no leader');
         return { header: header(revision), kv: keyValueMessage(leader) };
       },
@@ -173,7 +172,7 @@ async function acquire(
   const context = detached(call);
   const contenders = oldestOf(name);
   // Nothing is written for a token that could not wait for its turn.
-  await ranges.read({ ...contenders, wants: 'count' }, true, context);
+  await ranges.read({ ...contenders, wants: 'count' }, context, { serializable: true });
   const lease = leaseIn(given) ?? (await leases.grant(DEFAULT_TTL_MS, context)).id;
   const key = checkAnyKey(contenders.key + BigInt(lease).toString(16));
   const bytes = bufferOf(value ?? []);
@@ -201,7 +200,7 @@ async function acquire(
     const {
       keys: [own, predecessor],
       revision: seen,
-    } = await ranges.read(query, false, context);
+    } = await ranges.read(query, context);
     if (own?.name !== key || own.created !== created)
       throw new GrpcError(GRPC.unknown, 'mutex: session is expired');
     if (predecessor === undefined) return own;
@@ -246,7 +245,7 @@ function observe(parts: EtcdParts, outlet: Outlet, call: EtcdContext): Inlet<Con
         const {
           keys: [leader],
           revision,
-        } = await parts.ranges.read({ ...query, revision: at }, at > 0, detached(call));
+        } = await parts.ranges.read({ ...query, revision: at }, detached(call), { serializable: at > 0 });
         at ||= revision;
         if (leader !== undefined && (leader.name !== last?.name || leader.revision !== last.revision))
           outlet.send({ header: parts.header(at), kv: keyValueMessage(leader) });

@@ -1,12 +1,9 @@
 // What the methods of the etcd API have in common. gRPC and the JSON gateway both serve them.
-import type { Caller } from '../../../node/pendingRequests.js';
 import { nameOfBytes, bytesOfName } from '../../../protocol/binaryNames.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { KeyVersion } from '../../revisions/keyView.js';
 import { KEY_BYTES_MAX } from '../../service/commands.js';
 import type { RequestContext } from '../../service/context.js';
-import type { RangeService } from '../../service/rangeService.js';
-import type { WatchService } from '../../service/watchService.js';
 import { plainValueOf } from '../../stateMachine/txnCommand.js';
 import type { Needs } from '../access.js';
 import type { Services } from '../../service/services.js';
@@ -22,8 +19,8 @@ export interface Int64 {
 export type BytesField = Buffer | readonly never[];
 
 /**
- * `timeoutMs` limits each wait for a majority. The caller hangs up when the client cancels or its deadline passes, and
- * for a stream whenever that has ended.
+ * Only a unary call has a `deadline`. The caller hangs up when the client cancels or its own deadline passes, and for a
+ * stream whenever that has ended.
  */
 export interface EtcdContext extends RequestContext {
   /** The client has sent `hasleader`, and prefers an error to waiting. */
@@ -66,18 +63,9 @@ export type EtcdMethod = MethodBase &
   );
 
 /** What the methods are built from. */
-export interface EtcdParts extends Pick<Services, 'leases' | 'cluster'> {
-  readonly ranges: RangeService;
-  readonly watches: WatchService;
+export interface EtcdParts extends Pick<Services, 'leases' | 'ranges' | 'watches' | 'cluster' | 'log'> {
   /** The header of a response, by default with the last revision that has changed a key. */
   readonly header: (revision?: number) => object;
-}
-
-const NEVER_HANGS_UP: Caller = { onHangUp: () => undefined };
-
-/** For the steps of a long call. They run to their end, and leave no listeners on the call's own caller. */
-export function detached({ principal }: RequestContext): RequestContext {
-  return { principal, caller: NEVER_HANGS_UP };
 }
 
 export function bufferOf(field: BytesField): Buffer {

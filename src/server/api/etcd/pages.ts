@@ -1,5 +1,8 @@
+import { Deadline } from '../../../node/deadline.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
-import type { Replica } from '../../replica/replica.js';
+import type { StatusSource } from '../../replica/statusSource.js';
+import { NEVER_HANGS_UP } from '../../service/context.js';
+import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import { jsonPage, servePage, versionOf } from '../http/pages.js';
 import { ETCD_VERSION } from './clusterMethods.js';
 
@@ -10,13 +13,16 @@ export class EtcdPages {
   /** Concurrent health checks share one read, so that callers without a token cannot fill the queue of waiting calls. */
   private check: Promise<boolean> | undefined;
 
-  constructor(private readonly replica: Pick<Replica, 'router' | 'status'>) {}
+  constructor(
+    private readonly status: StatusSource,
+    private readonly log: ReplicatedLog,
+  ) {}
 
   /** False if the request is for another path. */
   answers(call: HttpCall): boolean {
     if (call.path === '/version') {
       const versions = { etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION.replace(/\d+$/, '0') };
-      servePage(call, () => jsonPage({ ...versionOf(this.replica.status), ...versions }));
+      servePage(call, () => jsonPage({ ...versionOf(this.status), ...versions }));
     } else if (call.path === '/health') {
       this.check ??= this.canRead().finally(() => (this.check = undefined));
       void this.check.then((isHealthy) =>
@@ -35,7 +41,7 @@ export class EtcdPages {
 
   private async canRead(): Promise<boolean> {
     try {
-      await this.replica.router.read(HEALTH_TIMEOUT_MS).promise;
+      await this.log.linearizableRead({ caller: NEVER_HANGS_UP, deadline: new Deadline(HEALTH_TIMEOUT_MS) });
       return true;
     } catch {
       return false;

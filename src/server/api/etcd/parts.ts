@@ -1,15 +1,12 @@
 import { hash } from 'node:crypto';
 import { clusterIdOf } from '../../peers/recipient.js';
 import type { Replica } from '../../replica/replica.js';
-import { RangeService } from '../../service/rangeService.js';
 import type { Services } from '../../service/services.js';
-import { WatchService } from '../../service/watchService.js';
 import type { EtcdParts } from './method.js';
 
-/** Builds the services that only the etcd API uses. Close `watches` when the server stops. */
 export function etcdParts(replica: Replica, services: Services): EtcdParts {
   const { state, status } = replica;
-  const ranges = new RangeService(replica, services);
+  const { leases, ranges, watches, log } = services;
   const memberId = memberIdOf(status.id);
   let cluster = { name: '', id: idOf('') };
   const header = (revision = ranges.revision): object => {
@@ -17,13 +14,7 @@ export function etcdParts(replica: Replica, services: Services): EtcdParts {
     if (name !== cluster.name) cluster = { name, id: idOf(name) };
     return { cluster_id: cluster.id, member_id: memberId, revision, raft_term: state.revisions.appliedTerm };
   };
-  return {
-    leases: services.leases,
-    cluster: services.cluster,
-    ranges,
-    watches: new WatchService(replica),
-    header,
-  };
+  return { leases, ranges, watches, log, cluster: services.cluster, header };
 }
 
 export function memberIdOf(server: number): number {

@@ -7,21 +7,13 @@ import {
   eventBytesOf,
   type KeyEvent,
 } from '../../revisions/watchHub.js';
-import type { RequestContext } from '../../service/context.js';
+import { type RequestContext, detached } from '../../service/context.js';
 import { PermissionError } from '../../service/permissions.js';
 import { ANSWER_BYTES_MAX } from '../../service/rangeService.js';
 import { boundsOf } from '../../stateMachine/keyRange.js';
 import { etcdError } from './errors.js';
 import { rangeIn, type RangeFields } from './kvRequests.js';
-import {
-  type Int64,
-  type Inlet,
-  type EtcdParts,
-  type Outlet,
-  detached,
-  keyField,
-  keyValueMessage,
-} from './method.js';
+import { type Int64, type Inlet, type EtcdParts, type Outlet, keyField, keyValueMessage } from './method.js';
 
 interface CreateRequest extends RangeFields {
   readonly start_revision: Int64;
@@ -87,7 +79,7 @@ export class WatchStream implements Inlet<WatchRequest> {
       if (this.watchers.has(cancel.watch_id.toString())) this.cancel(cancel.watch_id);
       return;
     }
-    await this.parts.ranges.confirmOwnWrites(detached(this.context));
+    await this.parts.ranges.readOwnWrites(detached(this.context));
     if (create && !this.isClosed) this.create(create);
     if (progress) this.owesProgress = true;
     this.answerProgress();

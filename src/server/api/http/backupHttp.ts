@@ -1,4 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
+import { Deadline } from '../../../node/deadline.js';
 import { TIMEOUT_MS } from '../../../protocol/command.js';
 import { ServiceError } from '../../../protocol/errors.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
@@ -33,8 +34,8 @@ export class BackupHttp implements Route {
     const query = queryOf(call);
     const timeout = query.get('timeout_ms');
     const levelMax = checkRange('level_max', Number(query.get('level_max') ?? DEFAULT_LEVEL_MAX), 0, 1_000);
-    const timeoutMs = timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout));
-    await this.service.take(levelMax, { principal, caller: call, timeoutMs }, (begin) => {
+    const deadline = new Deadline(timeout === null ? TIMEOUT_MS : checkTimeout(Number(timeout)));
+    await this.service.take(levelMax, { principal, caller: call, deadline }, (begin) => {
       if (call.isGone || call.answersPrecondition({})) return;
       call.beginReply(200, HEADERS);
       if (call.request.method === 'HEAD') end(call);

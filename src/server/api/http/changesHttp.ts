@@ -5,8 +5,8 @@ import type { FileService } from '../../service/fileService.js';
 import { sendJson, answerError, queryOf, timeoutIn } from './jsonCall.js';
 import type { Route } from '../apis.js';
 
-/** The default timeout of a request. */
-const TIMEOUT_MS = 30_000;
+/** How long a request waits for a change by default. */
+const WAIT_MS = 30_000;
 
 /** `GET /changes?since=INDEX`: a long poll for changes to files (docs/blocks.md). */
 export class ChangesHttp implements Route {
@@ -31,8 +31,8 @@ export class ChangesHttp implements Route {
     this.files.requireRunning();
     const query = queryOf(call);
     const since = sinceIn(query);
-    const context = { principal, caller: call, timeoutMs: timeoutIn(query, TIMEOUT_MS) };
-    sendJson(call, 200, await this.files.awaitChange(since, context));
+    const waitMs = timeoutIn(query, WAIT_MS);
+    sendJson(call, 200, await this.files.awaitChange(since, waitMs, { principal, caller: call }));
   }
 }
 

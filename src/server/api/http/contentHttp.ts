@@ -1,5 +1,6 @@
 import type { OutgoingHttpHeaders } from 'node:http';
 import type { Principal } from '../../../config/tokensFile.js';
+import { Deadline } from '../../../node/deadline.js';
 import { ServiceError } from '../../../protocol/errors.js';
 import { checkFileName } from '../../../protocol/fileInput.js';
 import type { Moment } from '../../../protocol/history.js';
@@ -18,7 +19,7 @@ import { tooMuchUnread } from '../../../wire/http/message.js';
 import { bodyStream, sendStream } from '../../../wire/http/streams.js';
 import { blockErrorOf } from '../../blocks/clusterBlocks.js';
 import { checkKey, checkRange } from '../../service/commands.js';
-import type { RequestContext } from '../../service/context.js';
+import { type RequestContext, untimed } from '../../service/context.js';
 import {
   valueOfBytes,
   requireMembers,
@@ -115,8 +116,9 @@ export class ContentHttp implements Route {
       else await this.sendValue(call, record);
     } else if (isPut) {
       const expiry = expiryIn(queryOf(call));
-      const body = await new Promise<Buffer | string>((resolve) =>
-        call.readBody({ bytesMax: this.bodyBytesMax }, resolve),
+      const body = await untimed(
+        new Promise<Buffer | string>((resolve) => call.readBody({ bytesMax: this.bodyBytesMax }, resolve)),
+        context,
       );
       if (typeof body === 'string')
         throw new InputError('the body is not compressed as its Content-Encoding says');
@@ -205,7 +207,7 @@ function targetOf(call: HttpCall, principal: Principal, root: string, parameters
     context: {
       principal,
       caller: call,
-      timeoutMs: timeoutIn(query),
+      deadline: new Deadline(timeoutIn(query)),
       request: isRead ? undefined : requestIdOf(call),
     },
   };

@@ -1,4 +1,5 @@
 import type { Principal } from '../../../config/tokensFile.js';
+import { Deadline } from '../../../node/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import type { HttpCall } from '../../../wire/http/httpCall.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
@@ -90,7 +91,7 @@ export class KeyValueHttp implements Route {
   private async get(call: HttpCall, principal: Principal): Promise<void> {
     const { key, query } = targetOf(call);
     const context = contextOf(call, principal, query);
-    if (!isLocal(query)) await this.service.confirmKey(key, context);
+    if (!isLocal(query)) await this.service.linearizeRead(key, context);
     const value = this.service.getLocal(key, context);
     if (value === undefined) call.text(404, NO_SUCH_KEY);
     else {
@@ -187,11 +188,11 @@ function splitOnce(text: string, separator: string): [string, string] {
 }
 
 function writeContextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  return { principal, caller, timeoutMs: timeoutIn(query), request: requestIdOf(caller) };
+  return { principal, caller, deadline: new Deadline(timeoutIn(query)), request: requestIdOf(caller) };
 }
 
 function contextOf(caller: HttpCall, principal: Principal, query: URLSearchParams): RequestContext {
-  return { principal, caller, timeoutMs: timeoutIn(query) };
+  return { principal, caller, deadline: new Deadline(timeoutIn(query)) };
 }
 
 function isLocal(query: URLSearchParams): boolean {

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import { Deadline } from '../../../node/deadline.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { addressOf } from '../../../wire/net/connections.js';
 import { bytesOf } from '../../../wire/http/body.js';
@@ -162,18 +163,12 @@ export class JsonMessages implements Route {
     const principal =
       access?.check(caller, messageLevels[message.type], `the message ${message.type}`) ?? UNRESTRICTED;
     if (principal instanceof ServiceError) throw principal;
-    const endsAt = performance.now() + message.timeoutMs;
     const subject = 'key' in message ? message.key : 'query' in message ? message.query : undefined;
     const whenElsewhere = whenElsewhereOf(caller);
-    if (whenElsewhere === 'redirect')
-      await service.requireLeading('request' in message ? 'write' : 'read', subject, {
-        principal,
-        caller,
-        timeoutMs: message.timeoutMs,
-      });
-    const timeoutMs = Math.max(1, Math.round(endsAt - performance.now()));
     const request = 'request' in message ? message.request : undefined;
-    const context = { principal, caller, timeoutMs, request, whenElsewhere };
+    const context = { principal, caller, deadline: new Deadline(message.timeoutMs), request, whenElsewhere };
+    if (whenElsewhere === 'redirect')
+      await service.requireLeading('request' in message ? 'write' : 'read', subject, context);
     switch (message.type) {
       case 'openSession':
         return { code: 'success', payload: { clientId: await service.openSession(context) } };

@@ -1,10 +1,8 @@
-import { waitFor } from '../../../node/pendingRequests.js';
-import type { Proposals } from '../../service/proposals.js';
+import type { ReplicatedLog } from '../../service/replicatedLog.js';
 import { method, type Method } from './method.js';
 import type { MethodsForPeers } from './surfstoreMethods.js';
 import { flag, serverId, text } from './validate.js';
 import type { Replica } from '../../replica/replica.js';
-import { whenReady } from '../../../wire/slices/inSlices.js';
 import type { XmlRpcValue } from '../../../wire/xmlrpc/index.js';
 import type { DashboardCalls } from '../../peers/dashboardCalls.js';
 import type { PeerResolver } from '../../peers/peerResolver.js';
@@ -26,13 +24,13 @@ interface Peers {
 /** The XML-RPC methods that only other servers call: the server side of `PeerNetwork`. */
 export function peerMethods(
   replica: PeerReplica,
-  proposals: Proposals,
+  log: ReplicatedLog,
   dashboard: OwnDashboard,
   peers: Peers,
 ): MethodsForPeers {
   return {
     reports: reportMethods(dashboard, peers),
-    requests: requestMethods(replica, proposals).map((each) => withCrashedFault(replica.node, each)),
+    requests: requestMethods(replica, log).map((each) => withCrashedFault(replica.node, each)),
   };
 }
 
@@ -80,7 +78,7 @@ function reportMethods(dashboard: OwnDashboard, { members, reached, dashboardCal
   ];
 }
 
-function requestMethods({ node, receiver }: PeerReplica, proposals: Proposals): Method[] {
+function requestMethods({ node, receiver }: PeerReplica, log: ReplicatedLog): Method[] {
   /** Never settles when the link is cut. */
   const heard = <T>(from: number, answer: () => Promise<T>): Promise<T> =>
     new Promise((resolve) => node.cutLinks.deliver(from, () => resolve(answer())));
@@ -102,9 +100,7 @@ function requestMethods({ node, receiver }: PeerReplica, proposals: Proposals): 
       'Only for the servers of this cluster: replicates a command that a client of the key/value service gave to one ' +
         'of them, and gives its result. On the leader only.',
       ([command, from], { caller }) =>
-        whenReady(proposals.forwarded(command), (checked) =>
-          heard(from, () => waitFor(node.propose(checked, 'commit'), caller)),
-        ),
+        log.proposeForwarded(command, caller, (propose) => heard(from, propose)),
     ),
     method(
       'surfstore.readIndex',
@@ -113,8 +109,7 @@ function requestMethods({ node, receiver }: PeerReplica, proposals: Proposals): 
       'int',
       'Only for the servers of this cluster: an index up to which the log is committed, confirmed by a majority since ' +
         'the call. On the leader only.',
-      ([from], { caller }) =>
-        heard(from, () => waitFor(node.read(from), caller).then(() => node.lastApplied)),
+      ([from], { caller }) => heard(from, () => log.readAsLeader(caller, from).then(() => node.lastApplied)),
     ),
     raftMethod('surfstore.appendEntries'),
     raftMethod('surfstore.installSnapshot'),

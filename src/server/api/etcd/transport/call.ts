@@ -1,4 +1,6 @@
 import type { Principal } from '../../../../config/tokensFile.js';
+import { Deadline } from '../../../../node/deadline.js';
+import { ServiceError } from '../../../../protocol/errors.js';
 import { deadlineOf, type Exchange, type ExchangeListener } from '../../../../wire/grpc/exchange.js';
 import { GRPC, GrpcError } from '../../../../wire/grpc/status.js';
 import type { CallEvents, Caller } from '../../../../wire/http/httpCall.js';
@@ -24,6 +26,8 @@ export interface Endpoint extends Signature {
 
 /** etcd's request timeout with its default election timeout. */
 const TIMEOUT_MS = 7_000;
+/** Timers count whole milliseconds, and may fire this much before the client's deadline. */
+const TIMER_SLACK_MS = 2;
 /** A call that has its result is aborted if the client reads nothing for this long. */
 const UNREAD_MS = 60_000;
 /** A decoded request keeps all its bytes in memory, and one connection can have thousands of waiting calls. */
@@ -36,13 +40,14 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   readonly method: string;
   startedAt = 0;
   readonly caller: Caller = this;
-  readonly timeoutMs = TIMEOUT_MS;
+  deadline: Deadline | undefined;
   readonly requiresLeader: boolean;
   readonly isSecure: boolean;
   /** The outcome is decided, although the client may not have read it yet. */
   protected isSettled = false;
   protected unreadSince: number | undefined;
-  private readonly deadline: number;
+  /** The client's own deadline, on the clock of `performance.now`. */
+  private readonly clientDeadlineMs: number;
   private releaseRequest: (() => void) | null = null;
   private listeners: (() => void)[] | 'hung up' = [];
 
@@ -55,7 +60,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
     this.method = endpoint.method.name;
     this.requiresLeader = exchange.metadata['hasleader'] === 'true';
     this.isSecure = 'encrypted' in exchange.connection;
-    this.deadline = deadlineOf(exchange);
+    this.clientDeadlineMs = deadlineOf(exchange);
     endpoint.calls.add(this);
     endpoint.events.started(this);
   }
@@ -83,8 +88,7 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   checkTime(now: number): void {
     if (this.isSettled) {
       if (now - (this.unreadSince ??= now) > UNREAD_MS) this.exchange.abort();
-    } else if (now >= this.deadline)
-      this.cancel(new GrpcError(GRPC.deadlineExceeded, 'context deadline exceeded'));
+    } else if (now >= this.clientDeadlineMs) this.cancel(deadlineExceeded());
   }
 
   /** @throws GrpcError, InputError */
@@ -95,7 +99,11 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
       this.releaseRequest = largeRequests.open([{ length: bytes.length }]);
       if (this.releaseRequest === null) throw etcdError('tooManyRequests');
     }
-    return bytes && decodeRequest(this.endpoint.request, bytes);
+    if (bytes === undefined) return undefined;
+    const leftMs = this.clientDeadlineMs - performance.now();
+    if (leftMs <= 0) throw deadlineExceeded();
+    if ('run' in this.endpoint.method) this.deadline = new Deadline(Math.min(TIMEOUT_MS, leftMs));
+    return decodeRequest(this.endpoint.request, bytes);
   }
 
   protected settle(status?: GrpcError): void {
@@ -105,6 +113,9 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
   }
 
   protected statusOf(error: unknown): GrpcError {
+    const isTimeout =
+      error instanceof ServiceError && (error.kind === 'noLeader' || error.kind === 'timedOut');
+    if (isTimeout && performance.now() + TIMER_SLACK_MS >= this.clientDeadlineMs) return deadlineExceeded();
     const status = etcdErrorOf(error);
     if (status === undefined) this.endpoint.events.internalError(this, error);
     return status ?? new GrpcError(GRPC.internal, 'internal error');
@@ -121,4 +132,8 @@ export abstract class EtcdCall implements ExchangeListener, Caller, EtcdContext 
         this.endpoint.events.internalError(this, error);
       }
   }
+}
+
+function deadlineExceeded(): GrpcError {
+  return new GrpcError(GRPC.deadlineExceeded, 'context deadline exceeded');
 }

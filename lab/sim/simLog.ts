@@ -1,0 +1,16 @@
+import type { LeaderRouter } from '../../src/node/leaderRouter.js';
+import { waitFor } from '../../src/node/pendingRequests.js';
+import { type CommandResult, TIMEOUT_MS } from '../../src/protocol/command.js';
+import type { ReplicatedLog } from '../../src/server/service/replicatedLog.js';
+import { encodeCommand } from '../../src/server/stateMachine/commandText.js';
+
+type SimLog = Pick<ReplicatedLog, 'linearizableRead' | 'proposeIdempotent'>;
+
+/** The part of {@link ReplicatedLog} that simulated servers need. The rest uses real time and randomness. */
+export function simLogOf(router: Pick<LeaderRouter<CommandResult>, 'read' | 'propose'>): SimLog {
+  return {
+    linearizableRead: ({ deadline, caller }) => waitFor(router.read(deadline ?? TIMEOUT_MS), caller),
+    proposeIdempotent: async (command, { deadline, caller }) =>
+      waitFor(router.propose(encodeCommand(command), deadline ?? TIMEOUT_MS), caller),
+  };
+}

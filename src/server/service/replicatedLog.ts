@@ -1,0 +1,169 @@
+import { UNRESTRICTED } from '../../config/tokensFile.js';
+import { Deadline } from '../../node/deadline.js';
+import { asNotDone, type LeaderRouter, type RoutedResult } from '../../node/leaderRouter.js';
+import { type Caller, waitFor } from '../../node/pendingRequests.js';
+import type { RaftNode } from '../../node/raftNode.js';
+import { ClientSessions, type NumberedCall } from '../../protocol/clientSessions.js';
+import { type CommandResult, type RequestId, TIMEOUT_MS } from '../../protocol/command.js';
+import { ServiceError } from '../../protocol/errors.js';
+import { InputError } from '../../protocol/inputError.js';
+import type { ReplyAfter } from '../../raft/output.js';
+import type { NodeId } from '../../raft/types.js';
+import { whenReady } from '../../wire/slices/inSlices.js';
+import type { Command, KeyValueChange } from '../stateMachine/commandTable.js';
+import { commandOf, encodeCommand } from '../stateMachine/commandText.js';
+import { requireKnown } from './commands.js';
+import type { RequestContext, WaitContext } from './context.js';
+import type { Proposals } from './proposals.js';
+import { loggedRequest, sessionOpening } from './requestScope.js';
+
+interface LogParts {
+  readonly node: Pick<RaftNode<CommandResult>, 'propose' | 'read'>;
+  readonly router: Pick<LeaderRouter<CommandResult>, 'propose' | 'read' | 'requireLeading'>;
+  readonly proposals: Proposals;
+  /** Digits unique to this process, used as the prefix of the ids of its own sessions. */
+  readonly ownDigits: string;
+  /** The index of the last entry that this server has applied. */
+  readonly lastApplied: () => number;
+  /** Whether its own sessions must be opened by a separate entry, as older versions expect. @default never */
+  readonly opensByEntry?: () => boolean;
+  /** For the ids of the sessions that clients open here: see `encodeOpenSession`. */
+  readonly salt?: string;
+}
+
+type RoutedCommand = RoutedResult<CommandResult>;
+
+/**
+ * The only entrance to the log: every write and every linearizable read of the server passes through this class.
+ * Callers check permissions and arguments first. A step whose deadline has passed is not started. Each method fails with
+ * a ServiceError, whose outcome says whether a write may have taken effect.
+ */
+export class ReplicatedLog {
+  /** Assigns request ids to the writes of clients that send none. */
+  private readonly sessions = new ClientSessions();
+  private ownSessions = 0;
+
+  constructor(private readonly parts: LogParts) {}
+
+  /** Resolves when a read of this server's state is linearizable. Works on any server. */
+  linearizableRead({ deadline, caller, whenElsewhere }: WaitContext): Promise<unknown> {
+    return waitFor(this.parts.router.read(deadline ?? TIMEOUT_MS, whenElsewhere), caller);
+  }
+
+  /** Makes a change take effect once, on any server and across elections. @throws TooLargeError */
+  async propose(change: KeyValueChange, context: RequestContext): Promise<CommandResult> {
+    const { deadline = new Deadline(TIMEOUT_MS), caller, whenElsewhere } = context;
+    const request = loggedRequest(context);
+    let abandon = (): void => undefined;
+    caller.onHangUp(() => abandon());
+    const send = (id: RequestId, abandoned: () => void): Promise<RoutedCommand> | RoutedCommand =>
+      whenReady(this.parts.proposals.textOf(commandOf(change, id)), (text) => {
+        const { promise, cancel } = this.parts.router.propose(text, deadline, whenElsewhere);
+        abandon = () => {
+          cancel();
+          abandoned();
+        };
+        return promise;
+      });
+    if (request !== undefined) return resultOf(await send(request, () => undefined));
+    const opening = { onHangUp: (cancel: () => void) => void (abandon = cancel) };
+    const { sessions } = this;
+    for (let isRefused = false; ; isRefused = true) {
+      const call =
+        sessions.begin() ??
+        (isRefused || this.parts.opensByEntry?.() === true
+          ? sessions.beginIn(
+              await this.openSession({ principal: UNRESTRICTED, deadline, caller: opening, whenElsewhere }),
+            )
+          : this.beginInImplicitSession());
+      try {
+        const routed = await send(call.request, () => call.end('used'));
+        const isForgotten = routed.result === 'sessionExpired';
+        call.end(isForgotten ? 'expired' : 'used');
+        // If the session had expired before the first attempt, nothing was done: retry in a new session.
+        if (!isForgotten || routed.repeated) return resultOf(routed);
+      } catch (error) {
+        call.end(isCertainlyNotDone(error) ? 'unused' : 'used');
+        throw error;
+      }
+    }
+  }
+
+  /** Proposes a short command without a request id, on any server. An election may put it into the log twice. */
+  async proposeIdempotent(
+    command: Command,
+    { deadline, caller, whenElsewhere }: WaitContext,
+  ): Promise<RoutedCommand> {
+    const text = encodeCommand(command);
+    return waitFor(this.parts.router.propose(text, deadline ?? TIMEOUT_MS, whenElsewhere), caller);
+  }
+
+  /** The id of a new session. An error has the outcome `notDone`, since an unknown session has no effect. */
+  async openSession(context: RequestContext): Promise<string> {
+    const { command, idIn } = sessionOpening(context, this.parts.salt);
+    try {
+      return idIn((await this.proposeIdempotent(command, context)).result);
+    } catch (error) {
+      throw error instanceof ServiceError ? asNotDone(error, 'no session was opened') : error;
+    }
+  }
+
+  /** Waits until a leader is known. @throws ServiceError `notLeader` if the leader is another server */
+  requireLeading({ deadline, caller }: WaitContext): Promise<unknown> {
+    return waitFor(this.parts.router.requireLeading(deadline ?? TIMEOUT_MS), caller);
+  }
+
+  // The methods below work only on the leader, and wait without a limit, as the course assignment demands.
+
+  /** @param follower the server on whose behalf the leader reads */
+  readAsLeader(caller: Caller, follower?: NodeId): Promise<unknown> {
+    return waitFor(this.parts.node.read(follower), caller);
+  }
+
+  /** @throws TooLargeError */
+  proposeAsLeader(command: Command, caller: Caller, replyAfter?: ReplyAfter): Promise<CommandResult> {
+    const { node, proposals } = this.parts;
+    return Promise.resolve(
+      whenReady(proposals.textOf(command), (text) => waitFor(node.propose(text, replyAfter), caller)),
+    );
+  }
+
+  /**
+   * Validates and proposes a command that a follower has forwarded.
+   * @param deliver delays or drops the command if the link to that follower is cut on purpose
+   * @throws InputError
+   */
+  proposeForwarded(
+    text: string,
+    caller: Caller,
+    deliver: (propose: () => Promise<CommandResult>) => Promise<CommandResult>,
+  ): Promise<CommandResult> | CommandResult {
+    const { node, proposals } = this.parts;
+    return whenReady(proposals.forwarded(text), (checked) =>
+      deliver(() => waitFor(node.propose(checked, 'commit'), caller)),
+    );
+  }
+
+  /** For the leader's own short entries, such as expiries and timestamps, for which no client waits. */
+  readonly proposeOwn = async (command: Command): Promise<CommandResult> =>
+    this.parts.node.propose(encodeCommand(command), 'commit').promise;
+
+  /**
+   * Begins a request that opens its own session, so that a write takes one entry. Only these session ids begin with 0.
+   */
+  private beginInImplicitSession(): NumberedCall {
+    const { ownDigits, lastApplied } = this.parts;
+    return this.sessions.beginIn(`0${ownDigits}${(this.ownSessions += 1)}`, lastApplied());
+  }
+}
+
+/** @throws ServiceError when the command was refused for its request id */
+function resultOf({ result, repeated }: RoutedCommand): CommandResult {
+  if (result === 'sessionExpired' && repeated)
+    throw new ServiceError('timedOut', 'it may have been done before its session expired');
+  return requireKnown(result);
+}
+
+function isCertainlyNotDone(error: unknown): boolean {
+  return error instanceof ServiceError ? error.outcome === 'notDone' : error instanceof InputError;
+}
