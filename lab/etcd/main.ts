@@ -2,6 +2,7 @@ import { Argument, Command } from 'commander';
 import { atEnd, runAndCleanUp } from '../bench/processes.js';
 import { stopEverything } from '../cluster/cluster.js';
 import { exitOnBadUsage, wholeNumber } from '../sim/flagValues.js';
+import { checkCancellations } from './cancellations.js';
 import { checkClients } from './clients.js';
 import { checkCompare } from './compare.js';
 import { checkEtcdctl } from './etcdctl.js';
@@ -30,6 +31,7 @@ const checks = {
   patroni: { needs: ['patroni', 'postgresql', 'python3-etcd', 'etcd-client'], run: checkPatroni },
   traefik: { needs: ['traefik', 'etcd-client'], run: checkTraefik },
   installed: { needs: ['etcd-client'], run: checkInstalled },
+  cancellations: { needs: ['golang-go', 'golang-etcd-server-dev'], run: checkCancellations },
   monkey: { needs: ['etcd-client', 'golang-go', 'golang-etcd-server-dev'], run: checkMonkey },
   speed: { needs: ['etcd-server', 'golang-go', 'golang-etcd-server-dev'], run: checkSpeed },
 } satisfies Record<string, { needs: readonly Package[]; run: (options: Options) => Promise<void> }>;
@@ -61,7 +63,7 @@ const command = new Command('etcd')
   .addArgument(new Argument('[name...]', 'the checks to run; all by default').choices(Object.keys(checks)))
   .option('--seed <n>', 'fixes the random choices, but not the timing', wholeNumber, Date.now() % 2 ** 31)
   .option('--seconds <n>', 'duration of "monkey", and of each case of "speed"', wholeNumber)
-  .option('--calls <n>', 'number of calls of "compare"', wholeNumber)
+  .option('--calls <n>', 'number of calls of "compare" and "cancellations"', wholeNumber)
   .exitOverride(exitOnBadUsage)
   .parse();
 

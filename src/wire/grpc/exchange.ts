@@ -6,6 +6,8 @@ import type { GrpcError } from './status.js';
 export interface Exchange {
   readonly metadata: IncomingHttpHeaders;
   readonly connection: Socket;
+  /** On the clock of `performance.now`. */
+  readonly arrivedAtMs: number;
   /** The client has sent all its messages, although `read` may not have returned them yet. */
   readonly isComplete: boolean;
   /** The next message, if it has arrived. @throws GrpcError */
@@ -38,9 +40,9 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /** The client's deadline on the clock of `performance.now`; infinite if it is absent or malformed. */
-export function deadlineOf({ metadata }: Exchange): number {
+export function deadlineOf({ metadata, arrivedAtMs }: Exchange): number {
   const text = metadata['grpc-timeout'];
   if (typeof text !== 'string') return Infinity;
   const ms = Number(text.slice(0, -1)) * (UNIT_MS[text.slice(-1)] ?? NaN);
-  return ms >= 0 ? performance.now() + ms : Infinity;
+  return ms >= 0 ? arrivedAtMs + ms : Infinity;
 }

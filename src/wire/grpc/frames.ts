@@ -40,12 +40,14 @@ export class FrameReader {
     this.to += chunk.copy(this.buffer, this.to);
   }
 
-  /** @throws GrpcError */
-  read(bytesMax: number): Buffer | undefined {
+  /** @param encoding the call's `grpc-encoding` @throws GrpcError */
+  read(bytesMax: number, encoding: unknown = 'identity'): Buffer | undefined {
     const { buffer, from } = this;
     if (this.length < PREFIX_BYTES) return undefined;
     if (buffer[from] !== 0)
-      throw new GrpcError(GRPC.unimplemented, 'grpc: compressed messages are not supported');
+      throw encoding === 'identity' || encoding === '' || buffer[from] !== 1
+        ? new GrpcError(GRPC.internal, 'grpc: compressed flag set with identity or empty encoding')
+        : new GrpcError(GRPC.unimplemented, 'grpc: compressed messages are not supported');
     const bytes = buffer.readUInt32BE(from + 1);
     if (bytes > bytesMax) throw messageTooLarge(bytes, bytesMax);
     const end = from + PREFIX_BYTES + bytes;

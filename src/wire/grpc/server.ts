@@ -10,6 +10,7 @@ import { ignore } from '../net/connections.js';
 import type { Exchange, ExchangeListener } from './exchange.js';
 import { repairFirstRequest } from './firstRequest.js';
 import { FrameReader } from './frames.js';
+import { StartGate } from './startGate.js';
 import { GRPC, GrpcError } from './status.js';
 
 /** The concurrent calls of one connection. Clients queue further calls. */
@@ -17,6 +18,14 @@ const CONNECTION_STREAMS_MAX = 4_096;
 /** The concurrent calls of all connections. Beyond it, the connection with the most calls is closed. */
 const STREAMS_MAX = 20_000;
 const WINDOW_BYTES = 4 * 1024 * 1024;
+/**
+ * A client resets a stream whenever it cancels a call, which must not cost its connection. A reset ends the work on its
+ * call. Node.js has these options from version 22.10 on.
+ */
+const UNLIMITED_RESETS = { streamResetBurst: 2 ** 31 - 1, streamResetRate: 2 ** 31 - 1 };
+
+/** As opposed to `application/grpc-web`, which has another framing. */
+const GRPC_TYPE = /^application\/grpc(?:$|[+;])/;
 
 const HEAD = { ':status': 200, 'content-type': 'application/grpc' };
 const WITH_TRAILERS = { waitForTrailers: true, sendDate: false };
@@ -28,10 +37,11 @@ type Serve = (path: string, exchange: Exchange) => ExchangeListener | undefined;
 interface Connection {
   readonly socket: Socket;
   readonly session: ServerHttp2Session;
+  readonly gate: StartGate;
   streams: number;
 }
 
-/** Serves gRPC on connections that were accepted elsewhere. nghttp2 limits the rates of resets, pings and settings. */
+/** Serves gRPC on connections that were accepted elsewhere. nghttp2 limits the rates of pings and settings. */
 export class GrpcServer {
   private readonly connections = new Set<Connection>();
   /** The connections that wait for their first request. */
@@ -45,6 +55,7 @@ export class GrpcServer {
     },
     // Node counts a shared event once for each watcher, and would refuse new calls. We limit unread bytes ourselves.
     maxSessionMemory: 2 ** 31 - 1,
+    ...UNLIMITED_RESETS,
   });
 
   constructor(private readonly serve: Serve) {}
@@ -61,7 +72,9 @@ export class GrpcServer {
     socket.pause().unshift(first);
     // node:http2 expects the state in which a `tls.Server` leaves its sockets.
     if ('encrypted' in socket) Object.assign(socket, { secureConnecting: false, alpnProtocol: 'h2' });
-    this.http2.once('session', (session) => this.open({ socket, session, streams: 0 }));
+    this.http2.once('session', (session) =>
+      this.open({ socket, session, gate: new StartGate(session), streams: 0 }),
+    );
     this.http2.emit('connection', socket);
   }
 
@@ -99,8 +112,8 @@ export class GrpcServer {
       // The stream lives until a full garbage collection, and must not keep its call alive that long.
       stream.removeAllListeners().on('error', ignore);
     });
-    if (headers[':method'] === 'POST' && headers['content-type']?.startsWith('application/grpc') === true)
-      exchange.listener = this.serve(headers[':path'] ?? '', exchange);
+    if (headers[':method'] === 'POST' && GRPC_TYPE.test(headers['content-type'] ?? ''))
+      connection.gate.pass(() => exchange.start(this.serve));
     else
       exchange.fail(new GrpcError(GRPC.invalidArgument, 'HTTP/2 is only for gRPC here; use HTTP/1.1'), 415);
     if (this.streams > STREAMS_MAX) this.cutBusiest();
@@ -123,8 +136,9 @@ export class GrpcServer {
 }
 
 class GrpcExchange implements Exchange {
-  listener: ExchangeListener | undefined;
+  readonly arrivedAtMs = performance.now();
   isComplete = false;
+  private listener: ExchangeListener | undefined;
   private readonly frames = new FrameReader(this);
   private trailers: Readonly<Record<string, string>> | undefined;
   private hasOverflowed = false;
@@ -146,10 +160,16 @@ class GrpcExchange implements Exchange {
     });
   }
 
+  start(serve: Serve): void {
+    if (!this.isOpen) return;
+    this.listener = serve(String(this.metadata[':path']), this);
+    if (this.isComplete || this.hasOverflowed || this.frames.length > 0) this.listener?.readable();
+  }
+
   read(bytesMax: number): Buffer | undefined {
     if (this.hasOverflowed)
       throw new GrpcError(GRPC.resourceExhausted, 'too many bytes of requests are waiting; try again later');
-    const message = this.frames.read(bytesMax);
+    const message = this.frames.read(bytesMax, this.metadata['grpc-encoding']);
     if (message === undefined && this.isComplete && this.frames.length > 0)
       throw new GrpcError(GRPC.internal, 'unexpected EOF');
     return message;

@@ -28,6 +28,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
 export class GatewayExchange implements Exchange {
   readonly metadata: IncomingHttpHeaders;
   readonly connection: Socket;
+  readonly arrivedAtMs = performance.now();
   isComplete = false;
   private requests: Iterator<Buffer, undefined> | undefined;
   private readonly share = receivingBytes.open(() => this.abort());
