@@ -17,8 +17,8 @@ export const accessMutations: readonly Mutation[] = [
     'ac01',
     'a multicall is checked as a whole',
     surface,
-    'this.invoke(this.find(name), params, call);',
-    "this.invoke({ ...this.find(name), needs: 'open' }, params, call);",
+    'this.writing.add(call);\n    return this.invoke(found, params, call);',
+    "this.writing.add(call); return this.invoke({ ...found, needs: 'open' }, params, call);",
   ),
   mutation(
     'ac02',

@@ -45,11 +45,11 @@ export interface XmlRpcServerOptions {
   /** Limits for reading calls. @default CALL_LIMITS */
   readonly limits?: Partial<ParserLimits>;
   /**
-   * The fault code for a reply that would exceed the limit on replies that clients have not read yet.
+   * The fault for a reply that would exceed the limit on replies that clients have not read yet.
    *
    * @default -32603
    */
-  readonly tooMuchUnreadCode?: number;
+  readonly tooMuchUnreadFault?: (call: CallContext) => XmlRpcFault;
 }
 
 /**
@@ -108,12 +108,12 @@ function answer(call: HttpCall, methodCall: MethodCall, options: XmlRpcServerOpt
     else
       replyInSlices(call, CONTENT_TYPE, methodResponsePieces(value)[Symbol.iterator](), {
         fail,
-        overloaded: () =>
-          replyFault(
-            call,
-            options.tooMuchUnreadCode ?? FAULT_CODES.INTERNAL_ERROR,
-            `overloaded: ${tooMuchUnread}`,
-          ),
+        overloaded: () => {
+          const { faultCode, faultString } =
+            options.tooMuchUnreadFault?.(call) ??
+            new XmlRpcFault(FAULT_CODES.INTERNAL_ERROR, `overloaded: ${tooMuchUnread}`);
+          replyFault(call, faultCode, faultString);
+        },
       });
   };
   let result: XmlRpcValue | Promise<XmlRpcValue>;

@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { closeServers, startServer } from '../../../lab/cluster/xmlrpcServer.js';
+import { errorTable } from '../../../src/protocol/errors.js';
 import { FaultTranslator, method } from '../../../src/server/api/xmlrpc/method.js';
 import { XmlRpcApi } from '../../../src/server/api/xmlrpc/xmlrpcApi.js';
 import { OPEN_BYTES_MAX, openReplies } from '../../../src/wire/http/limits.js';
@@ -7,6 +9,7 @@ import {
   serializeMethodResponse,
   type CallContext,
   type ParsedValue,
+  XmlRpcClient,
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import { eventually, nobody, Service, turn } from './service.js';
@@ -189,6 +192,26 @@ describe('api: system.multicall', () => {
     }
   });
 
+  it('does not say that nothing was done if it has written, and its reply does not fit into memory', async () => {
+    const { dispatch, tooMuchUnreadFault } = service.surface;
+    const { port } = await startServer(dispatch, { tooMuchUnreadFault });
+    const client = new XmlRpcClient({ host: '127.0.0.1', port, keepAlive: false });
+    const reads = Array<ParsedValue>(500).fill(callOf('getfileinfomap'));
+    const faultOf = (calls: ParsedValue[]): Promise<unknown> =>
+      client.call('system.multicall', [calls as XmlRpcValue]).catch((fault: unknown) => fault);
+    const close = openReplies.open([{ length: OPEN_BYTES_MAX }]);
+    try {
+      expect(await faultOf(reads)).to.include({ faultCode: errorTable.overloaded.code });
+      expect(await faultOf([callOf('updatefile', 'a', 1, ['h']), ...reads])).to.include({
+        faultCode: errorTable.timedOut.code,
+      });
+      expect(service.files.versionOf('a')).to.equal(1);
+    } finally {
+      close?.();
+      await closeServers();
+    }
+  });
+
   it('gives an error that is none of ours as an internal error, without its details', async () => {
     const broken = method('surfstore.broken', 'read', [], 'boolean', 'Fails.', () => {
       throw new Error('secret');
@@ -283,5 +306,17 @@ describe('api: surfstore.updatefiles', () => {
     ]);
     expect(fault.faultString).to.match(/^notLeader/);
     expect(read(await follower.call('updatefiles', []))).to.deep.equal([]);
+  });
+
+  it('ends with the fault of an update that may still take effect, even if the first was refused', async () => {
+    const service = await Service.leading();
+    service.peers.reachable = false;
+    const fault = service.fault('updatefiles', [
+      ['a', 'one', ['h']],
+      ['b', 1, ['h']],
+    ]);
+    await turn();
+    service.node.crash();
+    expect((await fault).faultCode).to.equal(errorTable.crashedWhileWaiting.code);
   });
 });

@@ -1,5 +1,7 @@
 import { expect } from 'chai';
 import { simLogOf } from '../../../lab/sim/simLog.js';
+import { Deadline } from '../../../src/node/deadline.js';
+import { ServiceError } from '../../../src/protocol/errors.js';
 import { LeaseRenewals } from '../../../src/server/service/leaseRenewals.js';
 import { ManualClock } from '../../support/manualParts.js';
 import { turn } from '../api/service.js';
@@ -71,6 +73,19 @@ describe('the renewals of leases', () => {
     expect(await server.renew('1')).to.equal('Error: lost');
     void server.commit();
     expect(await server.renew('1')).to.deep.equal([1_000]);
+  });
+
+  it('end at their own deadlines, and are not sent afterwards', async () => {
+    const server = new Follower();
+    const patient = server.renewals.renew('1', new Deadline(8_000, server.clock));
+    await turn();
+    const hurried = server.renewals.renew('2', new Deadline(200, server.clock)).catch(String);
+    server.clock.pass(200);
+    expect(await hurried).to.include('within 200 ms');
+    await server.commit(new ServiceError('timedOut', 'by the test'));
+    await server.commit();
+    expect(await patient).to.equal(1_000);
+    expect(server.proposed).to.deep.equal([['1'], ['1']]);
   });
 
   it('are split into entries of a bounded size', async () => {

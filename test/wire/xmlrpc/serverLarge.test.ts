@@ -7,6 +7,7 @@ import {
   PrebuiltXml,
   serializeMethodCall,
   serializeMethodResponse,
+  XmlRpcFault,
   type XmlRpcValue,
 } from '../../../src/wire/xmlrpc/index.js';
 import {
@@ -126,7 +127,9 @@ describe('XML-RPC server: large answers', () => {
         yield Buffer.alloc(100_000, 'x');
       }
     };
-    const { port } = await startServer(() => new PrebuiltXml(pieces), { tooMuchUnreadCode: 17 });
+    const { port } = await startServer(() => new PrebuiltXml(pieces), {
+      tooMuchUnreadFault: () => new XmlRpcFault(17, 'no room'),
+    });
     const close = openReplies.open([Buffer.allocUnsafe(OPEN_BYTES_MAX - 1_000_000)]);
     try {
       expect((await exchangeRaw(port, closingCall)).text).to.include('<int>17</int>');

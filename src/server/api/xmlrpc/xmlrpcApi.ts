@@ -1,9 +1,9 @@
-import { UNRESTRICTED } from '../../../config/tokensFile.js';
+import { isAtLeast, UNRESTRICTED } from '../../../config/tokensFile.js';
 import { inSlices } from '../../../wire/slices/inSlices.js';
 import { UnfinishedReply } from '../../../wire/http/limits.js';
 import { UNCOUNTED_BYTES } from '../../../wire/http/longReply.js';
 import { tooMuchUnread } from '../../../wire/http/message.js';
-import { ServiceError } from '../../../protocol/errors.js';
+import { errorKindOf, errorTable, ServiceError } from '../../../protocol/errors.js';
 import type { Sliced } from '../../../wire/slices/sliced.js';
 import {
   type CallContext,
@@ -36,6 +36,8 @@ const UNKNOWN = 'unknown';
 export class XmlRpcApi implements MethodDirectory {
   readonly methods: readonly Method[];
   private readonly byKey = new Map<string, Method>();
+  /** The multicalls and batches that have made a call other than a read. */
+  private readonly writing = new WeakSet<CallContext>();
 
   constructor(
     methods: readonly Method[],
@@ -62,7 +64,19 @@ export class XmlRpcApi implements MethodDirectory {
   };
 
   /** @throws XmlRpcFault, at once or as a rejection */
-  readonly call: Dispatch = (name, params, call) => this.invoke(this.find(name), params, call);
+  readonly call: Dispatch = (name, params, call) => {
+    const found = this.find(name);
+    if (isAtLeast(levelOf(found.needs), 'write')) this.writing.add(call);
+    return this.invoke(found, params, call);
+  };
+
+  /** For a reply that does not fit into memory. `overloaded` would tell the client that nothing was done. */
+  readonly tooMuchUnreadFault = (call: CallContext): XmlRpcFault =>
+    this.faultOf(
+      this.writing.has(call)
+        ? new ServiceError('timedOut', `the calls were made, but their results are lost: ${tooMuchUnread}`)
+        : new ServiceError('overloaded', tooMuchUnread),
+    );
 
   private invoke(
     method: Method,
@@ -177,7 +191,7 @@ function introspectionMethods(directory: () => MethodDirectory): Method[] {
       'array',
       `Makes up to ${MULTICALL_MAX} calls of ${UPDATE} at the same time, in no order. Takes the parameters of each as an ` +
         'array; gives the results as system.multicall does. When none of them has a result the call ends with the fault ' +
-        'of the first.',
+        'of the first, or of the first that may still take effect.',
       ([updates], { caller }) => updateFiles(directory(), updates, caller),
     ),
   ];
@@ -287,10 +301,16 @@ async function updateFiles(
       }
     }),
   );
-  const [first] = outcomes;
-  if (first instanceof XmlRpcFault && outcomes.every((outcome) => outcome instanceof XmlRpcFault))
-    throw first;
+  const faults = outcomes.filter((outcome) => outcome instanceof XmlRpcFault);
+  // One fault stands for all updates, so it must not deny an update that may take effect.
+  const fault = faults.find(mayTakeEffect) ?? faults[0];
+  if (fault !== undefined && faults.length === outcomes.length) throw fault;
   return outcomes.map((outcome) => (outcome instanceof XmlRpcFault ? structOf(outcome) : [outcome]));
+}
+
+function mayTakeEffect({ faultCode }: XmlRpcFault): boolean {
+  const kind = errorKindOf(faultCode);
+  return kind !== undefined && errorTable[kind].outcome === 'unknown';
 }
 
 /** @throws XmlRpcFault */
