@@ -12,7 +12,7 @@ export interface Message {
   readonly failed?: string;
 }
 
-/** etcd3 lacks these two services. The comparison with etcd shows that the declarations are right. */
+/** etcd3 lacks these services. The comparison with etcd shows that the first two declarations are right. */
 const LOCK = `package v3lockpb;
   service Lock { rpc Lock(Contender) returns (Answer); rpc Unlock(Key) returns (Answer); }
   message Contender { bytes name = 1; int64 lease = 2; }
@@ -31,15 +31,28 @@ const ELECTION = `package v3electionpb;
   message Claim { Key leader = 1; bytes value = 2; }
   message Victory { etcdserverpb.ResponseHeader header = 1; Key leader = 2; }
   message Answer { etcdserverpb.ResponseHeader header = 1; mvccpb.KeyValue kv = 2; }`;
+const HEALTH = `package grpc.health.v1;
+  service Health { rpc Check(Subject) returns (Answer); rpc Watch(Subject) returns (stream Answer); }
+  message Subject { string service = 1; }
+  message Answer { int32 status = 1; }`;
 
 const declarations = new protobuf.Root().loadSync(join(root, 'node_modules/etcd3/proto/rpc.proto'), {
   keepCase: true,
 });
-for (const text of [LOCK, ELECTION])
+for (const text of [LOCK, ELECTION, HEALTH])
   protobuf.parse(`syntax = "proto3"; ${text}`, declarations, { keepCase: true });
+// These fields are newer than etcd3.
+declarations
+  .lookupType('StatusResponse')
+  .add(new protobuf.Field('storageVersion', 11, 'string'))
+  .add(new protobuf.Field('dbSizeQuota', 12, 'int64'));
 declarations.resolveAll();
 
-const PACKAGES: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' };
+const PACKAGES: Readonly<Record<string, string>> = {
+  Lock: 'v3lockpb',
+  Election: 'v3electionpb',
+  Health: 'grpc.health.v1',
+};
 
 interface Declaration {
   readonly grpcPath: string;

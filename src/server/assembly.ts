@@ -1,7 +1,7 @@
 import { monkeyProgram } from '../config/builtFiles.js';
 import { BODY_BYTES_LIMIT } from '../config/flags.js';
 import { tlsPathsIn } from '../config/tlsFiles.js';
-import { errorTable, ServiceError } from '../protocol/errors.js';
+import { ServiceError } from '../protocol/errors.js';
 import { reserveForReply } from '../wire/http/longReply.js';
 import { tooMuchUnread } from '../wire/http/message.js';
 import { BlocksHttp } from './api/http/blocksHttp.js';
@@ -9,6 +9,7 @@ import { ChangesHttp } from './api/http/changesHttp.js';
 import { CollectionHttp } from './api/http/collectionHttp.js';
 import { ContentHttp } from './api/http/contentHttp.js';
 import { jsonOperations } from './api/jsonOperations.js';
+import { DenialLog } from './peers/denialLog.js';
 import { PEER_HEADER } from './peers/peerClient.js';
 import { peerMethods } from './api/xmlrpc/peerMethods.js';
 import type { PeerNetwork } from './peers/peerNetwork.js';
@@ -96,6 +97,7 @@ export async function assembleApis(
         events,
         access,
         bodyBytesMax,
+        new DenialLog(log),
       )
     : undefined;
   const apis: Apis = {
@@ -103,7 +105,7 @@ export async function assembleApis(
       dispatch: xmlrpc.dispatch,
       // A peer's log may hold entries that were accepted under a higher limit.
       bodyBytesMax: (headers) => (headers[PEER_HEADER] === undefined ? bodyBytesMax : BODY_BYTES_LIMIT),
-      tooMuchUnreadCode: errorTable.overloaded.code,
+      tooMuchUnreadFault: xmlrpc.tooMuchUnreadFault,
     },
     pages: probePages(
       status,

@@ -178,6 +178,11 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
           for (const table of [withoutKeys, usesOfLease]) await expectAll(client, 'allowed', table, [own]);
         });
 
+        it('reads the time to live of any lease, without its keys', async () => {
+          const answer = await clientOf('app-a').call('Lease/LeaseTimeToLive', { ID: foreignLease });
+          expect(answer).to.include({ grantedTTL: '3600' }).and.not.have.property('keys');
+        });
+
         it('is denied every other method of the server, such as Compact', async () => {
           const covered = [
             readsOfRange,
@@ -189,7 +194,7 @@ describe('a token that is limited to app-a/, in the etcd API', function () {
           ].flatMap((table) => Object.keys(table));
           const rest = etcdMethods({} as EtcdParts)
             .map(({ name }) => name)
-            .filter((name) => !covered.includes(name));
+            .filter((name) => !covered.includes(name) && !name.startsWith('Health/'));
           expect(rest).to.include('KV/Compact');
           const revision = await put(admin, 'app-a/k');
           for (const method of rest)

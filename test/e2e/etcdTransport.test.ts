@@ -115,7 +115,7 @@ describe('the transports of the etcd API', function () {
       ['no message', Buffer.alloc(0), GRPC.internal, 'no request'],
       ['a truncated frame', Buffer.of(0, 0, 0, 0, 9, 1), GRPC.internal, 'unexpected EOF'],
       ['a truncated field', framed(Buffer.of(10, 9)), GRPC.internal, 'unmarshalling'],
-      ['compression', Buffer.of(1, 0, 0, 0, 0), GRPC.unimplemented, 'compressed'],
+      ['a compressed flag and no encoding', Buffer.of(1, 0, 0, 0, 0), GRPC.internal, 'compressed flag'],
       ['a length of 4 GiB', Buffer.of(0, 255, 255, 255, 255), GRPC.resourceExhausted, 'larger than max'],
       ['more than 1.5 MiB', framed(Buffer.alloc(1_600_000)), GRPC.invalidArgument, 'too large'],
       ['500,000 comparisons', framed(Buffer.alloc(1_000_000, '\n\0')), GRPC.invalidArgument, 'too many'],
@@ -127,6 +127,16 @@ describe('the transports of the etcd API', function () {
         expect(outcome.message).to.include(text);
         expect(outcome.code).to.equal(code);
       });
+
+    it('refuse compression and gRPC-Web', async () => {
+      expect(await grpc.call('KV/Txn', Buffer.of(1, 0, 0, 0, 0), { 'grpc-encoding': 'gzip' })).to.include({
+        code: GRPC.unimplemented,
+      });
+      const withType = async (type: string): Promise<number> =>
+        (await grpc.call('KV/Range', { key }, { 'content-type': type })).code;
+      expect(await withType('application/grpc-web+proto')).to.equal(GRPC.invalidArgument);
+      expect(await withType('application/grpc+proto')).to.equal(GRPC.ok);
+    });
 
     it('accept transactions that are nested as deeply as etcd allows', async () => {
       expect(await grpc.call('KV/Txn', nested(127))).to.include({ code: GRPC.ok });
@@ -272,6 +282,13 @@ describe('the transports of the etcd API', function () {
         expect(await second.call('KV/Put', { key }), name).to.include(expected);
         expect((second.session.socket as TLSSocket).isSessionReused()).to.equal(true);
       }
+    });
+
+    it('log once why each of these certificates was refused', async () => {
+      const reasons = (): string[] =>
+        cluster.stderr.match(/(?<=client's certificate is refused: )\w+ \w+ \w+/g) ?? [];
+      await until('the warnings', () => reasons().length >= 3, LONG_TIMEOUT_MS);
+      expect(reasons()).to.deep.equal(['it cannot be', 'it has expired', 'its name has']);
     });
 
     it('keep browsers on HTTP/1.1', async () => {

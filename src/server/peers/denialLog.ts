@@ -1,5 +1,6 @@
 import type { Logger } from 'pino';
 import type { NodeId } from '../../raft/types.js';
+import type { CertificateProblem } from '../../wire/net/clientCertificate.js';
 
 /** Minimum interval between two identical warnings. */
 const REMINDER_MS = 600_000;
@@ -24,7 +25,7 @@ const MEANINGS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * Warns about peers whose tokens or certificates do not match. An unreachable peer is normal whenever a cluster starts,
+ * Warns about peers and clients whose tokens or certificates do not match. An unreachable peer is normal whenever a cluster starts,
  * but these failures persist until the operator acts.
  */
 export class DenialLog {
@@ -47,6 +48,11 @@ export class DenialLog {
       'a peer has no TLS, and is called in plain text: start it with --tls, then all with --tls-only';
     const exposure = '; the peer token is exposed: rotate it once all servers have --tls-only';
     this.warn(address, { address }, hasToken ? `${text}${exposure}` : text);
+  }
+
+  /** One warning covers all clients with the same kind of problem, because anybody can connect. */
+  refusedClient(address: string | undefined, { kind, name }: CertificateProblem): void {
+    this.warn('client', { address, name }, `a client's certificate is refused: ${kind}`);
   }
 
   private warn(subject: string, fields: object, text: string): void {

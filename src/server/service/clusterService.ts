@@ -1,24 +1,69 @@
+import { systemClock } from '../../node/clock.js';
+import { waitFor } from '../../node/pendingRequests.js';
+import { SharedReadIndex } from '../../node/sharedReadIndex.js';
 import type { TracedEvent } from '../../node/traceRing.js';
+import { ServiceError } from '../../protocol/errors.js';
 import type { NodeId } from '../../raft/types.js';
 import type { Members } from '../peers/members.js';
 import type { ChaosHooks } from '../replica/chaosHooks.js';
 import type { Replica } from '../replica/replica.js';
 import type { StatusSource } from '../replica/statusSource.js';
 import { transfer } from '../replica/transfer.js';
-import type { RequestContext } from './context.js';
+import type { RequestContext, WaitContext } from './context.js';
 import { requireLevel, requireAnyPrefix } from './permissions.js';
+import type { ReplicatedLog } from './replicatedLog.js';
 
 /** The status of this server, leadership transfer and fault injection. */
 export class ClusterService {
+  private readonly followers = new Set<() => void>();
+  private readonly sharedRead: SharedReadIndex;
+
   /**
    * @param pingPeer whether another server answers; followers have no other way to know this about each other
    * @param transferMs the timeout of a leadership transfer
    */
   constructor(
-    private readonly replica: Pick<Replica, 'node' | 'status' | 'trace' | 'hooks'>,
+    private readonly replica: Pick<Replica, 'node' | 'status' | 'trace' | 'hooks' | 'onChange'>,
+    log: Pick<ReplicatedLog, 'linearizableRead'>,
     private readonly pingPeer: (server: NodeId) => Promise<boolean>,
     private readonly transferMs: number,
-  ) {}
+  ) {
+    replica.onChange(() => this.followers.forEach((follow) => follow()));
+    this.sharedRead = new SharedReadIndex(() => {
+      let cancel = (): void => undefined;
+      const read = log.linearizableRead({ caller: { onHangUp: (listener) => void (cancel = listener) } });
+      return { promise: read.then(() => 0), cancel: () => cancel() };
+    }, systemClock);
+  }
+
+  /** Needs no permission. */
+  get isRunning(): boolean {
+    try {
+      this.replica.node.requireRunning();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  /** Calls back when the role or the lifecycle of this server may have changed, until the returned function is called. */
+  follow(follow: () => void): () => void {
+    this.followers.add(follow);
+    return () => void this.followers.delete(follow);
+  }
+
+  /**
+   * A linearizable read that needs no permission. Concurrent callers share their reads, so that callers without a token
+   * cannot fill the queue of waiting calls. @throws ServiceError
+   */
+  async linearizableRead({ caller, deadline }: WaitContext): Promise<void> {
+    const read = this.sharedRead.read();
+    const timeoutError = (): Error => {
+      read.cancel();
+      return new ServiceError('noLeader', 'this server is not in contact with a majority');
+    };
+    await (deadline?.limit(waitFor(read, caller), timeoutError) ?? waitFor(read, caller));
+  }
 
   /** Needs no permission. */
   get isLeader(): boolean {

@@ -85,6 +85,14 @@ export class LeaseService {
     return { ...this.infoOf(id), keys: [...keys].sort() };
   }
 
+  /** The times of a lease. Checks no keys, since it names none. */
+  async timesOf(id: string, context: RequestContext): Promise<Pick<LeaseInfo, 'ttl_ms' | 'left_ms'>> {
+    requireAnyPrefix(context, 'read', 'keys');
+    await this.log.linearizableRead(context);
+    const { ttl_ms: ttlMs, left_ms: leftMs } = this.infoOf(id);
+    return { ttl_ms: ttlMs, left_ms: leftMs };
+  }
+
   /** A limited token sees no lease without keys, because whoever knows the id of such a lease can take it over. */
   async list(after: string | undefined, limit: number, context: RequestContext): Promise<LeasePage> {
     requireAnyPrefix(context, 'read', 'keys');

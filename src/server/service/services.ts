@@ -38,7 +38,7 @@ export interface Services {
   readonly backups: BackupService;
   readonly cluster: ClusterService;
   readonly members: MemberService;
-  /** Checks no permissions. Outside the services, only peers, health checks and the leader's own tasks use it. */
+  /** Checks no permissions. Outside the services, only peers and the leader's own tasks use it. */
   readonly log: ReplicatedLog;
   readonly reserve: ReserveMemory;
   /** The number of calls that wait for a change. */
@@ -94,7 +94,7 @@ export function buildServices(replica: Replica, parts: ServiceParts, options: Se
     contents: new ContentService(revisions, blockService, options),
     collection: new CollectionService(collecting, own, backfill, parts.onCollected),
     backups: new BackupService(replica, log, { program: status.version, bucket: blocks.isShared }),
-    cluster: new ClusterService(replica, parts.pingPeer, options.electionMinMs),
+    cluster: new ClusterService(replica, log, parts.pingPeer, options.electionMinMs),
     members: new MemberService(replica, parts, options),
     log,
     reserve,

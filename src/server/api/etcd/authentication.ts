@@ -1,7 +1,11 @@
 import type { Principal } from '../../../config/tokensFile.js';
 import type { Exchange } from '../../../wire/grpc/exchange.js';
 import type { GrpcError } from '../../../wire/grpc/status.js';
-import { certifiedNameOf } from '../../../wire/net/clientCertificate.js';
+import {
+  type CertificateProblem,
+  certifiedNameOf,
+  invalidCertificateOf,
+} from '../../../wire/net/clientCertificate.js';
 import { type Access, levelOf, meets, type Needs, retains, tokenIn } from '../access.js';
 import { etcdError } from './errors.js';
 import type { EtcdMethod, EtcdParts } from './method.js';
@@ -40,6 +44,18 @@ export function revocationOf(
   return needs === 'open' || retains(principal, admitted, levelOf(needs))
     ? undefined
     : refusalOf(access, principal);
+}
+
+/** Why the certificate of a client that has been refused did not count; undefined if there is none, or if it did. */
+export function certificateProblemOf(
+  { current }: Access,
+  { connection }: Exchange,
+): CertificateProblem | undefined {
+  const name = certifiedNameOf(connection);
+  if (name === undefined) return invalidCertificateOf(connection);
+  return current.certified.has(name)
+    ? undefined
+    : { kind: 'its name has no cert: line in the file of --tokens', name };
 }
 
 /** A token takes precedence over a certificate. Undefined for an unknown token. */

@@ -7,6 +7,8 @@ import { memberIdOf } from './parts.js';
 
 /** The lowest release of etcd 3.5 to which Kubernetes sends progress requests. */
 export const ETCD_VERSION = '3.5.13';
+/** What etcd reports as the version of its cluster and of its storage. */
+export const MINOR_VERSION = '3.5.0';
 
 const ACTION = { get: 0, activate: 1 } as const;
 const ALARM = { any: 0, noSpace: 1 } as const;
@@ -44,9 +46,14 @@ export function clusterMethods(parts: EtcdParts): EtcdMethod[] {
   ];
 }
 
-function memberList({ cluster }: EtcdParts, { isSecure }: EtcdContext): object {
+async function memberList(
+  { cluster }: EtcdParts,
+  context: EtcdContext,
+  { linearizable }: { readonly linearizable: boolean },
+): Promise<object> {
+  if (linearizable) await cluster.linearizableRead(context);
   const members = cluster.members.map(({ id, address, state }) => {
-    const urls = address === '' ? [] : [`${isSecure ? 'https' : 'http'}://${address}`];
+    const urls = address === '' ? [] : [`${context.isSecure ? 'https' : 'http'}://${address}`];
     return {
       ID: memberIdOf(id),
       name: `server${id}`,
@@ -61,18 +68,22 @@ function memberList({ cluster }: EtcdParts, { isSecure }: EtcdContext): object {
 function status({ cluster }: EtcdParts, context: EtcdContext): object {
   const source = cluster.status(context);
   const { core, lastApplied } = source.node.status;
-  const { stateBytes } = source.counts();
+  const { stateBytes, stateBytesMax } = source.counts();
+  // etcdctl divides by the size.
+  const dbSize = Math.max(1, stateBytes);
   return {
     version: ETCD_VERSION,
-    dbSize: stateBytes,
-    dbSizeInUse: stateBytes,
+    storageVersion: MINOR_VERSION,
+    dbSize,
+    dbSizeInUse: dbSize,
+    dbSizeQuota: stateBytesMax,
     leader: core.leader === null ? 0 : memberIdOf(core.leader),
     raftIndex: core.commitIndex,
     raftTerm: core.term,
     raftAppliedIndex: lastApplied,
     errors: [
       ...(core.leader === null ? [etcdError('noLeader').message] : []),
-      ...(isFull(source) ? [`memberID:${memberIdOf(source.id)} alarm:NOSPACE `] : []),
+      ...(hasNoSpaceAlarm(source) ? [`memberID:${memberIdOf(source.id)} alarm:NOSPACE `] : []),
     ],
     isLearner: core.standing === 'learner',
   };
@@ -85,11 +96,12 @@ function alarms({ cluster }: EtcdParts, context: EtcdContext, { action, alarm }:
     throw new InputError('an alarm cannot be activated; NOSPACE is reported while the store is full');
   const isListed = action === ACTION.get && (alarm === ALARM.any || alarm === ALARM.noSpace);
   return {
-    alarms: isListed && isFull(source) ? [{ memberID: memberIdOf(source.id), alarm: ALARM.noSpace }] : [],
+    alarms:
+      isListed && hasNoSpaceAlarm(source) ? [{ memberID: memberIdOf(source.id), alarm: ALARM.noSpace }] : [],
   };
 }
 
-function isFull(source: StatusSource): boolean {
+export function hasNoSpaceAlarm(source: StatusSource): boolean {
   const { stateBytes, stateBytesMax } = source.counts();
   return stateBytesMax - stateBytes < Math.min(FREE_BYTES_MIN, FREE_SHARE_MIN * stateBytesMax);
 }

@@ -3,11 +3,12 @@ import type { Exchange } from '../../../wire/grpc/exchange.js';
 import { GrpcServer } from '../../../wire/grpc/server.js';
 import { GRPC, GrpcError } from '../../../wire/grpc/status.js';
 import type { CallEvents, HttpCall } from '../../../wire/http/httpCall.js';
+import type { DenialLog } from '../../peers/denialLog.js';
 import type { Replica } from '../../replica/replica.js';
 import type { Services } from '../../service/services.js';
-import type { Access } from '../access.js';
+import { type Access, levelOf } from '../access.js';
 import type { EtcdApi } from '../apis.js';
-import { admit, revocationOf } from './authentication.js';
+import { admit, certificateProblemOf, revocationOf } from './authentication.js';
 import { etcdError } from './errors.js';
 import type { EtcdParts } from './method.js';
 import { etcdMethods } from './methodTable.js';
@@ -48,9 +49,10 @@ export class EtcdServer implements EtcdApi {
     events: CallEvents,
     private readonly access: Access | undefined,
     bodyBytesMax: number,
+    private readonly denials: Pick<DenialLog, 'refusedClient'>,
   ) {
     this.parts = etcdParts(replica, services);
-    this.pages = new EtcdPages(replica.status, services.log);
+    this.pages = new EtcdPages(replica.status, services.cluster);
     services.watches.start();
     for (const method of etcdMethods(this.parts, access)) {
       const messageBytesMax =
@@ -64,7 +66,7 @@ export class EtcdServer implements EtcdApi {
     access?.onChange(() => {
       for (const call of this.calls) {
         const error = revocationOf(access, call.exchange, call.endpoint.method.needs, call.principal);
-        if (error !== undefined) call.cancel(error);
+        if (error !== undefined) call.cancel(mayHaveWritten(call) ? etcdError('timedOut') : error);
       }
     });
   }
@@ -108,6 +110,8 @@ export class EtcdServer implements EtcdApi {
       const refused = { surface: endpoint.surface, method: method.name, startedAt: 0 };
       events.started(refused);
       events.answered(refused, 'permissionDenied');
+      const problem = this.access && certificateProblemOf(this.access, exchange);
+      if (problem !== undefined) this.denials.refusedClient(exchange.connection.remoteAddress, problem);
       exchange.fail(verdict);
       return undefined;
     }
@@ -117,4 +121,11 @@ export class EtcdServer implements EtcdApi {
     stream.closed();
     return undefined;
   }
+}
+
+/** A refusal would tell the client that nothing was done. A lock or campaign that is canceled removes its key again. */
+function mayHaveWritten({ deadline, endpoint: { method } }: EtcdCall): boolean {
+  const hasBegun = deadline !== undefined;
+  if (!hasBegun || method.name === 'Lock/Lock' || method.name === 'Election/Campaign') return false;
+  return method.name === 'KV/Txn' || levelOf(method.needs) !== 'read';
 }

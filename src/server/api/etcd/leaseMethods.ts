@@ -1,5 +1,5 @@
 import { ServiceError } from '../../../protocol/errors.js';
-import { isLeaseId } from '../../../protocol/history.js';
+import { type LeaseInfo, isLeaseId } from '../../../protocol/history.js';
 import { InputError } from '../../../protocol/inputError.js';
 import { type RequestContext, detached } from '../../service/context.js';
 import { pushAll } from '../../../util/arrays.js';
@@ -59,13 +59,16 @@ export function leaseMethods(parts: EtcdParts): EtcdMethod[] {
       needs: 'prefix read',
       run: async ({ ID, keys: wantsKeys }: LeaseRequest & { readonly keys: boolean }, context) => {
         try {
-          const { left_ms: leftMs, ttl_ms: ttlMs, keys = [] } = await leases.get(ID.toString(), context);
+          const id = ID.toString();
+          const lease: Omit<LeaseInfo, 'id' | 'key_count'> = await (wantsKeys
+            ? leases.get(id, context)
+            : leases.timesOf(id, context));
           return {
             header: header(),
             ID,
-            TTL: secondsOf(leftMs),
-            grantedTTL: secondsOf(ttlMs),
-            keys: wantsKeys ? keys.map(keyField) : [],
+            TTL: secondsOf(lease.left_ms),
+            grantedTTL: secondsOf(lease.ttl_ms),
+            keys: lease.keys?.map(keyField) ?? [],
           };
         } catch (error) {
           if (!(error instanceof ServiceError) || error.kind !== 'leaseNotFound') throw error;

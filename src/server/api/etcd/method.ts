@@ -63,7 +63,7 @@ export type EtcdMethod = MethodBase &
   );
 
 /** What the methods are built from. */
-export interface EtcdParts extends Pick<Services, 'leases' | 'ranges' | 'watches' | 'cluster' | 'log'> {
+export interface EtcdParts extends Pick<Services, 'leases' | 'ranges' | 'watches' | 'cluster'> {
   /** The header of a response, by default with the last revision that has changed a key. */
   readonly header: (revision?: number) => object;
 }

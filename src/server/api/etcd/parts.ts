@@ -6,7 +6,7 @@ import type { EtcdParts } from './method.js';
 
 export function etcdParts(replica: Replica, services: Services): EtcdParts {
   const { state, status } = replica;
-  const { leases, ranges, watches, log } = services;
+  const { leases, ranges, watches } = services;
   const memberId = memberIdOf(status.id);
   let cluster = { name: '', id: idOf('') };
   const header = (revision = ranges.revision): object => {
@@ -14,7 +14,7 @@ export function etcdParts(replica: Replica, services: Services): EtcdParts {
     if (name !== cluster.name) cluster = { name, id: idOf(name) };
     return { cluster_id: cluster.id, member_id: memberId, revision, raft_term: state.revisions.appliedTerm };
   };
-  return { leases, ranges, watches, log, cluster: services.cluster, header };
+  return { leases, ranges, watches, cluster: services.cluster, header };
 }
 
 export function memberIdOf(server: number): number {

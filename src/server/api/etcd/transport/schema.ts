@@ -192,6 +192,8 @@ message StatusResponse {
   repeated string errors = 8;
   int64 dbSizeInUse = 9;
   bool isLearner = 10;
+  string storageVersion = 11;
+  int64 dbSizeQuota = 12;
 }
 enum AlarmType { NONE = 0; NOSPACE = 1; CORRUPT = 2; }
 message AlarmRequest {
@@ -203,9 +205,23 @@ message AlarmRequest {
 message AlarmMember { uint64 memberID = 1; AlarmType alarm = 2; }
 message AlarmResponse { ResponseHeader header = 1; repeated AlarmMember alarms = 2; }
 message MoveLeaderRequest { uint64 targetID = 1; }
+
+service Health {
+  rpc Check(HealthRequest) returns (HealthResponse);
+  rpc Watch(HealthRequest) returns (stream HealthResponse);
+}
+message HealthRequest { string service = 1; }
+message HealthResponse {
+  enum ServingStatus { UNKNOWN = 0; SERVING = 1; NOT_SERVING = 2; SERVICE_UNKNOWN = 3; }
+  ServingStatus status = 1;
+}
 `;
 
-const PACKAGES: Readonly<Record<string, string>> = { Lock: 'v3lockpb', Election: 'v3electionpb' };
+const PACKAGES: Readonly<Record<string, string>> = {
+  Lock: 'v3lockpb',
+  Election: 'v3electionpb',
+  Health: 'grpc.health.v1',
+};
 
 // Transactions can be nested 128 deep, and each takes two levels of messages.
 protobuf.Reader.recursionLimit = protobuf.util.recursionLimit = 300;
