@@ -24,6 +24,7 @@ import {
 import { credentialsOf } from './credentials.js';
 import { abortError, conflict, revisionMismatch } from './errors.js';
 import { LIMITS, warnInMethods, warnOfOptions, warnOnce } from './ignoredArguments.js';
+import { CALLER } from './internals.js';
 import type { ServerInfo } from './leaderFinder.js';
 import { requireTimeToLive } from './lock.js';
 import { changeMembers, memberAddress, readMembers } from './memberChanges.js';
@@ -83,7 +84,7 @@ export interface NamedUpdate {
  * ```
  */
 export class SurfStoreClient {
-  private readonly caller: ClusterCaller<RpcCall, ParsedValue>;
+  private readonly [CALLER]: ClusterCaller<RpcCall, ParsedValue>;
 
   /**
    * Connects on the first operation, and finds the other servers then.
@@ -98,7 +99,7 @@ export class SurfStoreClient {
     const options = resolveOptions(...args);
     const opening = { call: call('openSession'), idIn: asText };
     const credentials = credentialsOf(options);
-    this.caller = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
+    this[CALLER] = new ClusterCaller(options, (http) => new Connections(http), opening, credentials);
   }
 
   /**
@@ -106,7 +107,7 @@ export class SurfStoreClient {
    * {@link MetadataClient.getChanges}, which reads in pages.
    */
   async getFileInfoMap(options: OperationOptions = {}): Promise<Map<string, FileInfo>> {
-    return asFileMap(await this.caller.read(call('getfileinfomap'), options));
+    return asFileMap(await this[CALLER].read(call('getfileinfomap'), options));
   }
 
   /**
@@ -130,7 +131,7 @@ export class SurfStoreClient {
       request === undefined
         ? call('updatefile', name, version, hashesXml)
         : call('updatefile', name, version, hashesXml, new Map(Object.entries(request)));
-    return asBoolean(await this.caller.write(callFor, options));
+    return asBoolean(await this[CALLER].write(callFor, options));
   }
 
   /**
@@ -150,7 +151,7 @@ export class SurfStoreClient {
     { epoch, ...options }: OperationOptions & { readonly epoch?: number | undefined } = {},
   ): Promise<boolean> {
     const params = paramsOf({ request, name, version, hashList, epoch });
-    return asBoolean(await this.caller.writeNamed(call('updatefile', ...params), options));
+    return asBoolean(await this[CALLER].writeNamed(call('updatefile', ...params), options));
   }
 
   /**
@@ -163,7 +164,7 @@ export class SurfStoreClient {
     updates: readonly NamedUpdate[],
     options: OperationOptions = {},
   ): Promise<(boolean | undefined)[]> {
-    const results = await this.caller.writeNamed(call('updatefiles', updates.map(paramsOf)), options);
+    const results = await this[CALLER].writeNamed(call('updatefiles', updates.map(paramsOf)), options);
     return updates.map((_update, at) => {
       const result = Array.isArray(results) ? results[at] : undefined;
       return Array.isArray(result) && result.length === 1 ? result[0] === true : undefined;
@@ -181,18 +182,18 @@ export class SurfStoreClient {
     { isDryRun = false, ...options }: OperationOptions & { readonly isDryRun?: boolean } = {},
   ): Promise<number> {
     const forgetting = call('forgetDeleted', Math.ceil(olderThanMs / 1000), isDryRun);
-    if (isDryRun) return asInt(await this.caller.read(forgetting, options));
+    if (isDryRun) return asInt(await this[CALLER].read(forgetting, options));
     // The response counts only the last attempt, so compare the totals before and after.
     const purged = async (): Promise<number> =>
-      asForgotten(await this.caller.read(call('getforgotten'), options)).names;
+      asForgotten(await this[CALLER].read(call('getforgotten'), options)).names;
     const before = await purged();
-    await this.caller.writeNamed(forgetting, options);
+    await this[CALLER].writeNamed(forgetting, options);
     return (await purged()) - before;
   }
 
   /** Returns a summary of the tombstones that {@link forgetDeleted} has purged. The read is linearizable. */
   async getForgotten(options: OperationOptions = {}): Promise<ForgottenNames> {
-    return asForgotten(await this.caller.read(call('getforgotten'), options));
+    return asForgotten(await this[CALLER].read(call('getforgotten'), options));
   }
 
   /**
@@ -200,12 +201,12 @@ export class SurfStoreClient {
    */
   async versionAt(server: number, name: string, options: OperationOptions = {}): Promise<number> {
     requireCarried(name, 'the file name');
-    return asInt(await this.caller.askServer(server, call('tester_getversion', name), options));
+    return asInt(await this[CALLER].askServer(server, call('tester_getversion', name), options));
   }
 
   /** Stores a block through one server. The block's hash is the SHA-256 of its bytes, in lowercase hex. */
   async putBlock(server: number, block: Uint8Array, options: OperationOptions = {}): Promise<void> {
-    await this.caller.askServer(server, call('putblock', block), options);
+    await this[CALLER].askServer(server, call('putblock', block), options);
   }
 
   /**
@@ -214,7 +215,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` if the cluster has no such block
    */
   async getBlock(server: number, hash: string, options: OperationOptions = {}): Promise<Uint8Array> {
-    return asBytes(await this.caller.askServer(server, call('getblock', hash), options));
+    return asBytes(await this[CALLER].askServer(server, call('getblock', hash), options));
   }
 
   /** Returns those of the hashes whose blocks one server has, in the order given. */
@@ -223,37 +224,37 @@ export class SurfStoreClient {
     hashes: readonly string[],
     options: OperationOptions = {},
   ): Promise<string[]> {
-    return asTexts(await this.caller.askServer(server, call('hasblocks', hashes), options));
+    return asTexts(await this[CALLER].askServer(server, call('hasblocks', hashes), options));
   }
 
   /** Returns the status of one server. */
   async status(server: number, options: OperationOptions = {}): Promise<ServerStatus> {
-    return asStatus(await this.caller.askServer(server, call('status'), options));
+    return asStatus(await this[CALLER].askServer(server, call('status'), options));
   }
 
   /** Returns one server's latest Raft actions and their reasons, oldest first. A crashed server answers too. */
   async trace(server: number, options: OperationOptions = {}): Promise<TracedStep[]> {
-    return asTrace(await this.caller.askServer(server, call('trace'), options));
+    return asTrace(await this[CALLER].askServer(server, call('trace'), options));
   }
 
   /** Returns whether one server considers itself the leader. */
   async isLeader(server: number, options: OperationOptions = {}): Promise<boolean> {
-    return asBoolean(await this.caller.askServer(server, call('isLeader'), options));
+    return asBoolean(await this[CALLER].askServer(server, call('isLeader'), options));
   }
 
   /** Returns whether one server was crashed by {@link crash}. */
   async isCrashed(server: number, options: OperationOptions = {}): Promise<boolean> {
-    return asBoolean(await this.caller.askServer(server, call('isCrashed'), options));
+    return asBoolean(await this[CALLER].askServer(server, call('isCrashed'), options));
   }
 
   /** Simulates a crash: the server's process keeps running, but takes no part in the cluster until {@link restore}. */
   async crash(server: number, options: OperationOptions = {}): Promise<void> {
-    await this.caller.askServer(server, call('crash'), options);
+    await this[CALLER].askServer(server, call('crash'), options);
   }
 
   /** Ends the simulated crash of one server. */
   async restore(server: number, options: OperationOptions = {}): Promise<void> {
-    await this.caller.askServer(server, call('restore'), options);
+    await this[CALLER].askServer(server, call('restore'), options);
   }
 
   /**
@@ -264,7 +265,7 @@ export class SurfStoreClient {
    */
   async transfer(server?: number, options: OperationOptions = {}): Promise<number> {
     return asInt(
-      await this.caller.read(call('transfer', ...(server === undefined ? [] : [server])), options),
+      await this[CALLER].read(call('transfer', ...(server === undefined ? [] : [server])), options),
     );
   }
 
@@ -278,7 +279,7 @@ export class SurfStoreClient {
     server,
     ...options
   }: OperationOptions & { readonly server?: number | undefined } = {}): Promise<ClusterMembers> {
-    return readMembers(this.caller, server, options);
+    return readMembers(this[CALLER], server, options);
   }
 
   /**
@@ -289,7 +290,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` with the reason, for example if the cluster keeps its state in memory
    */
   async addMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
-    await changeMembers(this.caller, ['addMember', id, memberAddress(address)], options);
+    await changeMembers(this[CALLER], ['addMember', id, memberAddress(address)], options);
   }
 
   /**
@@ -299,7 +300,7 @@ export class SurfStoreClient {
    * @throws {@link ClientError} `refused` with the reason, for example if no member has this id
    */
   async moveMember(id: number, address: string, options: MemberChangeOptions = {}): Promise<void> {
-    await changeMembers(this.caller, ['moveMember', id, memberAddress(address)], options);
+    await changeMembers(this[CALLER], ['moveMember', id, memberAddress(address)], options);
   }
 
   /**
@@ -312,17 +313,17 @@ export class SurfStoreClient {
     id: number,
     { acceptLoss = false, ...options }: MemberChangeOptions & { readonly acceptLoss?: boolean } = {},
   ): Promise<void> {
-    return changeMembers(this.caller, ['removeMember', id, acceptLoss], options);
+    return changeMembers(this[CALLER], ['removeMember', id, acceptLoss], options);
   }
 
   /** Returns the current leader, and waits for an election if there is none. */
   findLeader(options: OperationOptions = {}): Promise<ServerInfo> {
-    return this.caller.findLeader(call('isLeader'), (answer) => answer === true, options);
+    return this[CALLER].findLeader(call('isLeader'), (answer) => answer === true, options);
   }
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
   close(): void {
-    this.caller.close();
+    this[CALLER].close();
   }
 }
 
@@ -392,6 +393,8 @@ export interface PutOptions extends DeleteOptions {
  */
 type Storable = JsonValue | object;
 
+type KeyCaller = ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>;
+
 /**
  * A client of the key/value service. A value can be anything that JSON can represent.
  *
@@ -408,7 +411,7 @@ type Storable = JsonValue | object;
  * ```
  */
 export class KeyValueClient {
-  private readonly caller: ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>;
+  private readonly [CALLER]: KeyCaller;
 
   /**
    * Connects on the first operation, and finds the other servers then.
@@ -423,7 +426,7 @@ export class KeyValueClient {
     const options = resolveOptions(...args);
     const opening = { call: { type: 'openSession' } as const, idIn: sessionIdIn };
     const credentials = credentialsOf(options);
-    this.caller = new ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>(
+    this[CALLER] = new ClusterCaller<KeyValueMessage | RecordCall, MessageAnswer>(
       options,
       keyConnections,
       opening,
@@ -436,14 +439,14 @@ export class KeyValueClient {
    * checked at run time.
    */
   async get<T = JsonValue>(key: string, options: OperationOptions = {}): Promise<T | undefined> {
-    return (await this.caller.read({ type: 'get', key }, options)) as T | undefined;
+    return (await this[CALLER].read({ type: 'get', key }, options)) as T | undefined;
   }
 
   /** Returns one page of keys, ordered by code point. The read is linearizable. */
   async list(query: KeyPageQuery = {}, options: OperationOptions = {}): Promise<KeyPage> {
     if (!isPlainObject(query))
       throw new TypeError(`the query must be an object such as { prefix: 'a/' }, not ${described(query)}`);
-    return pageIn(await this.caller.read({ type: 'list', query: { ...query } }, options));
+    return pageIn(await this[CALLER].read({ type: 'list', query: { ...query } }, options));
   }
 
   /**
@@ -452,7 +455,7 @@ export class KeyValueClient {
    */
   keys(prefix = '', options: OperationOptions = {}): AsyncIterableIterator<string> {
     return cancellable(
-      (signal) => this.keysOf(prefix, signal, options),
+      (signal) => keysOf(this, prefix, signal, options),
       () => options.signal,
     );
   }
@@ -476,8 +479,8 @@ export class KeyValueClient {
       ...conditionIn(options),
       ...(ttlMs !== undefined && { ttl_ms: requireTimeToLive(ttlMs) }),
     };
-    if (Object.keys(terms).length === 0) return this.write('put', key, value, options);
-    return this.transact({ key, value: value as JsonValue, ...terms }, options);
+    if (Object.keys(terms).length === 0) return write(this[CALLER], 'put', key, value, options);
+    return transact(this[CALLER], { key, value: value as JsonValue, ...terms }, options);
   }
 
   /**
@@ -486,7 +489,7 @@ export class KeyValueClient {
    * @throws {@link ClientError} `refused` if the key's value is not an array
    */
   append(key: string, item: Storable, options: OperationOptions = {}): Promise<void> {
-    return this.write('append', key, item, options);
+    return write(this[CALLER], 'append', key, item, options);
   }
 
   /**
@@ -505,45 +508,14 @@ export class KeyValueClient {
   async delete(key: string, options: DeleteOptions = {}): Promise<boolean> {
     const { ifRevision } = conditionIn(options);
     if (ifRevision === undefined)
-      return (await this.caller.write((request) => ({ type: 'delete', key, request }), options)) === true;
-    await this.transact({ key, ifRevision, delete: true }, options);
+      return (await this[CALLER].write((request) => ({ type: 'delete', key, request }), options)) === true;
+    await transact(this[CALLER], { key, ifRevision, delete: true }, options);
     return ifRevision > 0;
   }
 
   /** Ends all running and future operations with `aborted`, and closes the connections. */
   close(): void {
-    this.caller.close();
-  }
-
-  private async *keysOf(
-    prefix: string,
-    signal: AbortSignal,
-    { deadlineMs }: OperationOptions,
-  ): AsyncGenerator<string, void> {
-    const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
-    for (let after: string | null = ''; after !== null;) {
-      const page: KeyPage = await this.list({ prefix, after }, limits);
-      for (const key of page.keys) {
-        if (signal.aborted) throw abortError(signal, 'notDone');
-        yield key;
-      }
-      after = page.next;
-    }
-  }
-
-  private async transact(step: KeyStep, options: OperationOptions): Promise<void> {
-    const { applied } = (await this.caller.write(transactionCall([step]), options)) as TransactionOutcome;
-    if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
-  }
-
-  private async write(
-    type: 'put' | 'append',
-    key: string,
-    value: Storable,
-    options: OperationOptions,
-  ): Promise<void> {
-    const json = jsonOf(value);
-    await this.caller.write((request) => ({ type, key, json, request }), options);
+    this[CALLER].close();
   }
 }
 
@@ -556,6 +528,39 @@ warnInMethods('KeyValueClient', KeyValueClient.prototype, {
   delete: [2, [...LIMITS, 'ifRevision']],
   close: [0],
 });
+
+async function* keysOf(
+  client: KeyValueClient,
+  prefix: string,
+  signal: AbortSignal,
+  { deadlineMs }: OperationOptions,
+): AsyncGenerator<string, void> {
+  const limits = { signal, ...(deadlineMs !== undefined && { deadlineMs }) };
+  for (let after: string | null = ''; after !== null;) {
+    const page: KeyPage = await client.list({ prefix, after }, limits);
+    for (const key of page.keys) {
+      if (signal.aborted) throw abortError(signal, 'notDone');
+      yield key;
+    }
+    after = page.next;
+  }
+}
+
+async function transact(caller: KeyCaller, step: KeyStep, options: OperationOptions): Promise<void> {
+  const { applied } = (await caller.write(transactionCall([step]), options)) as TransactionOutcome;
+  if (!applied) throw conflict('refused', revisionMismatch(step.key, step.ifRevision));
+}
+
+async function write(
+  caller: KeyCaller,
+  type: 'put' | 'append',
+  key: string,
+  value: Storable,
+  options: OperationOptions,
+): Promise<void> {
+  const json = jsonOf(value);
+  await caller.write((request) => ({ type, key, json, request }), options);
+}
 
 function conditionIn(options: DeleteOptions): Pick<KeyStep, 'ifRevision'> {
   const { ifRevision } = options;

@@ -30,6 +30,8 @@ export function warnInMethods<Client extends object>(
       warnOfArguments(where, args, signature);
       return run?.apply(this, args);
     };
+    // Wrappers for logging or tracing rely on these.
+    Object.defineProperties(methods[method], { name: { value: method }, length: { value: run?.length } });
   }
 }
 

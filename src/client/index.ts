@@ -14,6 +14,9 @@
  * A client follows [membership changes](../../docs/operating.md#add-and-remove-servers). It learns of a change from
  * its next call, and an idle client asks once a minute, so one of the servers that it knows must still run by then.
  *
+ * A subclass of a client may give its own members any names that are not documented here, and a client works behind a
+ * `Proxy`.
+ *
  * Install the package with `npm install PATH_OF_THE_REPOSITORY`, and load it with `import` or `require`. With Jest's
  * defaults, use `require`: Jest itself refuses any `import()` without `--experimental-vm-modules`. Jest's fake timers do
  * not affect the clients.

@@ -35,6 +35,7 @@ import {
   type WatchBatch,
 } from './feed.js';
 import { LIMITS, warnInMethods } from './ignoredArguments.js';
+import { CALLER, FOR_LOCK, HELD, RENEWALS } from './internals.js';
 import type { KeepAlive } from './keepAlive.js';
 import { acquireLease, batchedRenewals, type Lease } from './lease.js';
 import { acquireLock, requireTimeToLive, type Lock, type LockClient, type LockOptions } from './lock.js';
@@ -104,6 +105,8 @@ export interface TransactionOptions extends OperationOptions {
   readonly request?: string | { readonly clientId: string; readonly sequence: number } | undefined;
 }
 
+type RecordCaller = ClusterCaller<RecordCall, MessageAnswer>;
+
 interface Deleted {
   readonly deleted: number;
 }
@@ -131,10 +134,10 @@ const UNDO_WAIT_MS = 250;
  * ```
  */
 export class MetadataClient {
-  private readonly caller: ClusterCaller<RecordCall, MessageAnswer>;
-  private readonly held = new Set<KeepAlive>();
-  private readonly renewals = batchedRenewals((ids, options) =>
-    this.writeIdempotent('/leases/renew-many', { ids }, options),
+  private readonly [CALLER]: RecordCaller;
+  private readonly [HELD] = new Set<KeepAlive>();
+  private readonly [RENEWALS] = batchedRenewals((ids, options) =>
+    writeIdempotent(this[CALLER], '/leases/renew-many', { ids }, options),
   );
 
   /**
@@ -152,7 +155,7 @@ export class MetadataClient {
       call: { path: '/sessions', members: '' } as const,
       idIn: (answer: MessageAnswer): string => sessionIdIn((answer as { clientId: string }).clientId),
     };
-    this.caller = new ClusterCaller<RecordCall, MessageAnswer>(
+    this[CALLER] = new ClusterCaller<RecordCall, MessageAnswer>(
       options,
       (http) => new RecordConnections(http),
       opening,
@@ -169,7 +172,7 @@ export class MetadataClient {
     options?: OperationOptions,
   ): Promise<Records>;
   async getRecords(names: Names, options: OperationOptions = {}): Promise<Records> {
-    return this.read('/records', requireObject(names, "{ keys: ['a'] }"), options);
+    return read(this[CALLER], '/records', requireObject(names, "{ keys: ['a'] }"), options);
   }
 
   /**
@@ -198,32 +201,9 @@ export class MetadataClient {
     query: ChangeQuery<Of> & OneName & HistoryQuery,
     options: OperationOptions = {},
   ): Promise<ChangePage<RecordOf<Of>>> {
-    const { waitMs = 0, everyChange, binaryNames, ...others } = requireObject(query, "{ of: 'keys' }");
-    if (!Number.isInteger(waitMs) || waitMs < 0)
-      throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
-    const members = membersOf({
-      every_change: everyChange === false ? undefined : everyChange,
-      binary_names: binaryNames,
-      ...others,
-    });
-    const call = { path: '/feed', members } as const;
-    try {
-      const page = await (waitMs === 0
-        ? this.caller.read(call, options)
-        : this.caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
-      return page as unknown as ChangePage<RecordOf<Of>>;
-    } catch (error) {
-      const { name, ...byPrefix } = query;
-      const lacks = (member: string): boolean =>
-        error instanceof ClientError && error.message.includes(`has no member "${member}"`);
-      // A cluster with a server of release 0.4 has no binary names.
-      if (binaryNames !== undefined && lacks('binary_names'))
-        return this.getChanges({ ...query, binaryNames: undefined }, options);
-      if (!lacks('name') || name === undefined || query.prefix !== undefined) throw error;
-      // A server of release 0.4 selects only by prefix.
-      const page = await this.getChanges({ ...byPrefix, prefix: name }, options);
-      return { ...page, records: page.records.filter((record) => record.name === name) };
-    }
+    const { prefix, name = prefix, ...others } = requireObject(query, "{ of: 'keys' }");
+    // A lock passes its key as a prefix, because a subclass that was written for release 0.4 knows no `name`.
+    return readPage(this[CALLER], FOR_LOCK in Object(options) ? { ...others, name } : query, options);
   }
 
   /**
@@ -243,12 +223,14 @@ export class MetadataClient {
   // eslint-disable-next-line @typescript-eslint/unified-signatures -- the released signature stays
   transact(steps: readonly Step[], options?: TransactionOptions): Promise<TransactionOutcome>;
   async transact(steps: readonly Step[], options: TransactionOptions = {}): Promise<TransactionOutcome> {
-    const callFor = transactionCall(steps, options.epoch);
     // A null id would be sent as none, and a retry could then be applied twice.
     const request = options.request ?? undefined;
+    if (request === undefined && FOR_LOCK in Object(options))
+      return transactOrUndo(this[CALLER], steps, options);
+    const callFor = transactionCall(steps, options.epoch);
     const outcome = await (request === undefined
-      ? this.caller.write(callFor, options)
-      : this.caller.writeNamed(callFor(request), options));
+      ? this[CALLER].write(callFor, options)
+      : this[CALLER].writeNamed(callFor(request), options));
     return outcome as TransactionOutcome;
   }
 
@@ -277,7 +259,7 @@ export class MetadataClient {
   ): AsyncIterableIterator<WatchBatch<RecordOf<Of>>>;
   watch<Of extends NameSpace>(query: WatchQuery<Of>): AsyncIterableIterator<WatchBatch<RecordOf<Of>>> {
     return cancellable(
-      (signal) => untilAborted(batchesOf(this.follow({ ...query, signal }))),
+      (signal) => untilAborted(batchesOf(follow(this, { ...query, signal }))),
       () => requireObject(query, "{ of: 'keys' }").signal,
     );
   }
@@ -286,17 +268,19 @@ export class MetadataClient {
    * Acquires a lock, which is a key with a time to live, and renews it after each sixth of `ttlMs`. By default the call
    * has no deadline: it waits for other holders, and through outages. Waiters are not served in order. If the call ends
    * while its write is in flight, the client removes the key again. See [the recipe](../../docs/recipes.md#a-lock).
+   * All its calls go through {@link transact} and {@link getChanges}, which a subclass may override.
    *
    * @throws {@link ClientError} `deadline`, for which {@link isConflict} is true, if the lock is still held after
    *   `deadlineMs`
    */
   async lock(key: string, options: LockOptions): Promise<Lock> {
+    const forLock = (limits: OperationOptions): OperationOptions =>
+      Object.assign({ [FOR_LOCK]: true }, limits);
     const client: LockClient = {
-      transact: async (steps, limits) =>
-        (await this.caller.write(transactionCall(steps), limits)) as TransactionOutcome,
-      transactOrUndo: (...args) => this.transactOrUndo(...args),
-      getChanges: (query, limits) => this.getChanges({ of: 'keys', name: key, ...query }, limits),
-      held: this.held,
+      transact: (steps, limits) => this.transact(steps, limits),
+      transactOrUndo: (step, limits) => this.transact([step], forLock(limits)),
+      getChanges: (query, limits) => this.getChanges({ of: 'keys', prefix: key, ...query }, forLock(limits)),
+      held: this[HELD],
     };
     return acquireLock(client, key, requireObject(options, '{ ttlMs: 10000 }'));
   }
@@ -310,7 +294,8 @@ export class MetadataClient {
     prefix: string,
     options: OperationOptions & { readonly all?: boolean | undefined } = {},
   ): Promise<number> {
-    return (await this.write<Deleted>('/delete-prefix', { prefix, all: options.all }, options)).deleted;
+    return (await write<Deleted>(this[CALLER], '/delete-prefix', { prefix, all: options.all }, options))
+      .deleted;
   }
 
   /** Reads a page of the versions of one name, newest first; with `before`, only those below that revision. */
@@ -323,17 +308,17 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<VersionPage<RecordOf<Of>>> {
-    return this.read('/versions', requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
+    return read(this[CALLER], '/versions', requireObject(query, "{ of: 'files', name: 'a.txt' }"), options);
   }
 
   /** Reads the budget, the size and the oldest revision of the history of files, and of keys. */
   async getHistory(options: OperationOptions = {}): Promise<HistoryStatus> {
-    return this.read('/history', {}, options);
+    return read(this[CALLER], '/history', {}, options);
   }
 
   /** Changes how much history the cluster keeps. Needs the permission `operate`. */
   async keepHistory(settings: HistorySettings, options: OperationOptions = {}): Promise<HistoryStatus> {
-    return this.write('/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
+    return write(this[CALLER], '/history/keep', requireObject(settings, '{ keys_bytes: 16777216 }'), options);
   }
 
   /**
@@ -346,7 +331,7 @@ export class MetadataClient {
     options: OperationOptions = {},
   ): Promise<HistoryStatus> {
     jsonOf(requireObject(query, "{ of: 'keys', at: 120 }"), 'query');
-    return this.writeIdempotent('/history/compact', query, options);
+    return writeIdempotent(this[CALLER], '/history/compact', query, options);
   }
 
   /**
@@ -362,7 +347,12 @@ export class MetadataClient {
     },
     options: OperationOptions = {},
   ): Promise<{ readonly revision: number; readonly for_ms: number }> {
-    return this.writeIdempotent('/history/hold', requireObject(query, "{ of: 'files', at: 120 }"), options);
+    return writeIdempotent(
+      this[CALLER],
+      '/history/hold',
+      requireObject(query, "{ of: 'files', at: 120 }"),
+      options,
+    );
   }
 
   /**
@@ -381,17 +371,17 @@ export class MetadataClient {
    * ```
    */
   async lease(ttlMs: number, options: OperationOptions = {}): Promise<Lease> {
-    return acquireLease(this, this.renewals, this.held, ttlMs, options);
+    return acquireLease(this, this[RENEWALS], this[HELD], ttlMs, options);
   }
 
   /** Grants a lease that the caller must renew. `ttlMs` is from 1,000 to 86,400,000. */
   async grantLease(ttlMs: number, options: OperationOptions = {}): Promise<GrantedLease> {
-    return this.write('/leases/grant', { ttl_ms: requireTimeToLive(ttlMs) }, options);
+    return write(this[CALLER], '/leases/grant', { ttl_ms: requireTimeToLive(ttlMs) }, options);
   }
 
   /** Restarts the time to live of a lease; see {@link isLeaseNotFound}. */
   async renewLease(id: string, options: OperationOptions = {}): Promise<GrantedLease> {
-    return this.writeIdempotent('/leases/renew', { id }, options);
+    return writeIdempotent(this[CALLER], '/leases/renew', { id }, options);
   }
 
   /**
@@ -400,7 +390,7 @@ export class MetadataClient {
    * @returns the number of deleted keys
    */
   async revokeLease(id: string, options: OperationOptions = {}): Promise<number> {
-    return (await this.write<Deleted>('/leases/revoke', { id }, options)).deleted;
+    return (await write<Deleted>(this[CALLER], '/leases/revoke', { id }, options)).deleted;
   }
 
   /** Reads a page of leases or, with `id`, one lease with its keys. */
@@ -412,7 +402,7 @@ export class MetadataClient {
     } = {},
     options: OperationOptions = {},
   ): Promise<LeasePage> {
-    return this.read('/leases', requireObject(query, '{ limit: 100 }'), options);
+    return read(this[CALLER], '/leases', requireObject(query, '{ limit: 100 }'), options);
   }
 
   /**
@@ -422,56 +412,8 @@ export class MetadataClient {
    * connections open for up to 3 s, in order to remove its key.
    */
   close(): void {
-    this.caller.close();
-    for (const each of this.held) each.end('is lost: the client was closed');
-  }
-
-  private read<Result>(path: RecordCall['path'], query: object, options: OperationOptions): Promise<Result> {
-    return this.caller.read({ path, members: membersOf(query) }, options) as Promise<Result>;
-  }
-
-  private write<Result>(path: RecordCall['path'], query: object, options: OperationOptions): Promise<Result> {
-    const members = membersOf(query);
-    return this.caller.write((request) => ({ path, members, request }), options) as Promise<Result>;
-  }
-
-  /** For the calls that take no request id, because a repetition does no harm. */
-  private writeIdempotent<Result>(
-    path: RecordCall['path'],
-    query: object,
-    options: OperationOptions,
-  ): Promise<Result> {
-    return this.caller.writeNamed({ path, members: membersOf(query) }, options) as Promise<Result>;
-  }
-
-  private async transactOrUndo(step: KeyStep, options: OperationOptions): Promise<TransactionOutcome> {
-    const undoFor = (answer: MessageAnswer): ReturnType<typeof transactionCall> | undefined => {
-      const outcome = answer as TransactionOutcome;
-      if (!outcome.applied || step.delete === true) return undefined;
-      return transactionCall([{ key: step.key, ifRevision: outcome.revision, delete: true }]);
-    };
-    const { answer, settled } = this.caller.writeOrUndo(transactionCall([step]), undoFor, options);
-    try {
-      return (await answer) as TransactionOutcome;
-    } catch (error) {
-      await Promise.race([settled, new Promise((resolve) => setTimeout(resolve, UNDO_WAIT_MS).unref())]);
-      throw error;
-    }
-  }
-
-  private follow<Of extends NameSpace>({
-    signal,
-    ...query
-  }: WatchQuery<Of> & HistoryQuery): AsyncIterable<FollowedPage<RecordOf<Of>>> {
-    const maySkip = query.everyChange !== true;
-    if (maySkip && query.at !== undefined)
-      throw new TypeError('a watch that begins at a past moment needs everyChange: true');
-    const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
-    return followPages(
-      (cursor, mayWait) => this.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
-      query.cursor,
-      maySkip,
-    );
+    this[CALLER].close();
+    for (const each of this[HELD]) each.end('is lost: the client was closed');
   }
 }
 
@@ -494,6 +436,104 @@ warnInMethods('MetadataClient', MetadataClient.prototype, {
   getLeases: [2, LIMITS],
   close: [0],
 });
+
+function read<Result>(
+  caller: RecordCaller,
+  path: RecordCall['path'],
+  query: object,
+  options: OperationOptions,
+): Promise<Result> {
+  return caller.read({ path, members: membersOf(query) }, options) as Promise<Result>;
+}
+
+function write<Result>(
+  caller: RecordCaller,
+  path: RecordCall['path'],
+  query: object,
+  options: OperationOptions,
+): Promise<Result> {
+  const members = membersOf(query);
+  return caller.write((request) => ({ path, members, request }), options) as Promise<Result>;
+}
+
+/** For the calls that take no request id, because a repetition does no harm. */
+function writeIdempotent<Result>(
+  caller: RecordCaller,
+  path: RecordCall['path'],
+  query: object,
+  options: OperationOptions,
+): Promise<Result> {
+  return caller.writeNamed({ path, members: membersOf(query) }, options) as Promise<Result>;
+}
+
+function follow<Of extends NameSpace>(
+  client: MetadataClient,
+  { signal, ...query }: WatchQuery<Of> & HistoryQuery,
+): AsyncIterable<FollowedPage<RecordOf<Of>>> {
+  const maySkip = query.everyChange !== true;
+  if (maySkip && query.at !== undefined)
+    throw new TypeError('a watch that begins at a past moment needs everyChange: true');
+  const limits = { deadlineMs: Number.POSITIVE_INFINITY, ...(signal === undefined ? {} : { signal }) };
+  return followPages(
+    (cursor, mayWait) => client.getChanges({ ...query, cursor, waitMs: mayWait ? POLL_MS : 0 }, limits),
+    query.cursor,
+    maySkip,
+  );
+}
+
+async function readPage<Of extends NameSpace>(
+  caller: RecordCaller,
+  query: ChangeQuery<Of> & OneName & HistoryQuery,
+  options: OperationOptions,
+): Promise<ChangePage<RecordOf<Of>>> {
+  const { waitMs = 0, everyChange, binaryNames, ...others } = query;
+  if (!Number.isInteger(waitMs) || waitMs < 0)
+    throw new TypeError(`waitMs must be a whole number of milliseconds, not ${described(waitMs)}`);
+  const members = membersOf({
+    every_change: everyChange === false ? undefined : everyChange,
+    binary_names: binaryNames,
+    ...others,
+  });
+  const call = { path: '/feed', members } as const;
+  try {
+    const page = await (waitMs === 0
+      ? caller.read(call, options)
+      : caller.poll((leftMs) => ({ ...call, waitMs: leftMs }), waitMs, options));
+    return page as unknown as ChangePage<RecordOf<Of>>;
+  } catch (error) {
+    const { name, ...byPrefix } = query;
+    const lacks = (member: string): boolean =>
+      error instanceof ClientError && error.message.includes(`has no member "${member}"`);
+    // A cluster with a server of release 0.4 has no binary names.
+    if (binaryNames !== undefined && lacks('binary_names'))
+      return readPage(caller, { ...query, binaryNames: undefined }, options);
+    if (!lacks('name') || name === undefined || query.prefix !== undefined) throw error;
+    // A server of release 0.4 selects only by prefix.
+    const page = await readPage(caller, { ...byPrefix, prefix: name }, options);
+    return { ...page, records: page.records.filter((record) => record.name === name) };
+  }
+}
+
+/** Runs a transaction of a lock. If the call fails but takes effect, the key that it has created is removed again. */
+async function transactOrUndo(
+  caller: RecordCaller,
+  steps: readonly Step[],
+  { epoch, ...options }: TransactionOptions,
+): Promise<TransactionOutcome> {
+  const undoFor = (answer: MessageAnswer): ReturnType<typeof transactionCall> | undefined => {
+    const outcome = answer as TransactionOutcome;
+    const step = steps.find((each): each is KeyStep => 'ttl_ms' in each && each.ifRevision === 0);
+    if (!outcome.applied || step === undefined) return undefined;
+    return transactionCall([{ key: step.key, ifRevision: outcome.revision, delete: true }]);
+  };
+  const { answer, settled } = caller.writeOrUndo(transactionCall(steps, epoch), undoFor, options);
+  try {
+    return (await answer) as TransactionOutcome;
+  } catch (error) {
+    await Promise.race([settled, new Promise((resolve) => setTimeout(resolve, UNDO_WAIT_MS).unref())]);
+    throw error;
+  }
+}
 
 async function* untilAborted<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item, void> {
   try {
