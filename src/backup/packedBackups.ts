@@ -1,8 +1,10 @@
 // Tells the files that may hold a backup, although they cannot be read as one, from other files in a backup directory.
 import { createReadStream } from 'node:fs';
+import { basename } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { decodeText } from '../config/savedText.js';
 import { FORMAT } from '../protocol/backupFormat.js';
+import { timeOf } from './backupDirectory.js';
 
 const SAMPLE_BYTES = 4_096;
 
@@ -19,10 +21,35 @@ export function hasBackupName(name: string): boolean {
   return BACKUP_NAME.test(name) && !OTHER_NAME.test(name);
 }
 
-/** Whether the file may be a backup that was compressed, encrypted, archived, split or corrupted. */
-export async function mayHoldBackup(path: string, name: string): Promise<boolean> {
-  if (OTHER_NAME.test(name)) return false;
+/**
+ * What a file is that cannot be read as a backup.
+ *
+ * - `corrupt`: a backup.
+ * - `packed`: possibly a backup that was compressed, encrypted, archived or split.
+ * - `other`: no backup.
+ *
+ * @param isBeside whether the file lies in the directory itself, where `.jsonl` files are expected to be backups
+ */
+export async function kindOfFile(path: string, isBeside: boolean): Promise<'corrupt' | 'packed' | 'other'> {
+  const name = basename(path);
+  if (isBeside && timeOf(name) !== undefined) return 'corrupt';
+  if (OTHER_NAME.test(name)) return 'other';
   const start = decodeText(await buffer(createReadStream(path, { end: SAMPLE_BYTES - 1 })));
-  if (start.startsWith('-----BEGIN PGP SIGNATURE')) return false;
-  return hasBackupName(name) || start.includes(`"${FORMAT}"`) || PACKED.test(start);
+  if (start.startsWith('-----BEGIN PGP SIGNATURE') || isJsonLog(name, start)) return 'other';
+  const hasHeader = start.includes(`"${FORMAT}"`);
+  if (name.endsWith('.jsonl') && (isBeside || hasHeader)) return 'corrupt';
+  return hasHeader || PACKED.test(start) || (hasBackupName(name) && start !== '') ? 'packed' : 'other';
+}
+
+/** Whether a file of JSON Lines begins with a line that is not a backup's header, not even one with a wrong byte. */
+function isJsonLog(name: string, start: string): boolean {
+  const [line = ''] = start.split('\n', 1);
+  if (!/\.jsonl(?:[.-]\d+)?$/.test(name) || line.startsWith('{"format":') || line.includes(`"${FORMAT}"`))
+    return false;
+  try {
+    JSON.parse(line);
+    return true;
+  } catch {
+    return false;
+  }
 }

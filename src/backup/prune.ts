@@ -1,12 +1,14 @@
+import { existsSync } from 'node:fs';
 import { lstat, readdir, realpath, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { referencedBlocks } from '../server/blocks/referencedBlocks.js';
 import { isSystemName } from '../server/storage/fileNames.js';
 import { syncDirectory } from '../server/storage/fileSystem.js';
+import { codeOf } from '../util/errors.js';
 import { isUnfinished, refuseDataDirectory, removeAbandoned, timeOf } from './backupDirectory.js';
 import { readBackup } from './backupFile.js';
 import { BackupError } from '../protocol/backupFormat.js';
-import { hasBackupName, mayHoldBackup } from './packedBackups.js';
+import { hasBackupName, kindOfFile } from './packedBackups.js';
 import { PruneFence } from './pruneFence.js';
 import { ifMissing, SavedBlocks } from './savedBlocks.js';
 
@@ -29,12 +31,14 @@ interface PruneResult {
   readonly bytes: number;
   /** The number of backups that the rules keep. */
   readonly kept: number;
+  /** The relative paths that may hold a backup which cannot be read. While there are any, no block is deleted. */
+  readonly unreadable: readonly string[];
 }
 
 /**
  * Deletes old backups, and then the blocks that no remaining backup needs. It may be killed at any point.
  *
- * @throws BackupError, or an error of the file system
+ * @throws BackupError if a backup that would be kept is corrupt; or an error of the file system
  */
 export async function pruneBackups(directory: string, options: PruneOptions): Promise<PruneResult> {
   refuseDataDirectory(directory);
@@ -46,17 +50,22 @@ export async function pruneBackups(directory: string, options: PruneOptions): Pr
       'usage',
       `${directory} holds no backups; name the directory that backup save wrote`,
     );
-  const expired = expiredAmong(names, options);
+  // A link to a missing file can expire, but must not displace a backup.
+  const present = new Set(names.filter((name) => existsSync(join(directory, name))));
+  const dispensable = new Set(expiredAmong([...present], options));
+  const expired = expiredAmong(names, options).filter((name) => dispensable.has(name) || !present.has(name));
   const files = expired.map((name) => join(directory, name));
   const result = { files, kept: names.length - files.length };
   if (options.dryRun !== true) await removeAbandoned(directory);
   const references = new BlockReferences(directory);
   await references.update(expired);
   const saved = new SavedBlocks(directory);
-  const unused = await saved.sizesExcept(references.hashes);
-  if (options.dryRun === true) return { ...result, ...totalOf([...unused.values()]) };
-  for (const file of files) await rm(file, { force: true });
-  return { ...result, ...totalOf(await deleteBlocks(saved, unused, references)) };
+  const unused =
+    references.unreadable.size > 0 ? new Map<string, number>() : await saved.sizesExcept(references.hashes);
+  if (options.dryRun !== true) for (const file of files) await rm(file, { force: true });
+  const sizes =
+    options.dryRun === true ? [...unused.values()] : await deleteBlocks(saved, unused, references);
+  return { ...result, ...totalOf(sizes), unreadable: [...references.unreadable] };
 }
 
 function expiredAmong(names: readonly string[], { keepLast = 1, keepWithin = 0 }: PruneOptions): string[] {
@@ -80,6 +89,7 @@ async function deleteBlocks(
     const fence = await PruneFence.create(saved.folder);
     try {
       await references.update();
+      if (references.unreadable.size > 0) break;
       // After a power failure, a deleted backup must not reappear without its blocks.
       await syncDirectory(references.directory);
       for (const [hash, size] of unused) {
@@ -104,13 +114,15 @@ function totalOf(sizes: readonly number[]): Pick<PruneResult, 'blocks' | 'bytes'
 /** The blocks that the backups in a directory need, including renamed backups and saves in progress. */
 class BlockReferences {
   readonly hashes = new Set<string>();
+  /** The files and folders that may need any block. */
+  readonly unreadable = new Set<string>();
   private readonly seen = new Set<string>();
   /** The real paths of the subfolders that the current update has entered. Symbolic links may form a cycle. */
   private readonly visited = new Set<string>();
 
   constructor(readonly directory: string) {}
 
-  /** Reads the files that are new or have changed. @throws BackupError if a backup cannot be read */
+  /** Reads the files that are new or have changed. @throws BackupError if a backup is corrupt */
   async update(ignored: readonly string[] = []): Promise<void> {
     this.visited.clear();
     // Two listings in this order, so that a save which finishes meanwhile is found under one of its names.
@@ -120,12 +132,23 @@ class BlockReferences {
   }
 
   private async add(relativePath: string): Promise<void> {
+    try {
+      await this.read(relativePath);
+    } catch (error) {
+      if (error instanceof BackupError || codeOf(error) === undefined) throw error;
+      // For example, a folder of another user.
+      this.unreadable.add(relativePath);
+    }
+  }
+
+  private async read(relativePath: string): Promise<void> {
     const path = join(this.directory, relativePath);
     const name = basename(path);
     const status = await stat(path).catch(ifMissing);
     if (status?.isDirectory() === true && name !== 'blocks') await this.addFolder(relativePath);
+    // The link may lead to a disk that is not mounted.
     if (status === undefined && hasBackupName(name) && (await lstat(path).catch(ifMissing)) !== undefined)
-      throw unknownBlocks(relativePath, new BackupError('failed', 'it is a link to a file that is missing'));
+      this.unreadable.add(relativePath);
     if (status?.isFile() !== true) return;
     const version = `${relativePath} ${status.ino} ${status.size} ${status.mtimeMs}`;
     if (this.seen.has(version) && !isUnfinished(name)) return;
@@ -135,14 +158,11 @@ class BlockReferences {
       this.seen.add(version);
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;
-      // The file has just been removed, is still being written, or is not a backup.
-      if (error.kind === 'usage') return;
-      if (
-        error.kind === 'damaged' &&
-        (isUnfinished(name) || (await mayHoldBackup(path, name).catch(ifMissing)) !== true)
-      )
-        return;
-      throw unknownBlocks(relativePath, error);
+      // The file has just been removed, or is still being written.
+      if (error.kind === 'usage' || (error.kind === 'damaged' && isUnfinished(name))) return;
+      const kind = await kindOfFile(path, relativePath === name).catch(ifMissing);
+      if (kind === 'corrupt') throw unknownBlocks(relativePath, error);
+      if (kind === 'packed') this.unreadable.add(relativePath);
     }
   }
 

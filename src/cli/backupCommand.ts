@@ -188,13 +188,19 @@ async function extract(path: string, prefix: string, to: string): Promise<void> 
 async function prune(folder: string, flags: PruneFlags): Promise<void> {
   if (flags.keepLast === undefined && flags.keepWithin === undefined)
     throw new CommandError('say which backups to keep: give --keep-last, --keep-within or both', EXIT.usage);
-  const { files, blocks, bytes, kept } = await pruneBackups(folder, flags);
+  const { files, blocks, bytes, kept, unreadable } = await pruneBackups(folder, flags);
   const deleted = flags.dryRun === true ? 'would delete' : 'deleted';
   for (const file of files) print(`${deleted} ${file}`);
   print(
     `${deleted} ${counted(files.length, 'backup')} and ${counted(blocks, 'block')} (${counted(bytes, 'byte')}); ` +
       `${counted(kept, 'backup')} kept`,
   );
+  const [first, ...others] = unreadable;
+  if (first !== undefined)
+    warn(
+      `warning: the blocks are kept, because ${JSON.stringify(first)}${others.length > 0 ? ` and ${counted(others.length, 'other file')}` : ''} ` +
+        `may hold a backup that is packed, encrypted or out of reach; to free unused blocks, move such files out of ${folder}, and prune again`,
+    );
 }
 
 function parseCount(text: string): number {

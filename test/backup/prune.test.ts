@@ -66,6 +66,7 @@ describe('pruning backups', () => {
       expect(predicted).to.deep.equal({
         files: files.slice(0, deleted),
         kept: 4 - deleted,
+        unreadable: [],
         blocks: deleted,
         bytes: 6 * deleted,
       });
@@ -88,47 +89,81 @@ describe('pruning backups', () => {
     expect((await pruneBackups(folder, { keepLast: 1 })).files).to.deep.equal([files[1]]);
   });
 
-  it('deletes nothing while a backup that it keeps is corrupt or compressed', async () => {
+  it('deletes nothing while a backup that it keeps is corrupt', async () => {
     const [, latest = ''] = await backupsAged(20, 10);
     const bytes = readFileSync(latest);
-    for (const [path, content] of [
-      [latest, bytes.subarray(0, -10)],
-      [join(folder, 'old.jsonl.gz'), gzipSync(bytes)],
+    mkdirSync(join(folder, 'keep'));
+    for (const [name, content] of [
+      [basename(latest), bytes.subarray(0, -10)],
+      [basename(latest), '{}\n'],
+      ['renamed.jsonl', ''],
+      ['renamed.jsonl', String(bytes).replace('surfstore-backup', 'surfstore-backuq')],
+      ['keep/moved.jsonl', bytes.subarray(0, -10)],
     ] as const) {
-      writeFileSync(path, content);
+      writeFileSync(join(folder, name), content);
       const before = contents();
       const error = await rejection(pruneBackups(folder, { keepLast: 1 }));
-      expect(String(error)).to.contain(`cannot tell which blocks ${basename(path)} needs`);
+      expect(String(error)).to.contain(`cannot tell which blocks ${name} needs`);
       expect(contents()).to.deep.equal(before);
+      rmSync(join(folder, name));
       writeFileSync(latest, bytes);
     }
   });
 
   for (const place of ['.', 'keep', 'keep/old'])
-    it(`deletes nothing while any file in ${place}/ may hold a backup, however it was packed or named`, async () => {
-      const [old = ''] = await backupsAged(20, 10);
+    it(`deletes old backups but no block while a file in ${place}/ may hold a backup, however it was packed or named`, async () => {
+      const [old = '', latest = ''] = await backupsAged(20, 10);
       const bytes = readFileSync(old);
-      rmSync(old);
       mkdirSync(join(folder, place), { recursive: true });
       for (const [file, content] of [
+        ['old.jsonl.gz', gzipSync(bytes)],
         ['old.jsonl.gz.enc', 'Salted__'],
         ['OLD.JSONL.BR', 'x'],
-        ['2025.tgz', gzipSync(bytes)],
+        ['config.tar.gz', gzipSync('M: 1')],
+        ['index', 'DIRC\0\0\0\x02'],
         ['old.asc', '-----BEGIN PGP MESSAGE-----\n'],
         ['old.b64', bytes.toString('base64')],
         ['xaa', bytes.subarray(0, 100)],
-        ['on another disk.jsonl', undefined],
+        ['on another disk.jsonl', (path: string) => symlinkSync('missing', path)],
+        ['cycle', (path: string) => symlinkSync('cycle', path)],
       ] as const) {
         const name = join(place, file);
-        if (content === undefined) symlinkSync('missing', join(folder, name));
+        writeFileSync(old, bytes);
+        if (typeof content === 'function') content(join(folder, name));
         else writeFileSync(join(folder, name), content);
-        expect(String(await rejection(pruneBackups(folder, { keepLast: 9 })))).to.contain(
-          `which blocks ${name} needs`,
-        );
-        expect(await blockCount()).to.equal(3);
+        for (const dryRun of [true, false])
+          expect(await pruneBackups(folder, { keepLast: 1, dryRun })).to.deep.include({
+            files: [old],
+            blocks: 0,
+            unreadable: [name],
+          });
+        expect([existsSync(old), existsSync(latest), await blockCount()]).to.deep.equal([false, true, 3]);
         rmSync(join(folder, name));
       }
+      expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ blocks: 1, unreadable: [] });
     });
+
+  it('ignores logs in JSON Lines, and dangling links that are not named like a backup', async () => {
+    await backupsAged(20, 10);
+    mkdirSync(join(folder, 'logs'));
+    for (const name of ['nightly.jsonl', 'logs/nightly.jsonl', 'logs/nightly.jsonl.1'])
+      writeFileSync(join(folder, name), '{"msg":"saved"}\n');
+    writeFileSync(join(folder, 'logs/rotated.jsonl'), '');
+    symlinkSync('missing', join(folder, 'latest'));
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({ blocks: 1, unreadable: [] });
+  });
+
+  it('does not let a dangling link with the name of a newer backup displace the latest', async () => {
+    const [oldest = '', old = '', , link = ''] = await backupsAged(40, 30, 20, 10);
+    for (const path of [oldest, link]) {
+      rmSync(path);
+      symlinkSync('missing', path);
+    }
+    expect(await pruneBackups(folder, { keepLast: 1 })).to.deep.include({
+      files: [oldest, old],
+      unreadable: [basename(link)],
+    });
+  });
 
   it('keeps the blocks of backups in a subfolder, and ignores checksums, signatures and notes', async () => {
     const [first = '', second = ''] = await backupsAged(30, 20, 10);

@@ -1,5 +1,6 @@
-import { copyFileSync, readdirSync, rmSync } from 'node:fs';
+import { copyFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { keyOf } from '../../src/protocol/blocks.js';
 import { FakeS3 } from '../support/fakeS3.js';
@@ -91,6 +92,17 @@ describe('surfstore backup', function () {
       status: 0,
       stdout: text('deleted'),
     });
+  });
+
+  it('prunes beside an archive, and warns that the blocks are kept', async () => {
+    const [older, archive] = [join(folder, '2020-01-01T00-00-00Z.jsonl'), join(folder, 'config.tar.gz')];
+    copyFileSync(file, older);
+    writeFileSync(archive, gzipSync('M: 1'));
+    const { status, stdout, stderr } = await backup('prune', folder, '--keep-last', '1');
+    rmSync(archive);
+    expect(status).to.equal(0);
+    expect(stdout).to.include(`deleted ${older}`);
+    expect(stderr).to.include('warning: the blocks are kept, because "config.tar.gz" may hold a backup');
   });
 
   it('exits with 1 for a backup that has lost a block, and names the file that needs it', async () => {
