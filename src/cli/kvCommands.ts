@@ -21,7 +21,7 @@ import {
 } from './command.js';
 import { givenItem, givenPlainValue, givenValue, type ValueFlags } from './givenValues.js';
 import { noSuchKey } from './hints.js';
-import { parseLeaseId } from './leaseCommand.js';
+import { parseLeaseId, withLeaseHint, type GivenLease } from './leaseCommand.js';
 import { logCommand } from './logCommand.js';
 import { atOption, missingAt } from './moment.js';
 import { listRecords } from './records.js';
@@ -32,7 +32,7 @@ interface Flags extends ValueFlags {
   readonly revision?: boolean;
   readonly ifRevision?: number;
   readonly ttl?: number;
-  readonly lease?: string;
+  readonly lease?: GivenLease;
   readonly at?: Moment;
   readonly raw?: boolean;
   readonly prefix?: boolean;
@@ -96,7 +96,7 @@ function writeCommands(kv: Command): void {
         key,
         ...value,
         ...(ttl !== undefined && { ttl_ms: ttl }),
-        ...(lease !== undefined && { lease }),
+        ...(lease !== undefined && { lease: lease.id }),
       });
     });
   clientCommand(kv, 'put', 'store a list of strings under a key, or with --json any value')
@@ -200,9 +200,16 @@ function printPrefix(config: string, prefix: string, { timeout, at }: Flags): Pr
 }
 
 /** Runs one step under the condition of the flags. With a condition or a time to live, prints the new revision. */
-function transactOn(config: string, { timeout, ifRevision, ttl }: Flags, step: KeyStep): Promise<void> {
+function transactOn(
+  config: string,
+  { timeout, ifRevision, ttl, lease }: Flags,
+  step: KeyStep,
+): Promise<void> {
   return withMetadataClient(config, timeout, async (client) => {
-    const outcome = await client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]);
+    const outcome = await withLeaseHint(
+      lease,
+      client.transact([ifRevision === undefined ? step : { ...step, ifRevision }]),
+    );
     if (!outcome.applied) throw new CommandError(revisionMismatch(step.key, ifRevision));
     if ((ifRevision ?? ttl) !== undefined) print(String(outcome.revision));
   });

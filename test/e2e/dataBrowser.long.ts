@@ -156,6 +156,15 @@ describe('the data browser of the dashboard', function () {
     expect(await stored('keys', 'locks/report')).to.include({ value: 'x'.repeat(5_000), ttl_ms: 3_600_000 });
   });
 
+  it("shows a key's lease in decimal, and as etcdctl prints it", async () => {
+    const { id } = JSON.parse(await send('POST', '/leases/grant', { ttl_ms: 600_000 })) as { id: string };
+    await write({ key: 'leased', value: 1, lease: id });
+    await open('keys?name=leased');
+    await sees(id);
+    await sees(BigInt(id).toString(16).padStart(16, '0'));
+    await write({ key: 'leased', delete: true });
+  });
+
   it('lets neither of two tabs overwrite the other, and keeps the text of the loser', async () => {
     await write({ key: 'shared', value: 'old' });
     const other = await page.context().newPage();

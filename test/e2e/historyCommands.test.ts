@@ -85,6 +85,20 @@ describe('the commands for history, plain values and leases', function () {
     expect(keeper.stderr).to.include('leaseNotFound');
   });
 
+  it('take a lease id in hexadecimal, as etcdctl prints it', async () => {
+    const id = (await server.output('surfstore lease grant 60s')).trim();
+    const hex = BigInt(id).toString(16).padStart(16, '0');
+    // A random id may lack a letter.
+    const printed = /^[1-9]\d*$/.test(hex) ? `0x${hex}` : hex;
+    const output = await server.output(
+      `surfstore kv set app/hex up --lease ${printed}; surfstore lease keep-alive 0x${hex} --once; ` +
+        `surfstore lease list ${printed.toUpperCase()} --json; surfstore lease revoke ${printed}`,
+    );
+    expect(output).to.match(
+      new RegExp(`^renewed lease 0x${hex} .*\n{"id":"${id}".*"app/hex".*\ndeleted 1 key\n$`),
+    );
+  });
+
   it("renew the library's lease, and signal its loss", async () => {
     const { client } = server;
     const lease = await client.lease(4_000);
@@ -124,6 +138,9 @@ describe('the commands for history, plain values and leases', function () {
     ['kv set app/a', 2, 'either as an argument or by --file'],
     ['kv set app/a --file /dev/null', 2, 'is empty'],
     ['kv set app/a x --lease 7', 1, 'leaseNotFound'],
+    ...['kv set app/a x --lease', 'lease revoke', 'lease keep-alive', 'lease list'].map(
+      (words) => [`${words} 1234567890123456`, 1, 'write 0x1234567890123456'] as const,
+    ),
     ['history keep --files 64', 2, 'with its unit'],
     ['history compact', 2, '--before WHEN or --all'],
     ['cat app/a --at 99999999', 1, 'does not exist yet'],

@@ -56,7 +56,11 @@ function Facts({
   if ('version' in record) facts.push(['Version', record.version]);
   if ('hashlist' in record && exists(record)) facts.push(['Hashes', whole(itemsOf(record.hashlist).length)]);
   if ('ttl_ms' in record) facts.push(['Time to live', duration(record.ttl_ms)]);
-  if ('lease' in record) facts.push(['Lease', record.lease]);
+  if ('lease' in record)
+    facts.push(
+      ['Lease', record.lease],
+      ['Lease in etcdctl', BigInt(record.lease).toString(16).padStart(16, '0')],
+    );
   if (expiresInMs !== undefined) facts.push(['Expires', <Countdown expiresInMs={expiresInMs} atMs={atMs} />]);
   return (
     <dl class="facts">
