@@ -3,7 +3,7 @@ import type { ServerAddress } from '../config/clusterFile.js';
 import { BLOCK_BYTES_MAX, SYNC_BLOCK_BYTES } from '../protocol/blocks.js';
 import { HISTORY_LEVEL } from '../protocol/history.js';
 import { GRACE_MS } from '../server/blocks/collectedStore.js';
-import { SurfStoreClient } from '../client/index.js';
+import { MetadataClient, SurfStoreClient } from '../client/index.js';
 import type { ReplacedVersions } from '../server/service/collectionService.js';
 import { counted } from '../util/format.js';
 import { addressOf } from '../wire/net/connections.js';
@@ -16,6 +16,7 @@ import {
   verifyBlocks,
   type Verification,
   type VerifyOptions,
+  withoutBlocksOf,
 } from './verifyBlocks.js';
 import { CLUSTER_HELP, findMembers, FIND_MS } from './clusterArgument.js';
 import {
@@ -194,16 +195,37 @@ async function verify(config: string, flags: VerifyFlags): Promise<void> {
     await withCalls(async (calls) => {
       const versions =
         leader !== undefined && clusterLevel >= HISTORY_LEVEL ? await oldVersions(calls, leader) : [];
+      const isRetained = versions.length > 0 && (await hasRetentionTime(cluster.servers, timeout));
       const options = { repair, from, blockSize: size };
-      const verified = await withProgress('verifying', 'blocks', (progress) =>
-        verifyBlocks(calls, cluster.servers, files, { ...options, progress, versions }),
-      );
-      print(output === 'json' ? JSON.stringify(verified) : verifiedText(verified, options));
-      const isIntact = verified.broken.length + verified.silent.length + verified.failed === 0;
-      if (!isIntact || verified.thin > (repair ? verified.repaired : 0)) process.exitCode = EXIT.failure;
+      const verifyOf = (current: typeof files, old: typeof versions): Promise<Verification> =>
+        withProgress('verifying', 'blocks', (progress) =>
+          verifyBlocks(calls, cluster.servers, current, { ...options, progress, versions: old }),
+        );
+      const verified = await verifyOf(files, isRetained ? versions : []);
+      // Without a retention time, the next collection discards the old versions, so their damage is only a warning.
+      const others = isRetained || verified.silent.length > 0 ? [] : withoutBlocksOf(files, versions);
+      const old = others.length === 0 ? undefined : await verifyOf(new Map(), others);
+      const damage = old === undefined || isIntact(old, repair) ? undefined : old;
+      if (output === 'json') print(JSON.stringify({ ...verified, oldVersions: old }));
+      else print(verifiedText(verified, options, damage));
+      if (damage !== undefined)
+        warn(
+          'warning: old versions of files are damaged; without a retention time, the next blocks gc discards them. ' +
+            'To repair them, run this command with --repair, and for lost blocks with --from DIR',
+        );
+      if (!isIntact(verified, repair)) process.exitCode = EXIT.failure;
     });
   };
   await withClientOf(SurfStoreClient, config, timeout, run, { requiresAll: true });
+}
+
+function isIntact({ broken, silent, failed, thin, repaired }: Verification, repair: boolean): boolean {
+  return broken.length + silent.length + failed === 0 && thin <= (repair ? repaired : 0);
+}
+
+async function hasRetentionTime(servers: readonly ServerAddress[], deadlineMs: number): Promise<boolean> {
+  const client = new MetadataClient({ servers, deadlineMs });
+  return (await client.getHistory().finally(() => client.close())).files_for_ms > 0;
 }
 
 async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<ReplacedVersions['versions']> {
@@ -213,11 +235,20 @@ async function oldVersions(calls: BlockCalls, server: ServerAddress): Promise<Re
   return pages.flatMap(({ versions }) => versions);
 }
 
-/** The result, and what to do about it. */
-export function verifiedText(verified: Verification, options: VerifyOptions): string {
-  const { files, blocks, bytes, whole, thin, repaired, broken, silent, failed, failures } = verified;
+/** The result, and what to do about it. @param old the damage of old versions that were verified separately */
+export function verifiedText(verified: Verification, options: VerifyOptions, old?: Verification): string {
+  const { files, blocks, bytes, whole, thin, broken } = verified;
   const lines = [
     `${files} files need ${blocks} blocks; ${whole + thin} of them were read, ${bytes} bytes`,
+    ...findings(verified),
+  ];
+  if (broken.length === 0) lines.push('no file has lost a block');
+  const oldLines = old === undefined ? [] : [`old versions need ${old.blocks} more blocks`, ...findings(old)];
+  return [...lines, ...oldLines, ...remedies(verified, options)].map((line) => terminalText(line)).join('\n');
+}
+
+function findings({ whole, thin, repaired, broken, silent, failed, failures }: Verification): string[] {
+  const lines = [
     `${whole} are on every server that should have them, ${thin} are not, ${repaired} were repaired`,
   ];
   for (const problem of silent) lines.push(`not asked: ${problem}`);
@@ -230,10 +261,9 @@ export function verifiedText(verified: Verification, options: VerifyOptions): st
     );
   if (broken.length > BROKEN_SHOWN_MAX)
     lines.push(`${fate}: blocks of ${broken.length - BROKEN_SHOWN_MAX} more files`);
-  if (broken.length === 0) lines.push('no file has lost a block');
   if (broken.some(({ revision }) => revision !== undefined))
     lines.push('to give up the old versions, run: surfstore history compact --files --all');
-  return [...lines, ...remedies(verified, options)].map((line) => terminalText(line)).join('\n');
+  return lines;
 }
 
 function remedies({ thin, broken, silent }: Verification, options: VerifyOptions): string[] {

@@ -101,6 +101,20 @@ export async function verifyBlocks(
   return { files: files.size, blocks: hashes.length, ...counts, broken, silent, failed, failures };
 }
 
+/** The old versions that have blocks which no current file refers to, each with only those blocks. */
+export function withoutBlocksOf(
+  files: ReadonlyMap<string, Pick<FileInfo, 'hashList'>>,
+  versions: ReplacedVersions['versions'],
+): ReplacedVersions['versions'] {
+  const current = new Set([...files.values()].flatMap(({ hashList }) => keysIn(hashList)));
+  return versions
+    .map((version) => ({
+      ...version,
+      hashlist: keysIn(version.hashlist).filter((hash) => !current.has(hash)),
+    }))
+    .filter(({ hashlist }) => hashlist.length > 0);
+}
+
 /** The copies of blocks on the servers that answer. A server that stops answering, or fails every time, is left out. */
 class Copies {
   readonly silent: string[] = [];

@@ -75,6 +75,23 @@ describe('blocks and the removal of a server', function () {
     expect(await statusAt(cluster, leader, `/blocks/${hash}`)).to.equal(200);
   });
 
+  it('lets a lost block of an old version prevent the removal only under a retention time', async () => {
+    await putBlock(cluster, removed, block, '?local=1');
+    await cluster.kill(removed);
+    await cluster.update(leader, 'file', 1, [hash]);
+    await cluster.update(leader, 'file', 2, ['0']);
+    await succeeds(cluster, 'history keep', '--files-for', '30d');
+    const refused = await runOn(cluster, 'member remove', String(removed), '--wait', '1s');
+    expect(refused.status).to.equal(1);
+    expect(refused.output).to.include('may have the only copy of a block');
+    await succeeds(cluster, 'history keep', '--files-for', '0s');
+    expect(await succeeds(cluster, 'member remove', String(removed), '--wait', '20s')).to.include(
+      'warning: ',
+    );
+    await succeeds(cluster, 'health', '--wait', '60s');
+    expect(await succeeds(cluster, 'blocks verify')).to.include('warning: old versions');
+  });
+
   it('leaves a server that has missed its removal unable to call a block stored', async () => {
     await cluster.kill(removed);
     await succeeds(cluster, 'member remove', String(removed));

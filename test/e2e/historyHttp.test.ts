@@ -242,9 +242,13 @@ describe('history, leases and plain bytes on a follower of a new durable cluster
     expect(await read('/files/lost').catch(() => 'cut')).to.equal('cut');
     await put('/files/lost', 'whole');
     expect(await told('GET', '/blocks/history')).to.include('"lost"');
-    const { status, stdout } = await command('blocks verify');
-    expect(status).to.equal(1);
-    expect(stdout).to.include(`1 blocks of "lost" at revision ${revision}`);
+    for (const retentionMs of [3_600_000, 0]) {
+      await post('/history/keep', { files_for_ms: retentionMs });
+      const { status, stdout, stderr } = await command('blocks verify');
+      expect(status).to.equal(retentionMs > 0 ? 1 : 0);
+      expect(stdout).to.include(`1 blocks of "lost" at revision ${revision}`);
+      expect(stderr.includes('warning: old versions of files are damaged')).to.equal(retentionMs === 0);
+    }
   });
 
   it('say when the hold of a revert keeps blocks from a collection', async () => {

@@ -30,7 +30,7 @@ export const healthMutations: readonly Mutation[] = [
     'v05',
     'blocks count as fetched while their holders are down',
     'src/server/blocks/backfill.ts',
-    'this.wanted.size === 0 && generation ===',
+    '!this.isLacking && generation ===',
     'generation ===',
   ),
   ours('v06', 'health does not wait for followers to catch up', checkup, '>= goal) ?', '>= 0) ?'),

@@ -39,7 +39,14 @@ interface BackfillParts {
   readonly catchUp?: (isChecking: boolean) => Promise<void>;
   /** The keys of the blocks that files refer to. */
   readonly needed: () => Promise<ReadonlySet<string>>;
-  /** The same for the files that were written since the last call. If undefined, the pass is a full scan. */
+  /** If `needed` includes the old versions of files. */
+  readonly history?: {
+    /** The keys of the blocks that the current versions refer to. */
+    readonly current: () => Promise<ReadonlySet<string>>;
+    /** Whether a retention time is set. Without one, the next garbage collection discards the old versions. */
+    readonly isRetained: () => boolean;
+  };
+  /** The same as `needed` for the files that were written since the last call. If undefined, the pass is a full scan. */
   readonly changed?: () => Promise<ReadonlySet<string>> | undefined;
   /** Called with the number of blocks that were copied to this server. */
   readonly copied: (blocks: number) => void;
@@ -61,6 +68,8 @@ export class Backfill {
   private wanted = new Set<string>();
   /** Missing blocks that no server had when all of them last answered. Only full scans try them again. */
   private nowhere = new Set<string>();
+  /** Missing blocks that only old versions need, as of the last full scan. */
+  private onlyOld = new Set<string>();
   /** Counts the events after which earlier passes do not count, such as changes of the members. */
   private generation = 0;
   private running: Promise<boolean> | undefined;
@@ -85,7 +94,7 @@ export class Backfill {
 
   /** Whether, as of the last pass, no peer has a block that this server lacks under the present members. */
   get hasAllBlocks(): boolean {
-    return this.isFilled && this.wanted.size === 0;
+    return this.isFilled && !this.isLacking;
   }
 
   /** Records that a block was stored here, for example by a read repair, without waiting for the next pass. */
@@ -169,15 +178,18 @@ export class Backfill {
         throw error;
       }),
     );
-    if (this.wanted.size === 0 && generation === this.generation) this.isFilled = true;
+    if (!this.isLacking && generation === this.generation) this.isFilled = true;
   }
 
   /** @returns the blocks to ask the peers for */
   private async findMissing(): Promise<readonly string[]> {
     const { own, changed } = this.parts;
     const written = await changed?.();
-    // A client may have stored such a block since.
-    for (const hash of written ?? []) if (this.nowhere.delete(hash)) this.wanted.add(hash);
+    for (const hash of written ?? []) {
+      this.onlyOld.delete(hash);
+      // A client may have stored such a block since.
+      if (this.nowhere.delete(hash)) this.wanted.add(hash);
+    }
     if (written === undefined || this.isScanDue) return this.scan();
     const assigned = [...(await this.assignedAmong(written))];
     for (let at = 0; at < assigned.length; at += LOOKED_UP_AT_ONCE) {
@@ -189,12 +201,14 @@ export class Backfill {
   }
 
   private async scan(): Promise<readonly string[]> {
-    const { own, needed } = this.parts;
+    const { own, needed, history } = this.parts;
     this.isScanRequired = false;
     const begunAt = performance.now();
     const absent = await this.assignedAmong(await needed());
     for await (const { hash, bytes } of own.list()) if (!isTruncated(hash, bytes)) absent.delete(hash);
+    const current = absent.size > 0 ? await history?.current() : undefined;
     const [missing, endedAt] = [[...absent], performance.now()];
+    this.onlyOld = new Set(missing.filter((hash) => current?.has(hash) === false));
     this.lastScan = { endedAt, tookMs: endedAt - begunAt };
     this.wanted = new Set(missing.filter((hash) => !this.nowhere.has(hash)));
     this.nowhere = new Set(missing.filter((hash) => this.nowhere.has(hash)));
@@ -236,6 +250,13 @@ export class Backfill {
         copied(fetched);
       }
     }
+  }
+
+  /** Old versions are copied like current ones, but only a retention time makes anybody wait for a copy that has failed. */
+  private get isLacking(): boolean {
+    const isRetained = this.parts.history?.isRetained() ?? true;
+    for (const hash of this.wanted) if (isRetained || !this.onlyOld.has(hash)) return true;
+    return false;
   }
 
   private get isScanDue(): boolean {

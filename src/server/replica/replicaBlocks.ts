@@ -134,6 +134,10 @@ function buildBackfill(
         throw new Error('the change of the members is not committed yet');
     },
     needed: () => referencedBlocks(state.files.viewWithHistory()),
+    history: {
+      current: () => referencedBlocks(state.files.view()),
+      isRetained: () => state.files.history.retention.forMs > 0,
+    },
     changed: () => {
       const files = changes.take();
       return files && referencedBlocks(files);

@@ -83,6 +83,38 @@ describe('a backfill that follows the changed files', () => {
   });
 });
 
+describe('a backfill that cannot fetch a block of an old version', () => {
+  const hash = keyOf(Buffer.from('old'));
+  let backfill: Backfill, isRetained: boolean, written: string[];
+
+  beforeEach(() => {
+    [isRetained, written] = [false, []];
+    backfill = new Backfill({
+      own: new MemoryBlockStore(),
+      blocks: { isHome: () => true, copyHere: () => Promise.reject(new PeersSilentError([])) },
+      needed: () => Promise.resolve(new Set([hash])),
+      history: { current: () => Promise.resolve(new Set()), isRetained: () => isRetained },
+      changed: () => Promise.resolve(new Set(written)),
+      copied: () => undefined,
+    });
+  });
+  afterEach(() => backfill.close());
+
+  it('reports the block as missing, but waits for it only under a retention time', async () => {
+    await backfill.look();
+    expect(backfill).to.include({ isFilled: true, hasAllBlocks: true, missing: 1 });
+    isRetained = true;
+    expect(backfill.hasAllBlocks).to.equal(false);
+  });
+
+  it('waits for the block once a file refers to it again', async () => {
+    await backfill.look();
+    written = [hash];
+    await backfill.look();
+    expect(backfill.hasAllBlocks).to.equal(false);
+  });
+});
+
 describe('the blocks that a binary hash list refers to', () => {
   const hashes = ['a', 'b'].map((text) => keyOf(Buffer.from(text)));
   for (const [form, bytes] of [
